@@ -16,25 +16,23 @@ import argparse
 import io
 import logging
 import os
-import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
 from pipelines import __version__
-from pipelines.inference import own_clips, workflow
-from pipelines.io.atomic import explained_full_disk, short_name
+from pipelines.inference import own_clips, recording_commands, workflow
+from pipelines.inference.command_line import output_file, print_line, seconds, video_paths
+from pipelines.io.atomic import explained_full_disk
 from pipelines.io.errors import ConfigError, PipelineError
 
 # PyTorch is imported by the commands that need it: `motion --help` answers at once.
 if TYPE_CHECKING:
     from pipelines.inference.model import Model, Prediction
     from pipelines.io.unfinished import Unfinished
-
-SECONDS = {"": 1.0, "ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 
 log = logging.getLogger("pipelines")
 
@@ -68,25 +66,17 @@ def build_parser() -> argparse.ArgumentParser:
     predict.set_defaults(command=_predict)
     _add_videos(predict)
     predict.add_argument(
-        "-o", "--out", type=_file(".csv or .parquet"), help="table to write, .csv or .parquet"
+        "-o", "--out", type=output_file(".csv or .parquet"), help="table to write, .csv or .parquet"
     )
 
-    find = commands.add_parser("find", help="find out what happens when in recordings")
-    find.set_defaults(command=_find)
-    find.add_argument("model", metavar="MODEL", help="model folder")
-    find.add_argument("videos", nargs="+", metavar="VIDEO", help="files or folders")
-    find.add_argument(
-        "-o",
-        "--out",
-        type=_file(".csv, .boris, .eaf, .json"),
-        help="file to write: .csv, .boris for BORIS, .eaf for ELAN, which has one per recording, "
-        "or .json for FERAL",
-    )
+    recording_commands.add_commands(commands)
 
     embed = commands.add_parser("embed", help="turn videos into vectors that can be compared")
     embed.set_defaults(command=_embed)
     _add_videos(embed)
-    embed.add_argument("-o", "--out", type=_file(), required=True, help="file to write, .parquet")
+    embed.add_argument(
+        "-o", "--out", type=output_file(), required=True, help="file to write, .parquet"
+    )
 
     search = commands.add_parser("search", help="find videos that look like others")
     search.set_defaults(command=_search)
@@ -155,36 +145,14 @@ def _add_videos(parser: argparse.ArgumentParser) -> None:
     _add_model(parser)
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="files or folders")
     parser.add_argument(
-        "--every", type=_seconds, metavar="TIME", help="judge recordings part by part, such as 1s"
+        "--every", type=seconds, metavar="TIME", help="judge recordings part by part, such as 1s"
     )
     parser.add_argument(
         "--shown",
-        type=_seconds,
+        type=seconds,
         metavar="TIME",
         help="how much around each part the model sees; as long as a training clip by default",
     )
-
-
-def _seconds(text: str) -> float:
-    found = re.fullmatch(r"(\d+\.?\d*|\.\d+) ?(ms|s|min|h|)", text)
-    if not found or not float(found[1]):
-        raise argparse.ArgumentTypeError(f"expected a time such as 1s, 500ms or 2min, found {text}")
-    return float(found[1]) * SECONDS[found[2]]
-
-
-def _file(endings: str = "") -> Callable[[str], Path]:
-    """Takes the name of a file to write; `endings` are those of such names, "" for any."""
-
-    def path(text: str) -> Path:
-        if not text.endswith(tuple(re.findall(r"\.\w+", endings)) or ""):
-            raise argparse.ArgumentTypeError(f"expected a name with {endings}, found {text}")
-        if short_name(Path(text).name) != Path(text).name:
-            raise argparse.ArgumentTypeError(f"expected a shorter name, found {text}")
-        if Path(text).is_dir():
-            raise argparse.ArgumentTypeError(f"expected a file to write, found the folder {text}")
-        return Path(text)
-
-    return path
 
 
 def main(args: argparse.Namespace) -> None:
@@ -192,7 +160,7 @@ def main(args: argparse.Namespace) -> None:
     if "model" in args:
         workflow.check_model(Path(args.model))
     if "videos" in args:
-        args.videos = _files(args.videos)
+        args.videos = video_paths(args.videos)
     args.command(args)
 
 
@@ -208,39 +176,10 @@ def _predict(args: argparse.Namespace) -> None:
     with _all_results(args) as (_, found):
         write_class_table(args.out, class_table(found))
         for name, count in Counter(each.predicted for each in found).most_common():
-            _print(f"{count:6} {name}")
+            print_line(f"{count:6} {name}")
         for remark, count in Counter(each.remark for each in found if each.remark).items():
-            _print(f"Of these, {count} without a real answer: {remark}")
-        _print(f"{args.out} has all probabilities")
-
-
-def _find(args: argparse.Namespace) -> None:
-    """Events by a model of recordings, or by one of clips that judges part by part."""
-    from pipelines.annotations.timed_events import NOTHING
-    from pipelines.events import find_events
-    from pipelines.events.finder import Found
-    from pipelines.inference.members import Events
-    from pipelines.inference.model import usable
-    from pipelines.inference.model_folder import load_model
-
-    if args.out:
-        find_events.check_free(args.out, args.videos)
-    model = load_model(args.model, "cpu")
-    finder = next((each.finder for each in model.members if isinstance(each, Events)), None)
-    if finder is None and NOTHING not in model.classes:
-        log.warning(
-            f"{args.model} has learned from clips, none of them of class {NOTHING}: expect events "
-            "where nothing happens. Clips of such a class teach it, or recordings with a table of "
-            "events"
-        )
-
-    def judge(video: str) -> Iterator[Found]:
-        for part in map(usable, model.results([video], find_events.PART_SECONDS)):
-            yield Found(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
-
-    find_events.find_events(
-        args.videos, args.out, finder or judge, model.classes, model=model.config.weights_sha256
-    )
+            print_line(f"Of these, {count} without a real answer: {remark}")
+        print_line(f"{args.out} has all probabilities")
 
 
 def _embed(args: argparse.Namespace) -> None:
@@ -248,7 +187,7 @@ def _embed(args: argparse.Namespace) -> None:
 
     with _all_results(args) as (model, found):
         write_results(args.out, found, model, {})
-        _print(f"{args.out}: {len(found)} embeddings")
+        print_line(f"{args.out}: {len(found)} embeddings")
 
 
 @contextmanager
@@ -283,11 +222,11 @@ def _search(args: argparse.Namespace) -> None:
     queries += _results(model, new) if new else []
     found = [(query, nearest(query, known, args.num)) for query in queries]
     for query, neighbours in found:
-        _print(caption(query))
+        print_line(caption(query))
         for each in neighbours:
-            _print(f"  {each.similarity:.3f}  {caption(each.video)}")
+            print_line(f"  {each.similarity:.3f}  {caption(each.video)}")
     write_bytes(args.out, search_page(found).encode())
-    _print(f"{args.out} shows them")
+    print_line(f"{args.out} shows them")
 
 
 def _export(args: argparse.Namespace) -> None:
@@ -301,7 +240,7 @@ def _export(args: argparse.Namespace) -> None:
         model = Path(args.models[0])
         out = args.out or (model if model.is_dir() else model.parent) / ONNX
         difference = export_onnx(load_model(args.models[0], "cpu"), out)
-        _print(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
+        print_line(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
         return
     if args.out is None:
         raise ConfigError("expected -o with the folder to write")
@@ -310,7 +249,7 @@ def _export(args: argparse.Namespace) -> None:
             raise ConfigError(f"{model} is the folder of a model already: copy it")
     runs = [read_run(Path(path)) for path in args.models]
     write_model(args.out, *joined(runs), model_card(args.out.name, runs, test_score(runs)))
-    _print(f"{args.out}: README.md says how to use it")
+    print_line(f"{args.out}: README.md says how to use it")
 
 
 def _label(args: argparse.Namespace) -> None:
@@ -324,8 +263,8 @@ def _label(args: argparse.Namespace) -> None:
             "browsers save to the folder Downloads"
         )
     for line in add_labels(args.labels, args.into, args.table, may_look_alike=args.new):
-        _print(line)
-    _print("Run the command that made your page again.")
+        print_line(line)
+    print_line("Run the command that made your page again.")
 
 
 def _results(
@@ -337,7 +276,7 @@ def _results(
     unfinished: "Unfinished[Prediction] | None" = None,
 ) -> list["Prediction"]:
     """Judge all videos that `unfinished` does not know, and say at the end which are unusable."""
-    from pipelines.inference.members import Events
+    from pipelines.inference.event_member import Events
     from pipelines.inference.model import Unusable, num_parts
     from pipelines.io.progress import Progress
 
@@ -369,37 +308,12 @@ def _results(
                 place = "" if result.start is None else f"{result.start:8.1f} {result.end:8.1f}  "
                 percent = f"{100 * result.probability:3.0f} %"
                 remark = f"  ({result.remark})" if result.remark else ""
-                _print(f"{result.video:{width}}  {place}{percent}  {result.predicted}{remark}")
+                print_line(f"{result.video:{width}}  {place}{percent}  {result.predicted}{remark}")
     for problem in problems:
         log.warning("skipped, %s", problem.error)
     if not any(found.values()):
         raise PipelineError(f"none of {len(videos)} videos can be used")
     return [result for results in found.values() for result in results]
-
-
-def _files(paths: Sequence[str]) -> list[str]:
-    """Files as given, and the videos in folders."""
-    from pipelines.video.video_files import find_video_files, told_left_out
-
-    found, others = [], []
-    for path in paths:
-        if Path(path).is_dir():
-            found += [str(Path(path) / file.path) for file in find_video_files(Path(path))]
-            others.append(told_left_out(Path(path)))
-        elif Path(path).exists():
-            found.append(path)
-        else:
-            raise ConfigError(f"{path}: no such file or folder")
-    for line in filter(None, others):
-        log.warning("%s", line)
-    if not found:
-        raise ConfigError(f"expected videos in {', '.join(paths)}, found none")
-    return found
-
-
-def _print(line: str) -> None:
-    sys.stdout.write(f"{line}\n")
-    sys.stdout.flush()
 
 
 def motion() -> None:

@@ -11,7 +11,7 @@ import safetensors.numpy
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.events.learn_events import Tested, read_tested, tallies_of
 from pipelines.events.measures import agreement
-from pipelines.inference.members import EventsConfig
+from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
 from pipelines.inference.model_folder import write_model
 from pipelines.io.command import Arguments, Output, run

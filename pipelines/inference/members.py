@@ -19,7 +19,7 @@ import numpy as np
 from msgspec.structs import replace
 from numpy.typing import NDArray
 
-from pipelines.classifiers.feature_classifier import Score, TrainedClassifier, unit
+from pipelines.classifiers.feature_classifier import Score, TrainedClassifier
 from pipelines.classifiers.looks import (
     NUM_FRAMES,
     SIDE_PX,
@@ -35,21 +35,18 @@ from pipelines.classifiers.motion_volume import (
     LEAST_FRAMES,
     SHAPE,
     are_few_frames,
-    frame_size,
     motion_volume,
     open_motion,
     usual_fps,
     volume_of,
 )
 from pipelines.classifiers.moving_part import READ_SIZE, both_volumes, moving_part, part_volume
-from pipelines.events.finder import EventFinder
-from pipelines.events.motion_windows import STEP_SECONDS, summary_of, timed_motion
+from pipelines.events.motion_windows import timed_motion
 from pipelines.io.arrays import Arrays, FloatArray, below
 from pipelines.io.errors import ContractError
 from pipelines.io.threads import in_chunks, in_order, num_processors
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
-from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.decoding import FrameArray, TimedFrame, VideoReader
 
 log = logging.getLogger(__name__)
@@ -99,15 +96,6 @@ class EncoderConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag
     weight: float = 1.0  # of the classifier's probabilities in the model's
 
 
-class EventsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="events"):
-    """Finds events in recordings; only the weight may be changed."""
-
-    # Height and width of the frames between which motion is found, px.
-    frame_size: tuple[int, int] = frame_size(MOTION_HEIGHT)
-    step_seconds: float = STEP_SECONDS  # of which each has a score
-    weight: float = 1.0  # of its probabilities in the model's
-
-
 class LooksConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="looks"):
     """A linear layer on what an encoder of pictures sees; its weights are kept here."""
 
@@ -117,9 +105,6 @@ class LooksConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="
     num_frames: int = NUM_FRAMES
     side_px: int = SIDE_PX
     weight: float = 1.0  # of its probabilities in the model's
-
-
-MemberConfig = NetworkConfig | MotionConfig | EncoderConfig | EventsConfig | LooksConfig
 
 
 class Window(NamedTuple):
@@ -222,7 +207,7 @@ class Motion(FeatureMember):
         from pipelines.classifiers.methods import restore
 
         own = replace(config, frames_per_second=FRAMES_PER_SECOND, cells=SHAPE)
-        _check_same(config, own if config.frame_size[0] in FLOWS else MotionConfig(config.method))
+        check_same(config, own if config.frame_size[0] in FLOWS else MotionConfig(config.method))
         self._classifier = restore(config.method, arrays, num_classes)
         self._config = config
 
@@ -281,27 +266,11 @@ class Motion(FeatureMember):
         return super().score_features(features.reshape(-1, *SHAPE))
 
 
-class Events(Member):
-    """Finds events in recordings; a clip is judged as one event, or nothing."""
-
-    def __init__(self, config: EventsConfig, classes: Sequence[str], arrays: Arrays) -> None:
-        _check_same(config, EventsConfig(weight=config.weight))
-        # The last class is nothing.
-        self.finder = EventFinder.restore(arrays, classes[:-1])
-
-    def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
-        return open_motion(path, frame_size(MOTION_HEIGHT), part_seconds)
-
-    def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
-        probabilities, place = self.finder.judge(summary_of(frames, fps))
-        return Score(probabilities, unit(place))
-
-
 class LooksMember(FeatureMember):
     def __init__(self, config: LooksConfig, num_classes: int, arrays: Arrays) -> None:
         from pipelines.classifiers.linear_probe import LinearProbe
 
-        _check_same(config, LooksConfig(config.encoder, config.num_heads, weight=config.weight))
+        check_same(config, LooksConfig(config.encoder, config.num_heads, weight=config.weight))
         self._classifier = LinearProbe.restore(arrays, num_classes)
         encoder = PictureEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
         self._looks = Looks(encoder)
@@ -334,7 +303,7 @@ def knows_moving_part(arrays: Arrays) -> bool:
     return known is not None and known.ndim == 1 + 1 + len(SHAPE) and known.shape[1] > 1
 
 
-def _check_same(config: MemberConfig, own: MemberConfig) -> None:
+def check_same(config: msgspec.Struct, own: msgspec.Struct) -> None:
     """Refuse what only another version of this program can show a member."""
     if config != own:
         raise ContractError(

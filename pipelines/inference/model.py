@@ -23,17 +23,15 @@ from numpy.typing import NDArray
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
 from pipelines.classifiers.feature_classifier import Score, raised
+from pipelines.inference.event_member import Events, EventsConfig
 
 # Those that are named twice are here for users' programs.
 from pipelines.inference.members import EncoderConfig as EncoderConfig
 from pipelines.inference.members import (
-    Events,
-    EventsConfig,
     FeatureMember,
     LooksConfig,
     LooksMember,
     Member,
-    MemberConfig,
     Motion,
     Part,
     Window,
@@ -53,6 +51,8 @@ if TYPE_CHECKING:
 
 # A video's clips take up to a GB while a large network computes.
 MAX_THREADS = 8
+
+MemberConfig = NetworkConfig | MotionConfig | EncoderConfig | EventsConfig | LooksConfig
 
 
 class ModelConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -32,11 +32,11 @@ from pipelines.inference.members import (
     ENCODER,
     EncoderConfig,
     LooksConfig,
-    MemberConfig,
     MotionConfig,
     NetworkConfig,
     knows_moving_part,
 )
+from pipelines.inference.model import MemberConfig
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp

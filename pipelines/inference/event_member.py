@@ -1,0 +1,42 @@
+"""The member of a model that finds events in recordings."""
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+import msgspec
+import numpy as np
+from numpy.typing import NDArray
+
+from pipelines.classifiers.feature_classifier import Score, unit
+from pipelines.classifiers.motion_volume import frame_size, open_motion
+from pipelines.events.finder import EventFinder
+from pipelines.events.motion_windows import STEP_SECONDS, summary_of
+from pipelines.inference.members import Member, check_same
+from pipelines.io.arrays import Arrays
+from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.video.decoding import VideoReader
+
+
+class EventsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="events"):
+    """Finds events in recordings; only the weight may be changed."""
+
+    # Height and width of the frames between which motion is found, px.
+    frame_size: tuple[int, int] = frame_size(MOTION_HEIGHT)
+    step_seconds: float = STEP_SECONDS  # of which each has a score
+    weight: float = 1.0  # of its probabilities in the model's
+
+
+class Events(Member):
+    """Finds events in recordings; a clip is judged as one event, or nothing."""
+
+    def __init__(self, config: EventsConfig, classes: Sequence[str], arrays: Arrays) -> None:
+        check_same(config, EventsConfig(weight=config.weight))
+        # The last class is nothing.
+        self.finder = EventFinder.restore(arrays, classes[:-1])
+
+    def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
+        return open_motion(path, frame_size(MOTION_HEIGHT), part_seconds)
+
+    def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
+        probabilities, place = self.finder.judge(summary_of(frames, fps))
+        return Score(probabilities, unit(place))

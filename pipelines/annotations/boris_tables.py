@@ -11,7 +11,6 @@ Each version names the videos in another way, see `boris/export_observation.py` 
 """
 
 import csv
-import math
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -142,7 +141,7 @@ def _videos(
         last = videos[-1].video
         # It goes on at least up to the last event in it.
         times = [_time(row) for row in rows if _video_of(row) in names[: len(videos)]]
-        end = math.nextafter(max(times, default=0.0), math.inf)
+        end = max(times, default=0.0) + 1e-4  # The last event still lies within the video.
         videos[-1] = videos[-1]._replace(end=end)
         return videos, f"the table lacks the length of {last}: use the project in its place"
     is_outside = not any(videos[0].begin <= _time(row) < videos[-1].end for row in rows)

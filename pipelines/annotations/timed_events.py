@@ -80,8 +80,9 @@ def within_videos(
     for video, begin, over in videos:
         first, last = max(start, begin), min(end, over)
         # Programs round to milliseconds, so that an event may seem to reach over a border.
-        if round(last - first, 3) > 0 or begin <= start == end < over:
-            parts.append((video, round(first - begin, 6), round(last - begin, 6)))
+        is_moment_within = start == end and round(start - begin, 6) >= 0 > round(start - over, 6)
+        if round(last - first, 3) > 0 or is_moment_within:
+            parts.append((video, round(first - begin, 6), abs(round(last - begin, 6))))
     return parts
 
 

@@ -12,7 +12,9 @@ PACKAGE = ROOT / "pipelines"
 STORES = {"pipelines.data.manifest"}
 # Subcommands of `motion`.
 COMMAND_LINES = {
+    "pipelines.inference.command_line",
     "pipelines.inference.own_clips",
+    "pipelines.inference.recording_commands",
     "pipelines.inference.workflow",
 }
 FILE_FORMATS = {"h5py", "pyarrow", "hdf5plugin"}

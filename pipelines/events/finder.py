@@ -257,7 +257,7 @@ class _PointTier:
         end = len(waiting) if is_last else max(self._num_judged, len(waiting) - gap)
         moments = [
             Run(self.first + step - AROUND, self.first + step + AROUND + 1, 0)
-            for step in peaks(waiting, gap)
+            for step in peaks(waiting, gap).tolist()
             if self._num_judged <= step < end and waiting[step] >= self._smoothing.threshold
         ]
         done = max(0, end - gap - AROUND)

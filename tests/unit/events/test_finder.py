@@ -1,5 +1,6 @@
 """Two made-up classes of motion among little motion of another kind."""
 
+import msgspec
 import numpy as np
 import pytest
 import safetensors.numpy
@@ -104,6 +105,11 @@ def test_repetitions_are_counted(counter):
     true = [event.start for event in other.events if event.label == "jump"]
     assert [event.start for event in found] == pytest.approx(true, abs=0.3)
     assert all(event.end == event.start for event in found)
+
+
+def test_found_moments_can_be_stored(counter):
+    moments = counter.find(repeated(5, 14).summary)
+    assert msgspec.json.decode(msgspec.json.encode(moments), type=list[Found]) == moments
 
 
 @pytest.mark.parametrize("size", [20, 49, 150])

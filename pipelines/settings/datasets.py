@@ -6,7 +6,7 @@ from typing import Annotated, Literal, NamedTuple, get_args
 from msgspec import Meta
 
 from pipelines.io.errors import ConfigError
-from pipelines.settings.values import Config, Count, SplitName
+from pipelines.settings.values import Config, Count, Share, SplitName
 
 Number = Annotated[int, Meta(ge=0)]
 EvenPx = Annotated[int, Meta(ge=16, multiple_of=2)]
@@ -50,6 +50,9 @@ class DemoConfig(Config):
     fps: Annotated[float, Meta(gt=0)] = 25.0
     seed: Number = 0  # Changes what the videos show.
     difficulty: Difficulty = Difficulty()
+    # Share of the videos whose sprite has the shape, texture and hue that are typical of its
+    # motion. All other sprites look like any class, so at 0 looks say nothing about the motion.
+    typical_looks: Share = 0.0
 
 
 class ActionDemoConfig(Config):

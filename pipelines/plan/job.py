@@ -26,6 +26,7 @@ NEW_SETTINGS: Mapping[str, object] = {
     "motion_height": RELEASED_MOTION_HEIGHT,
     "moving_part": False,
     "sampling": "stride",  # of clips
+    "typical_looks": 0.0,  # of the demo's clips
     "unused_videos": None,  # of HMDB51
     "without_looks": "",
 }

@@ -66,8 +66,9 @@ build_leaderboard = partial(_headline_table, table="leaderboard")
 
 
 def build_table(plan: Plan, target: str, table: str) -> Job:
-    check_target(plan, target)
     about = definition(plan, table)
+    target = about.targets.get(target, target)
+    check_target(plan, target)
     told = [_row_config(plan, target, table, row) for row in about.rows]
     found = [run for row in told for run in row["runs"]]
     check_videos(plan, target, found, "train", "test")
@@ -177,6 +178,7 @@ def pretrained_row(plan: Plan, table: str, row: str) -> tuple[str, str]:
     for name in plan.tables:
         target = table.removesuffix(f"_{name}")
         if target in plan.settings.targets:
+            target = definition(plan, name).targets.get(target, target)
             rows = {each.name: each for each in definition(plan, name).rows}
             check_one_of(f"{table}, row", row, rows)
             derived = _row_targets(plan, target, name, rows[row])[0]

@@ -112,6 +112,8 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     splits: Literal["first", "all"] = "first"
     # Target's preset -> the one that rows differ from in its place.
     presets: dict[str, str] = {}
+    # Target -> the one whose videos, preset and seeds the table uses instead.
+    targets: dict[str, str] = {}
     columns: dict[str, dict[Measure, Column]] = {}  # as of a row
     figure: CurveDefinition | None = None  # its rows as curves; None where they are none
 

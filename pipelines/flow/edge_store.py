@@ -97,17 +97,17 @@ def encode(values: MapArray, kind: str) -> CodeArray:
     return np.rint(clipped * np.float32(chosen.units_per_value)).astype(chosen.dtype)
 
 
-def decode(codes: CodeArray, kind: str, out: MapArray | None = None) -> MapArray:
-    """Undo `encode`, any shape, into `out` if given."""
+def decode(codes: CodeArray, kind: str) -> MapArray:
+    """Undo `encode`, any shape."""
     unit = np.float32(1 / MAP_KINDS[kind].units_per_value)
-    return np.multiply(codes, unit, out, dtype=np.float32)
+    return np.multiply(codes, unit, dtype=np.float32)
 
 
 ARTIFACT = "edges"
 VERSION = 1
 RULE = "extract_edges"
 # Clips skip maps. In chunks smaller than a map, the skipped ones need not be unpacked.
-CHUNK_VALUES = 2**15
+CHUNK_VALUES = 2**14
 
 EDGE_INDEX_SCHEMA = schema(video_id=str, shard=int, num_frames=int, first_frame=int, mean=Float32)
 
@@ -215,20 +215,36 @@ class EdgeStore(ShardReader):
         for key, place in self.index.items():
             self._first_values[key] = ends[place.shard]
             ends[place.shard] += place.num_rows * self._num_values(key)
+        self._fits_cache = ends.total() <= self._cache.limit_bytes
 
     def read(self, video_id: str, frame_indices: IntArray) -> MapArray:
         """Maps ``(T, C, H, W)`` of some frames, in the order asked; units as `MAP_KINDS` says."""
-        codes = self.codes(video_id, frame_indices)
+        codes = self.rows(video_id, self._map_rows(video_id, frame_indices))
         shape = (len(codes), MAP_KINDS[self.kind].num_channels, *self.sizes[video_id])
         return decode(np.array(codes).reshape(shape), self.kind)
 
-    def codes(self, video_id: str, frame_indices: IntArray) -> list[CodeArray]:
-        """`read` before `decode`, each map ``(C, H, W)`` on its own; not to be written to."""
+    def bands(
+        self, video_id: str, frame_indices: IntArray, top: int, height: int
+    ) -> Iterator[CodeArray]:
+        """Codes ``(C, height, W)`` of some frames' maps from pixel row `top` on; read-only."""
+        rows = self._map_rows(video_id, frame_indices)
+        if self._fits_cache or MAP_KINDS[self.kind].num_channels > 1:
+            yield from (codes[:, top : top + height] for codes in self.rows(video_id, rows))
+            return
+        # Unpacking takes most of the time, so the rest of each map stays packed.
+        shard, width = self.locate(video_id).shard, self.sizes[video_id][1]
+        for row in rows:
+            start = self._first_values[video_id] + row * self._num_values(video_id) + top * width
+            band = self.stored(shard, "values", start, start + height * width)
+            yield band.reshape(1, height, width)
+
+    def _map_rows(self, video_id: str, frame_indices: IntArray) -> list[int]:
+        """Positions of some frames' maps among those of the video."""
         self.locate(video_id)
         frames = checked_rows(frame_indices, self.num_frames[video_id], video_id)
         if len(frames) and frames.min() < self.first_frame:
             raise IndexError(f"{video_id}: maps begin at frame {self.first_frame}, found {frames}")
-        return self.rows(video_id, (frames - self.first_frame).tolist())
+        return [frame - self.first_frame for frame in frames.tolist()]
 
     def _read_run(self, video_id: str, run: IntArray) -> Iterable[CodeArray]:
         shard, shape = self.locate(video_id).shard, self.sizes[video_id]

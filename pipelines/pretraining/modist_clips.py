@@ -26,8 +26,8 @@ from torch.utils.data import Dataset
 from pipelines.clips.clip_dataset import ClipReader, Item, SampleKey
 from pipelines.clips.sampling import ClipFrames, clip_frames, last_start, random_starts
 from pipelines.clips.transforms import Crop, random_crop
-from pipelines.flow.edge_store import MAP_KINDS, EdgeStore, decode
-from pipelines.io.arrays import FloatArray, IntArray
+from pipelines.flow.edge_store import MAP_KINDS, CodeArray, EdgeStore
+from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.settings.clips import ClipConfig, Sampling
 from pipelines.settings.pretraining import BlurConfig, MotionClipConfig
@@ -37,6 +37,21 @@ from pipelines.video.ragged_store import RowCache
 
 # Of possible starts, kept per process: those of thousands of videos.
 CANDIDATES_MB = 16
+
+
+class MapScale(NamedTuple):
+    """Turns stored codes of motion maps into network input, on the training device.
+
+    Loaders hand over the codes, which take a quarter of the memory of float32.
+    """
+
+    units_per_value: float = 1.0  # as in `MapKind`
+    full_value: float = 1.0  # the value that becomes 1
+
+    def __call__(self, codes: torch.Tensor) -> torch.Tensor:
+        """Float32 of the same shape, in [0, 1], or in [-1, 1] for raw flow."""
+        values = codes.float() * (1 / self.units_per_value)
+        return values.mul_(1 / self.full_value).clamp_(-1, 1)
 
 
 class MotionReader:
@@ -55,9 +70,9 @@ class MotionReader:
     ) -> None:
         self.store, self.config, self._sampling = store, config, sampling
         self._candidates = RowCache(CANDIDATES_MB)
-        is_flow = store.kind == "raw-flow"
+        kind, is_flow = MAP_KINDS[store.kind], store.kind == "raw-flow"
         # Edges reach 10 and grey levels 255: both become 0 to 1.
-        self.scale = flow_scale_px if is_flow else MAP_KINDS[store.kind].limit
+        self.scale = MapScale(kind.units_per_value, flow_scale_px if is_flow else kind.limit)
 
     @property
     def num_channels(self) -> int:
@@ -66,10 +81,10 @@ class MotionReader:
     def check(self, num_frames: Iterable[tuple[str, int]]) -> None:
         """Check that videos have maps for so many stored frames, and that the crop fits."""
         for video_id, frames in num_frames:
-            if (found := self.store.num_frames[video_id]) != frames:
+            if (mapped_frames := self.store.num_frames[video_id]) != frames:
                 raise ContractError(
-                    f"{video_id} has {frames} stored frames, but motion maps for {found}; remake "
-                    "the older of both"
+                    f"{video_id} has {frames} stored frames, but motion maps for {mapped_frames}; "
+                    "remake the older of both"
                 )
             if min(size := self.store.sizes[video_id]) < self.config.crop_px:
                 raise ConfigError(
@@ -80,29 +95,27 @@ class MotionReader:
 
     def candidates(self, video_id: str) -> IntArray:
         """First frames of a video's clips that move enough."""
-        found = self._candidates.get(video_id)
-        if found is None:
+        starts = self._candidates.get(video_id)
+        if starts is None:
             means, first = self.store.means(video_id), self.store.first_frame
-            found = moving_starts(means, self._frames(video_id), first, self.config.threshold)
-            self._candidates.put(video_id, found)
-        return found
+            starts = moving_starts(means, self._frames(video_id), first, self.config.threshold)
+            self._candidates.put(video_id, starts)
+        return starts
 
-    def read(self, video_id: str, starts: IntArray, crops: Sequence[Crop]) -> FloatArray:
-        """R clips that begin at `starts`, one crop each.
+    def read(self, video_id: str, starts: IntArray, crops: Sequence[Crop]) -> CodeArray:
+        """Codes ``(R, C, T, S, S)`` of R clips that begin at `starts`, one crop each.
 
-        Shape ``(R, C, T, S, S)``, in [0, 1], or in [-1, 1] for raw flow.
+        `scale` turns them into network input.
         """
         first, video_frames = self.store.first_frame, self.store.num_frames[video_id]
         frames, side = self._frames(video_id), self.config.crop_px
         shape = len(crops), self.num_channels, self.config.num_frames, side, side
-        clips = np.empty(shape, np.float32)
+        clips = np.empty(shape, MAP_KINDS[self.store.kind].dtype)
         for clip, start, crop in zip(clips, starts.tolist(), crops, strict=True):
-            codes = self.store.codes(video_id, motion_indices(start, frames, first, video_frames))
-            rows, columns = slice(crop.top, crop.top + side), slice(crop.left, crop.left + side)
-            for time, code in enumerate(codes):
-                decode(code[:, rows, columns], self.store.kind, out=clip[:, time])
-        clips *= np.float32(1 / self.scale)
-        return np.clip(clips, -1, 1, out=clips)
+            indices = motion_indices(start, frames, first, video_frames)
+            for time, band in enumerate(self.store.bands(video_id, indices, crop.top, side)):
+                clip[:, time] = band[..., crop.left : crop.left + side]
+        return clips
 
     def _frames(self, video_id: str) -> ClipFrames:
         """The frames of a clip of a video, of those that have a map."""
@@ -134,10 +147,10 @@ def moving_starts(
     paper's 0.02 is read on the scale of edges from 0 to 10, the range that it clamps them to.
     """
     strengths = clip_means(means, frames)
-    chosen = np.flatnonzero(strengths > threshold) if threshold else np.arange(len(strengths))
-    if not len(chosen):
-        chosen = np.array([strengths.argmax()])
-    return chosen.astype(np.int64) + first_frame
+    starts = np.flatnonzero(strengths > threshold) if threshold else np.arange(len(strengths))
+    if not len(starts):
+        starts = np.array([strengths.argmax()])
+    return starts.astype(np.int64) + first_frame
 
 
 def synchronous_starts(
@@ -170,7 +183,7 @@ def _pick(rng: np.random.Generator, candidates: IntArray) -> IntArray:
 #
 # An item is a dict with ``video_id`` (text), ``index`` and ``seed`` (of its `SampleKey`), ``rgb``
 # ``(2, 3, T, S, S)`` uint8, query then key, cut, blurred and mirrored but not normalised, and their
-# ``first_frame`` ``(2,)``; with motion also ``motion`` ``(2, C, U, S', S')`` float32 and
+# ``first_frame`` ``(2,)``; with motion also ``motion`` ``(2, C, U, S', S')`` as stored codes and
 # ``motion_first_frame`` ``(2,)``.
 #
 # The RGB clips of a sample are the same with and without motion while the pairing is jittered, so
@@ -243,16 +256,16 @@ class QueryKeyDataset(Dataset[Item]):
     def _rgb(self, video_id: str, starts: IntArray, key: SampleKey) -> NDArray[np.uint8]:
         """Clips ``(2, 3, T, S, S)``; one read for both."""
         config, video_frames = self._config, self._frames.num_frames[video_id]
-        chosen, size = self._clip_frames(video_id), self._frames.sizes[video_id]
-        indices = [chosen.indices(start, video_frames) for start in starts.tolist()]
+        spacing, size = self._clip_frames(video_id), self._frames.sizes[video_id]
+        indices = [spacing.indices(start, video_frames) for start in starts.tolist()]
         frames = self._frames.pictures(video_id, np.concatenate(indices))
-        rng, blurs, clips = _stream(key, WINDOWS), _stream(key, BLURS), []
-        for first in range(0, len(frames), config.num_frames):
+        rng, blurs, side = _stream(key, WINDOWS), _stream(key, BLURS), config.crop_px
+        clips = np.empty((NUM_CLIPS, 3, config.num_frames, side, side), np.uint8)
+        for clip, first in zip(clips, range(0, len(frames), config.num_frames), strict=True):
             window = random_window(rng, size, self._area, self._ratio, config.horizontal_flip)
             deviation = 0.0 if self._blur is None else random_deviation(blurs, self._blur)
-            clip = frames[first : first + config.num_frames]
-            clips.append(resized_crop(clip, window, config.crop_px, deviation))
-        return np.stack(clips)
+            resized_crop(frames[first : first + config.num_frames], window, side, deviation, clip)
+        return clips
 
 
 def _stream(key: SampleKey, number: int) -> np.random.Generator:
@@ -317,6 +330,7 @@ def resized_crop(
     window: Window,
     side: int,
     deviation: float = 0.0,
+    out: NDArray[np.uint8] | None = None,
 ) -> NDArray[np.uint8]:
     """Cut a window, resize it to a square, blur it, and mirror it if it says so.
 
@@ -324,21 +338,23 @@ def resized_crop(
     reaches three deviations, px of the result; beyond the border a frame is mirrored without
     repeating the border pixel.
 
-    T frames ``(H, W, 3)`` become ``(3, T, side, side)``.
+    T frames ``(H, W, 3)`` become ``(3, T, side, side)``, written into `out` if it is given.
     """
     down, right = window.top + window.height, window.left + window.width
-    cuts = (frame[window.top : down, window.left : right] for frame in frames)
-    pictures = [resized(cut, side, side) for cut in cuts]
-    if deviation:
-        kernel = 2 * math.ceil(KERNEL_REACH * deviation) + 1
-        for picture in pictures:
+    clip = np.empty((3, len(frames), side, side), np.uint8) if out is None else out
+    kernel = 2 * math.ceil(KERNEL_REACH * deviation) + 1
+    # One frame at a time, so that it stays in the processor's cache.
+    for time, frame in enumerate(frames):
+        picture = resized(frame[window.top : down, window.left : right], side, side)
+        if deviation:
             cv2.GaussianBlur(
                 picture, (kernel, kernel), deviation, picture, borderType=cv2.BORDER_REFLECT_101
             )
-    # numpy takes channels apart, and mirrors them, far more slowly.
-    planes = np.concatenate(cv2.split(np.concatenate(pictures)))
-    mirrored = cv2.flip(planes, 1) if window.is_flipped else planes
-    return np.asarray(mirrored, np.uint8).reshape(3, -1, side, side)
+        # NumPy separates and mirrors channels far more slowly.
+        planes = cv2.split(picture, list(clip[:, time]))
+        for plane in planes if window.is_flipped else ():
+            cv2.flip(plane, 1, plane)
+    return clip
 
 
 def _middle(size: tuple[int, int], ratio: tuple[float, float]) -> Window:

@@ -23,7 +23,7 @@ from pipelines.pretraining.method import (
     part_seed,
     pretrain,
 )
-from pipelines.pretraining.modist_clips import NUM_CLIPS, MotionReader, QueryKeyDataset
+from pipelines.pretraining.modist_clips import NUM_CLIPS, MapScale, MotionReader, QueryKeyDataset
 from pipelines.pretraining.momentum_contrast import (
     Embedder,
     Embeddings,
@@ -45,6 +45,7 @@ from pipelines.video.frame_store import FrameStore
 
 # Index of a video that is in no memory.
 NO_VIDEO = -2
+UNSCALED = MapScale()
 # What is drawn at random beside the visual backbone.
 VISUAL_PROJECTION, MOTION_BACKBONE, MOTION_PROJECTION = range(1, 4)
 
@@ -88,13 +89,14 @@ class MotionDistillation(Task):
         motion: Embedder | None,
         options: ModistOptions,
         clips: ClipConfig,
+        map_scale: MapScale = UNSCALED,
     ) -> None:
         """Wrap the pathways; the visual one is on the backbone of the published model."""
         super().__init__()
         self.model = model
         self.visual = Pathway(visual, options.queue_size)
         self.motion = None if motion is None else Pathway(motion, options.queue_size)
-        self.options, self.clips = options, clips
+        self.options, self.clips, self._map_scale = options, clips, map_scale
         self.has_own_norm_groups = options.num_groups > 1
         self._waiting: list[tuple[Pathway, Tensor, Tensor]] = []
 
@@ -104,9 +106,9 @@ class MotionDistillation(Task):
         motion = None
         if self.motion is not None:
             motion = self._embed(self.motion, self._maps(batch), batch)
-        chosen = self.options
-        logits = contrast_logits(visual, chosen.temperature)
-        terms = modist_terms(visual, motion, chosen.temperature, chosen.terms, chosen.negatives)
+        options = self.options
+        logits = contrast_logits(visual, options.temperature)
+        terms = modist_terms(visual, motion, options.temperature, options.terms, options.negatives)
         return {
             "loss": torch.stack(list(terms.values())).sum(),
             **terms,
@@ -117,8 +119,8 @@ class MotionDistillation(Task):
     def score(self, batch: Batch) -> Tensor:
         """1 for a video whose visual key is nearer than every row of the memory, else 0."""
         nowhere = torch.full_like(batch["index"], NO_VIDEO)
-        found = self.visual.embed(self._rgb(batch), nowhere, 1, None)
-        logits = contrast_logits(found, self.options.temperature)
+        embeddings = self.visual.embed(self._rgb(batch), nowhere, 1, None)
+        logits = contrast_logits(embeddings, self.options.temperature)
         return (logits.argmax(dim=1) == 0).float()
 
     def after_step(self) -> None:
@@ -137,9 +139,9 @@ class MotionDistillation(Task):
             seeds = gather_rows(batch["seed"])
             generator = torch.Generator().manual_seed(int(seeds[0]))
             order = torch.randperm(len(seeds), generator=generator).to(clips.device)
-        found = pathway.embed(clips, batch["index"], num_groups, order)
-        self._waiting.append((pathway, found.key, batch["index"]))
-        return found
+        embeddings = pathway.embed(clips, batch["index"], num_groups, order)
+        self._waiting.append((pathway, embeddings.key, batch["index"]))
+        return embeddings
 
     def _rgb(self, batch: Batch) -> Tensor:
         """Network input ``(B, 2, 3, T, S, S)``, varied while training."""
@@ -149,7 +151,7 @@ class MotionDistillation(Task):
 
     def _maps(self, batch: Batch) -> Tensor:
         """Network input ``(B, 2, C, T, S, S)``."""
-        clips: Tensor = batch["motion"]
+        clips = self._map_scale(batch["motion"])
         copies = self.options.motion.copies if self.options.motion else 1
         return clips if copies == 1 else clips.expand(-1, -1, copies, -1, -1, -1)
 
@@ -241,7 +243,8 @@ def _task(
         shape = options.motion.clips
         network.check_clip(shape.num_frames, shape.crop_px, shape.crop_px)
         motion = Embedder(network, options.embedding_dim, part_seed(context, MOTION_PROJECTION))
-    return MotionDistillation(model, visual, motion, options, context.clips)
+    map_scale = UNSCALED if reader is None else reader.scale
+    return MotionDistillation(model, visual, motion, options, context.clips, map_scale)
 
 
 def take_subset(videos: Sequence[str], subset: SourceSubset | None) -> list[str]:

@@ -55,6 +55,11 @@ def motion_config() -> MotionClipConfig:
     return MotionClipConfig(num_frames=6, stride=2, crop_px=12, threshold=2.99, pairing="jittered")
 
 
+def network_input(reader: MotionReader, video_id: str, starts: list[int]) -> np.ndarray:
+    codes = reader.read(video_id, np.array(starts), CROPS[: len(starts)])
+    return reader.scale(torch.from_numpy(codes)).numpy()
+
+
 @pytest.mark.parametrize(
     ("kind", "channels", "scale", "sign"),
     [("edges", 1, 10, 1), ("frame-difference", 1, 255, 1), ("raw-flow", 2, 5, -1)],
@@ -65,7 +70,7 @@ def test_every_kind_of_map_is_read_on_its_own_scale(
     store = write_maps(tmp_path / "maps.h5", kind)
     reader = MotionReader(store, motion_config, flow_scale_px=5.0)
 
-    clips = reader.read("long", np.array([2, 19]), CROPS)
+    clips = network_input(reader, "long", [2, 19])
 
     assert clips.shape == (2, channels, 6, 12, 12)
     assert clips.dtype == np.float32
@@ -84,12 +89,27 @@ def test_the_crop_is_cut_out_of_the_map(tmp_path, motion_config):
         writer.add("a", 10.0, [np.concatenate([values, -values])] * 9)
     reader = MotionReader(EdgeStore([tmp_path / "maps.h5"]), motion_config, 10.0)
 
-    clips = reader.read("a", np.array([2, 2]), CROPS)
+    clips = network_input(reader, "a", [2, 2])
 
     for clip, crop in zip(clips, CROPS, strict=True):
         expected = values[0, crop.top : crop.top + 12, crop.left : crop.left + 12] / 10
         np.testing.assert_allclose(clip[0, 3], expected, rtol=1e-6)
         np.testing.assert_allclose(clip[1, 3], -expected, rtol=1e-6)
+
+
+@pytest.mark.parametrize("cache_mb", [0, 1])
+def test_crops_of_edges_are_the_same_with_and_without_a_cache(tmp_path, motion_config, cache_mb):
+    rng, path = np.random.default_rng(0), tmp_path / "maps.h5"
+    codes = rng.integers(0, 256, (2, 12, 1, *MAP_SIZE), np.uint8)
+    with EdgeShardWriter(path, EdgeSettings("edges", GAP, "", "", MAP_SIZE), {}) as writer:
+        for name, video in zip("ab", codes, strict=True):
+            writer.add(name, 10.0, video / np.float32(25.5))
+    reader = MotionReader(EdgeStore([path], cache_mb), motion_config, 10.0)
+
+    clips = reader.read("b", np.array([GAP, GAP + 1]), CROPS)
+
+    np.testing.assert_array_equal(clips[0, 0], codes[1, 0::2, 0, :12, :12])
+    np.testing.assert_array_equal(clips[1, 0], codes[1, 1::2, 0, 2:, 6:])
 
 
 def test_candidates_move_enough_and_a_still_video_keeps_its_best(maps, motion_config):
@@ -99,7 +119,7 @@ def test_candidates_move_enough_and_a_still_video_keeps_its_best(maps, motion_co
     assert reader.candidates("long").tolist() == list(range(7, 20))
     # Eight maps, frames 2 to 9, for a span of eleven: one looping clip.
     assert reader.candidates("exact").tolist() == [2]
-    clip = reader.read("exact", np.array([2]), CROPS[:1])
+    clip = network_input(reader, "exact", [2])
     np.testing.assert_allclose(clip[0, 0, :, 0, 0] * 40, [2, 4, 6, 8, 2, 4], atol=0.1)
 
 
@@ -205,7 +225,7 @@ def frame_numbers(rgb: torch.Tensor) -> np.ndarray:
 
 def map_numbers(motion: torch.Tensor) -> np.ndarray:
     """The map of frame t is t / 4 edges: (R, T)."""
-    return (motion.mean(dim=(1, 3, 4)) * 40).round().int().numpy()
+    return (motion.float().mean(dim=(1, 3, 4)) / 25.5 * 4).round().int().numpy()
 
 
 def test_item_holds_query_and_key_of_both_modalities(stores, config, maps, motion_config):
@@ -216,6 +236,7 @@ def test_item_holds_query_and_key_of_both_modalities(stores, config, maps, motio
     assert item["rgb"].shape == (2, 3, 4, 12, 12)
     assert item["rgb"].dtype == torch.uint8
     assert item["motion"].shape == (2, 1, 6, 12, 12)
+    assert item["motion"].dtype == torch.uint8
     numbers, moving = frame_numbers(item["rgb"]), map_numbers(item["motion"])
     np.testing.assert_array_equal(numbers[:, 0], item["first_frame"])
     np.testing.assert_array_equal(np.diff(numbers, axis=1), 3)

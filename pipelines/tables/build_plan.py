@@ -2,7 +2,7 @@
 
 import csv
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
@@ -16,7 +16,7 @@ from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import FLOW_NETWORKS
 from pipelines.settings.training import RecipeConfig
-from pipelines.settings.values import Config, short_side_size
+from pipelines.settings.values import Config, Size, short_side_size
 
 # What jobs cost: their work, counted in the videos of manifests, at speeds that were measured.
 #
@@ -24,6 +24,8 @@ from pipelines.settings.values import Config, short_side_size
 # - A megapixel (MP) is 10^6 px of one frame: of the source in decoding, of a stored frame in frames
 #   and flow, of the crop in everything that networks see.
 # - Every video of a split is counted, held-out ones too: they are scored as the others are trained.
+# - Loading is the time of the cores that cut clips from stored frames, flow and motion maps. It is
+#   counted apart from the network's time, since it is spent on cores even where there is a GPU.
 # - Start-up of jobs, validation between epochs and waiting for disks are not counted.
 # - `measured_throughputs.csv` says how much of a unit one hour of one device gets done, or how many
 #   bytes a unit takes on disk, and where and when that was measured. Rows are added, for other
@@ -47,14 +49,48 @@ COLUMNS = (
     "artifact",
     "disk_gb",
     "remark",
+    "loading_hours",
 )
-SUMS = ["cpu_hours", "gpu_hours", "disk_gb"]
+SUMS = ["cpu_hours", "gpu_hours", "disk_gb", "loading_hours"]
 # Of a film, annotated.
 AVA_SECONDS = 897
 # Whose speed on a GPU was measured: others are as much slower as they have more operations.
 KNOWN_ON_GPU = "r2plus1d-18"
 # Going through the distances of K-means takes as long as so many columns of features.
 PAIR_COLUMNS = 200
+
+
+class TypicalVideo(NamedTuple):
+    """Stands in for the videos of a dataset that has not been probed."""
+
+    num_frames: int
+    fps: float
+    height: int
+    width: int
+
+    @property
+    def duration_seconds(self) -> float:
+        return self.num_frames / self.fps
+
+    def __str__(self) -> str:
+        length = f"{self.duration_seconds:.0f} s" if self.num_frames > 1 else "one picture"
+        return f"{length} of {self.width} x {self.height} px"
+
+
+# By adapter. Kinetics has the size to which it is usually converted.
+TYPICAL_VIDEOS = {
+    "ucf101": TypicalVideo(180, 25.0, 240, 320),
+    "hmdb51": TypicalVideo(95, 30.0, 240, 320),
+    "kinetics": TypicalVideo(300, 30.0, 256, 340),
+    "ssv2": TypicalVideo(48, 12.0, 240, 427),
+    "ava": TypicalVideo(27_000, 30.0, 480, 640),
+    "images": TypicalVideo(1, 1.0, 375, 500),
+    "demo": TypicalVideo(50, 25.0, 120, 160),
+    "ava_demo": TypicalVideo(72, 12.0, 80, 128),
+}
+# For the user's own folders, and for Kinetics' validation part, which is read as one.
+OTHER_VIDEO = TYPICAL_VIDEOS["kinetics"]
+AnyVideo = ProbedVideo | TypicalVideo
 
 
 class Videos(Config):
@@ -64,6 +100,9 @@ class Videos(Config):
     split: str = ""
     roles: tuple[str, ...] = ()
     percent: int = 100
+    # These two are known before any file is probed; only `price` reads them.
+    num_videos: int = 0
+    adapter: str = ""
 
     def named(self) -> str:
         """As in a target's source, such as "kinetics400.all@57%"."""
@@ -77,6 +116,9 @@ class Videos(Config):
             offered = [video for video in offered if video.roles.get(self.split) in self.roles]
         return videos_in_share(offered, self.percent)
 
+    def typical(self) -> TypicalVideo:
+        return TYPICAL_VIDEOS.get(self.adapter, OTHER_VIDEO)
+
 
 class Volume(NamedTuple):
     """An amount of work, and what it leaves on disk."""
@@ -88,6 +130,21 @@ class Volume(NamedTuple):
     size: tuple[str, str] | None  # (work, variant) of its measured size; None where it is small
     num_kept: float
     is_on_gpu: bool = True  # whether a GPU can do it
+    loaded_mp: tuple[tuple[str, float], ...] = ()  # (store, MP that loaders read from it)
+
+
+class Loading(Config):
+    """What loaders read of a video each time that a network sees it."""
+
+    store: str  # "frames", "flow" or "motion maps"
+    size: Size  # as stored
+    num_frames: int
+
+    def megapixels(self, videos: Sequence[AnyVideo], num_visits: int) -> tuple[str, float]:
+        # A sample is enough for the mean shape.
+        sample = videos[:: max(1, len(videos) // 100)]
+        frame_mp = sum(_frame_mp(video, self.size) for video in sample) / max(1, len(sample))
+        return self.store, num_visits * self.num_frames * frame_mp
 
 
 class Task(Config, tag=True):
@@ -99,7 +156,7 @@ class Decoding(Task):
 
     frames: FramesConfig
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         seen = sum(video.num_frames * video.height * video.width for video in videos) / 1e6
         kept = _stored_mp(videos, self.frames)
         speeds = (("decode", ""),)
@@ -113,7 +170,7 @@ class FlowExtraction(Task):
     method: str
     artifact: str = "flow"
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         amount = _stored_mp(videos, self.frames)
         speeds = (("flow", self.method),)
         is_on_gpu = self.artifact != "flow" and self.method in FLOW_NETWORKS
@@ -127,7 +184,7 @@ class Tracking(Task):
     max_height_px: int | None
     num_videos: int | None = None
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         amount = 0.0
         for video in videos:
             scale = min(1.0, (self.max_height_px or video.height) / video.height)
@@ -143,7 +200,7 @@ class PeopleDetection(Task):
     detector: str
     every_frames: int
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         amount = sum(math.ceil(video.num_frames / self.every_frames) for video in videos)
         speeds = (("people", self.detector),)
         return Volume(amount, "frames", speeds, "boxes", None, 0, False)
@@ -157,7 +214,7 @@ class Clustering(Task):
     num_iterations: int
     times: int
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         # An iteration, the fit's distances and the clusters at the end each compare all with all.
         passes = self.times * (self.num_iterations + 2)
         pairs = passes * len(videos) * self.num_clusters
@@ -184,8 +241,9 @@ class Training(Task):
     tera_operations: float | None = None
     clips_per_video: int | None = None
     has_key_frames: bool = False
+    loading: tuple[Loading, ...] = ()
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         recipe, steps = self.recipe, self.recipe.schedule.length
         num_samples = len(videos)
         if self.has_key_frames:
@@ -194,13 +252,18 @@ class Training(Task):
             steps *= math.ceil(num_samples / recipe.videos_per_step)
         clips_per_video = self.clips_per_video or recipe.clips_per_video
         num_clips, size = steps * recipe.videos_per_step * clips_per_video, self.backbone
+        loaded = tuple(
+            part.megapixels(videos, steps * recipe.videos_per_step) for part in self.loading
+        )
         if self.tera_operations is not None:
-            # The way back takes twice as many operations.
-            return _operations(3 * num_clips * self.tera_operations, "model", ("model", size), 1)
+            # The backward pass takes twice as many operations as the forward pass.
+            volume = _operations(3 * num_clips * self.tera_operations, "model", ("model", size), 1)
+            return volume._replace(loaded_mp=loaded)
         learning = "train" if recipe.precision == "float32" else f"train {recipe.precision}"
         speeds = [(learning, self.backbone), *[("evaluate", self.backbone)] * self.has_teacher]
         amount = num_clips * _clip_mp(self.clips)
-        return Volume(amount, "MP of clips", tuple(speeds), "model", ("model", size), 1)
+        volume = Volume(amount, "MP of clips", tuple(speeds), "model", ("model", size), 1)
+        return volume._replace(loaded_mp=loaded)
 
 
 class Testing(Task):
@@ -210,13 +273,16 @@ class Testing(Task):
     clips: ClipConfig
     num_clips: int
     tera_operations: float | None = None
+    loading: tuple[Loading, ...] = ()
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
+        loaded = tuple(part.megapixels(videos, len(videos)) for part in self.loading)
         if self.tera_operations is not None:
             operations = len(videos) * self.num_clips * self.tera_operations
-            return _operations(operations, "predictions")
+            return _operations(operations, "predictions")._replace(loaded_mp=loaded)
         amount = len(videos) * self.num_clips * _clip_mp(self.clips)
-        return Volume(amount, "MP of clips", (("evaluate", self.backbone),), "predictions", None, 0)
+        speeds = (("evaluate", self.backbone),)
+        return Volume(amount, "MP of clips", speeds, "predictions", None, 0, loaded_mp=loaded)
 
 
 class FeatureExtraction(Task):
@@ -227,14 +293,16 @@ class FeatureExtraction(Task):
     step: int | None
     frames: FramesConfig
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         span = (self.clips.num_frames - 1) * self.clips.stride + 1
         step = self.step or span
         spare = (max(0, stored_frames(video, self.frames) - span) for video in videos)
         num_clips = sum(frames // step + 1 for frames in spare)
         speeds = (("evaluate", self.backbone),)
         amount = num_clips * _clip_mp(self.clips)
-        return Volume(amount, "MP of clips", speeds, "features", ("feature", ""), num_clips)
+        volume = Volume(amount, "MP of clips", speeds, "features", ("feature", ""), num_clips)
+        # Frames and flow load equally fast.
+        return volume._replace(loaded_mp=(("frames", _stored_mp(videos, self.frames)),))
 
 
 class Encoding(Task):
@@ -243,7 +311,7 @@ class Encoding(Task):
     encoder: str
     tera_operations: float | None
 
-    def volume(self, videos: Sequence[ProbedVideo]) -> Volume:
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         if self.tera_operations is None:
             speeds = (("encode", self.encoder),)
             return Volume(0, "10^12 operations", speeds, "features", None, 0)
@@ -288,7 +356,35 @@ def datasets_of(jobs: Iterable[Jobs]) -> list[str]:
 
 def estimate(jobs: Iterable[Jobs], manifests: Manifests, measured: Measured) -> pd.DataFrame:
     """One line for each group of jobs; a cell is empty where nothing was measured."""
-    return pd.DataFrame([_line(group, manifests, measured) for group in jobs], columns=COLUMNS)
+    return _estimate(jobs, lambda part: part.chosen(manifests), measured)
+
+
+def _estimate(
+    jobs: Iterable[Jobs], videos_of: Callable[[Videos], Sequence[AnyVideo]], measured: Measured
+) -> pd.DataFrame:
+    lines = [
+        _line(group, [video for part in group.videos for video in videos_of(part)], measured)
+        for group in jobs
+    ]
+    return pd.DataFrame(lines, columns=COLUMNS)
+
+
+def price(jobs: Sequence[Jobs]) -> str:
+    """Say what some jobs cost, without reading any file: every video counts as a typical one.
+
+    The text is empty if the work of none of the jobs can be estimated.
+    """
+    table = _estimate(jobs, lambda part: [part.typical()] * part.num_videos, measured_throughputs())
+    if table["amount"].isna().all():
+        return ""
+    datasets: dict[TypicalVideo, set[str]] = {}
+    for part in (part for group in jobs for part in group.videos):
+        datasets.setdefault(part.typical(), set()).add(part.dataset)
+    assumed = "; ".join(f"{video} in {', '.join(sorted(datasets[video]))}" for video in datasets)
+    return (
+        f"These jobs take about {Total.of(table)}. The videos have not been opened, so this "
+        f"assumes typical ones: {assumed}."
+    )
 
 
 def with_sums(table: pd.DataFrame) -> pd.DataFrame:
@@ -305,30 +401,54 @@ def speed_of(measured: Measured, work: str, variant: str, device: str) -> float 
         return measured.get((work, variant, device))
     operations = [measured.get(("operations", name, "any")) for name in (variant, KNOWN_ON_GPU)]
     learning = "train" if work == "evaluate" else work
-    known = measured.get((learning, KNOWN_ON_GPU, "gpu"))
-    if known is None or operations[0] is None or operations[1] is None:
+    reference = measured.get((learning, KNOWN_ON_GPU, "gpu"))
+    if reference is None or operations[0] is None or operations[1] is None:
         return None
-    # The way back takes twice as many operations.
-    return known * operations[1] / operations[0] * (3 if work == "evaluate" else 1)
+    # The backward pass takes twice as many operations as the forward pass.
+    return reference * operations[1] / operations[0] * (3 if work == "evaluate" else 1)
+
+
+class Total(NamedTuple):
+    """The sums of an estimate when a GPU does what it can, and cores do the rest."""
+
+    gpu_hours: float
+    cpu_hours: float  # without loading
+    loading_hours: float
+    disk_gb: float
+    unmeasured: tuple[str, ...]  # rules whose speed is not known on any device
+
+    @classmethod
+    def of(cls, table: pd.DataFrame) -> "Total":
+        on_core = table[table["gpu_hours"].isna()]
+        unmeasured = on_core[on_core["cpu_hours"].isna() & on_core["amount"].notna()]
+        return cls(
+            table["gpu_hours"].sum(),
+            on_core["cpu_hours"].sum(),
+            table["loading_hours"].sum(),
+            table["disk_gb"].sum(),
+            tuple(unmeasured["stage"].unique()),
+        )
+
+    def __str__(self) -> str:
+        cores = _duration(self.cpu_hours + self.loading_hours, "core")
+        is_large = self.disk_gb >= 1000
+        disk = f"{_figure(self.disk_gb / 1000)} TB" if is_large else f"{_figure(self.disk_gb)} GB"
+        missing = f", not counting {', '.join(self.unmeasured)}" if self.unmeasured else ""
+        return (
+            f"{_duration(self.gpu_hours, 'GPU')}, {cores} (loading clips: "
+            f"{_duration(self.loading_hours, 'core')}) and {disk} of disk space{missing}"
+        )
 
 
 def total_of(paper: str, tables: Sequence[str], table: pd.DataFrame) -> dict[str, object]:
-    """One line for all of a paper's tables: what a GPU can do on a GPU, the rest on a core."""
-    on_core = table["gpu_hours"].isna()
-    hours = {"cpu": table["cpu_hours"][on_core].sum(), "gpu": table["gpu_hours"].sum()}
-    days = " and ".join(
-        f"{_rounded(hours[device] / 24):g} days on one {name}"
-        for device, name in (("gpu", "GPU"), ("cpu", "core"))
-    )
-    unknown = table[on_core & table["cpu_hours"].isna() & table["amount"].notna()]["stage"].unique()
-    missing = f"; without {', '.join(unknown)}" if len(unknown) else ""
+    """One line for all of a paper's tables."""
+    total = Total.of(table)
     return {
         "stage": paper,
         "rows": " ".join(tables),
         "jobs": table["jobs"].sum(),
-        **{f"{device}_hours": _rounded(value) for device, value in hours.items()},
-        "disk_gb": _rounded(table["disk_gb"].sum()),
-        "remark": f"all its tables: {days}{missing}",
+        **{name: _rounded(getattr(total, name)) for name in SUMS},
+        "remark": f"all its tables: {total}",
     }
 
 
@@ -337,26 +457,28 @@ def seconds_per_job(table: pd.DataFrame, device: str) -> dict[str, float]:
 
     For the device "gpu" a rule that was measured on a CPU alone has the CPU's.
     """
-    known = table[table["amount"].notna()]
-    hours = known[f"{device}_hours"].fillna(known["cpu_hours"]).fillna(0.0)
-    sums = known.assign(hours=hours).groupby("stage")[["hours", "jobs"]].sum()
+    estimated = table[table["amount"].notna()]
+    hours = estimated[f"{device}_hours"].fillna(estimated["cpu_hours"]).fillna(0.0)
+    sums = estimated.assign(hours=hours).groupby("stage")[["hours", "jobs"]].sum()
     return {str(rule): 3600 * row["hours"] / row["jobs"] for rule, row in sums.iterrows()}
 
 
-def stored_frames(video: ProbedVideo, frames: FramesConfig) -> int:
+def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:
     """Frames that are kept of a video: every so many-th, up to a number."""
     step = 1 if frames.target_fps is None else max(1, round(video.fps / frames.target_fps))
     count = math.ceil(video.num_frames / step)
     return count if frames.max_frames is None else min(count, frames.max_frames)
 
 
-def _stored_mp(videos: Iterable[ProbedVideo], frames: FramesConfig) -> float:
+def _stored_mp(videos: Iterable[AnyVideo], frames: FramesConfig) -> float:
     """Megapixels of all stored frames."""
-    amount, size = 0.0, frames.size
-    for video in videos:
-        own = short_side_size(video.height, video.width, size) if isinstance(size, int) else size
-        amount += stored_frames(video, frames) * (math.prod(own) / 1e6)
-    return amount
+    return sum(stored_frames(video, frames) * _frame_mp(video, frames.size) for video in videos)
+
+
+def _frame_mp(video: AnyVideo, size: Size) -> float:
+    """Megapixels of one stored frame."""
+    sides = short_side_size(video.height, video.width, size) if isinstance(size, int) else size
+    return math.prod(sides) / 1e6
 
 
 def _operations(
@@ -370,53 +492,70 @@ def _clip_mp(clips: ClipConfig) -> float:
     return clips.num_frames * clips.crop_px**2 / 1e6
 
 
-def _line(jobs: Jobs, manifests: Manifests, measured: Measured) -> dict[str, object]:
+def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[str, object]:
     """A line of the table, with the reason for every empty cell."""
     line = {"stage": jobs.rule, "rows": " ".join(jobs.rows), "jobs": jobs.num_jobs}
     if jobs.work is None:
         return {**line, "remark": "time and disk not estimated"}
-    found = jobs.work.volume([video for part in jobs.videos for video in part.chosen(manifests)])
-    amount, remarks = jobs.repeats * found.amount, []
+    volume = jobs.work.volume(videos)
+    amount, remarks = jobs.repeats * volume.amount, []
     hours: dict[str, float] = {}
     for device in ("cpu", "gpu"):
-        speeds = [speed_of(measured, *speed, device) for speed in found.speeds]
+        speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
         if None not in speeds:
             hours[device] = sum(amount / speed for speed in speeds if speed)
-    names = " and ".join(" ".join(speed).strip() for speed in found.speeds)
-    if "gpu" in hours and any((*speed, "gpu") not in measured for speed in found.speeds):
+    names = " and ".join(" ".join(speed).strip() for speed in volume.speeds)
+    if "gpu" in hours and any((*speed, "gpu") not in measured for speed in volume.speeds):
         remarks.append(f"gpu_hours by the operations of {names}")
     if "cpu" not in hours:
         remarks.append(f"{names} not measured on a CPU")
-    if found.is_on_gpu and "gpu" not in hours:
+    if volume.is_on_gpu and "gpu" not in hours:
         remarks.append(f"{names} not measured on a GPU: cpu_hours are one core's")
-    size = measured.get((*found.size, "disk")) if found.size else None
-    if found.size and size is None:
-        remarks.append(f"size of {' '.join(found.size).strip()} not measured")
+    size = measured.get((*volume.size, "disk")) if volume.size else None
+    if volume.size and size is None:
+        remarks.append(f"size of {' '.join(volume.size).strip()} not measured")
+    loading = [
+        megapixels / speed
+        for store, megapixels in volume.loaded_mp
+        if (speed := measured.get(("load", store, "cpu")))
+    ]
     return {
         **line,
         "videos": "+".join(part.named() for part in jobs.videos),
         "amount": _rounded(amount),
-        "unit": found.unit,
+        "unit": volume.unit,
         **{f"{device}_hours": _rounded(value) for device, value in hours.items()},
-        "artifact": found.artifact,
-        "disk_gb": _rounded(jobs.repeats * found.num_kept * size / 1e9) if size else None,
+        "artifact": volume.artifact,
+        "disk_gb": _rounded(jobs.repeats * volume.num_kept * size / 1e9) if size else None,
         "remark": "; ".join(remarks),
+        "loading_hours": _rounded(jobs.repeats * sum(loading)) if loading else None,
     }
 
 
 def _gaps(table: pd.DataFrame) -> Iterator[str]:
     """What each sum lacks."""
-    for name, mark in zip(SUMS, ("on a CPU", "on a GPU", "size of"), strict=True):
+    for name, mark in ("cpu_hours", "on a CPU"), ("gpu_hours", "on a GPU"), ("disk_gb", "size of"):
         stages = table["stage"][table["remark"].str.contains(mark)].unique()
         if len(stages):
             yield f"{name} without {', '.join(stages)}, which was not measured"
-    if others := [*table["stage"][table["amount"].isna()].unique()]:
-        yield f"nothing of {', '.join(others)} but their jobs"
+    if not_estimated := [*table["stage"][table["amount"].isna()].unique()]:
+        yield f"nothing of {', '.join(not_estimated)} but their jobs"
 
 
 def _rounded(value: float) -> float:
     """Three digits: an estimate has no more."""
     return float(f"{value:.3g}")
+
+
+def _figure(value: float) -> str:
+    """Two digits, without an exponent."""
+    return f"{float(f'{value:.2g}'):,f}".rstrip("0").rstrip(".")
+
+
+def _duration(hours: float, device: str) -> str:
+    """Such as "3.5 GPU-hours" or "120 core-days"."""
+    amount, unit = (hours / 24, "days") if hours >= 48 else (hours, "hours")
+    return f"{_figure(amount)} {device}-{unit}"
 
 
 class Paper(Config):

@@ -73,7 +73,8 @@ def items():
 @benchmark(
     "MoDist's clips of a video at the paper's size",
     unit="videos/s",
-    peer="cv2.imdecode of as many frames (physical limit)",
+    peer="cv2.imdecode of its RGB frames alone",
+    target=0.1,
 )
 def query_and_key():
     recipe = preset_value("modist", "pretraining.modist", ModistRecipe)

@@ -167,6 +167,52 @@ def test_a_paper_takes_gpu_days_and_what_no_gpu_does():
     assert total["jobs"] == 3
 
 
+def test_loading_is_counted_apart_for_every_visit_of_a_video():
+    measured = MEASURED | {("load", "frames", "cpu"): 2.0, ("load", "motion maps", "cpu"): 8.0}
+    loading = costs.Loading("frames", (100, 200), 16), costs.Loading("motion maps", 120, 32)
+    works = TRAINING, replace(TRAINING, loading=loading)
+    jobs = [Jobs("pretrain", 2, work, (TRAIN,), repeats=2) for work in works]
+
+    table = estimate(jobs, {"mine": [video(n) for n in range(6)]}, measured)
+
+    # Two trainings of 4 epochs of 6 videos; maps have the videos' shape, 120 x 160 px.
+    hours = 2 * 4 * 6 * (16 * 0.02 / 2 + 32 * 0.0192 / 8)
+    assert table["loading_hours"][1] == pytest.approx(hours, rel=1e-2)
+    assert table["cpu_hours"][0] == table["cpu_hours"][1]
+    assert costs.total_of("Paper", [], table)["loading_hours"] == pytest.approx(hours, rel=1e-2)
+
+
+def test_the_price_needs_no_manifest_and_equals_the_plan_for_typical_videos():
+    source = Videos("big", "split1", ("train",), num_videos=2000, adapter="ucf101")
+    recipe = replace(RECIPE, schedule=ScheduleConfig(length=100_000))
+    loading = (costs.Loading("frames", FRAMES.size, 16),)
+    jobs = [
+        Jobs("decode_frames", 4, costs.Decoding(FRAMES), (source,)),
+        Jobs("finetune", 1, costs.Training("r3d-18", CLIPS, recipe, loading=loading), (source,)),
+        Jobs("index_frames", 1),
+    ]
+    probed = {"big": [video(n, num_frames=180, fps=25.0) for n in range(2000)]}
+
+    text = costs.price(jobs)
+
+    assert str(costs.Total.of(estimate(jobs, probed, costs.measured_throughputs()))) in text
+    assert "7 s of 320 x 240 px in big" in text
+    assert costs.price(jobs[-1:]) == costs.price([]) == ""
+
+
+@pytest.mark.parametrize(
+    ("total", "figures"),
+    [
+        ((2400, 24_000, 2400, 9940), ("100 GPU-days", "1,100 core-days", "9.9 TB")),
+        ((0, 0.5, 0.00012, 20), ("0 GPU-hours", "0.00012 core-hours", "20 GB")),
+    ],
+)
+def test_totals_have_two_digits_and_a_fitting_unit(total, figures):
+    text = str(costs.Total(*total, unmeasured=()))
+
+    assert all(figure in text for figure in figures)
+
+
 def test_people_are_looked_for_in_every_so_many_th_frame():
     videos = [video(0, num_frames=11), video(1, num_frames=10)]
 

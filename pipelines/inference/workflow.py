@@ -2,7 +2,6 @@
 
 import argparse
 import importlib.metadata
-import importlib.util
 import os
 import shlex
 import sys
@@ -102,14 +101,12 @@ def environment() -> dict[str, str]:
 
 
 def check_packages() -> None:
-    """Raise a ConfigError that says how to get what training needs, unless it is installed."""
-    if importlib.util.find_spec("snakemake") is None:
-        raise ConfigError(missing_packages(ModuleNotFoundError(name="snakemake")))
-    if unfit := unfit_packages():
+    """Raise a ConfigError if a package that every run needs has a version that does not work."""
+    if unfit := unfit_packages(has_extras=False):
         raise ConfigError(unfit)
 
 
-def unfit_packages() -> str:
+def unfit_packages(has_extras: bool = True) -> str:
     """Which packages are of a version that this does not work with, and what to do; "" if none.
 
     pip only warns where another program that is installed later brings an older one.
@@ -119,6 +116,8 @@ def unfit_packages() -> str:
     unfit = {}
     for line in importlib.metadata.requires(NAME) or ():
         wanted = Requirement(line)
+        if wanted.marker and not has_extras:
+            continue
         with suppress(importlib.metadata.PackageNotFoundError):
             version = importlib.metadata.version(wanted.name)
             if not wanted.specifier.contains(version, prereleases=True):
@@ -135,7 +134,10 @@ def missing_packages(error: ModuleNotFoundError) -> str:
     """What to do where a package is missing that `[train]` adds."""
     if str(error.name).startswith("pipelines"):
         raise error
-    return f"this needs {error.name}, which is not installed; {install_command()}"
+    return (
+        f"this needs {error.name}, which the small installation leaves out. For networks, "
+        f"published encoders, ONNX and the papers' tables (7 GB), {install_command()}"
+    )
 
 
 def install_command() -> str:

@@ -12,7 +12,10 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from pipelines.inference.model_folder import write_model
 from pipelines.io.provenance import NAME
+from tests.encoders import write_encoder
+from tests.unit.inference.conftest import build_parts
 from tests.workflow.workspace import CODE, REPOSITORY
 
 
@@ -97,20 +100,19 @@ def test_the_package_has_every_file(wheel, tmp_path):
         assert lacking == []
 
 
-def test_clips_become_a_model_that_fewer_packages_can_use(wheel, motion, make_video, tmp_path):
+def test_the_small_installation_trains_and_uses_a_model(wheel, motion, make_video, tmp_path):
     study = Path.cwd()
     for seed in range(4):
         part, label = ("train", "test")[seed % 2], ("hug & kiss", "kick")[seed // 2]
         make_video(study / f"Clips 1/{part}/{label}/{seed}.avi", num_frames=24, seed=seed)
+    write_encoder(study / "tiny", "dinov2")
+    (study / "config.yaml").write_text("presets: {cpu: {looks: tiny}}")
     core = environment(tmp_path / "core", wheel)
+    assert not (tmp_path / "core/borrowed/torch").exists()
 
-    refused = motion(core, "train", "Clips 1")
-    assert refused.returncode == 1
-    assert "[train] @ file:///" in refused.stdout
-
-    trained = motion(environment(tmp_path / "train", wheel, "train"), "train", "Clips 1")
+    trained = motion(core, "train", "Clips 1")
     assert trained.returncode == 0, trained.stdout
-    assert (study / "results/clips_1.html").exists()
+    assert "Motion and looks" in (study / "results/clips_1.html").read_text()
 
     predicted = motion(core, "predict", "results/clips_1_model", "Clips 1/test")
     assert predicted.returncode == 0, predicted.stdout
@@ -118,3 +120,13 @@ def test_clips_become_a_model_that_fewer_packages_can_use(wheel, motion, make_vi
     (study / "labels.csv").write_text("video,label\nClips 1/test/kick/3.avi,hug & kiss\n")
     labelled = motion(core, "label", "labels.csv", "--into", "Clips 1")
     assert labelled.returncode == 0, labelled.stdout
+
+    write_model(study / "network", *build_parts(), "")
+    refused = motion(core, "predict", "network", "Clips 1/test")
+    assert refused.returncode == 1
+    assert "[train] @ file:///" in refused.stdout
+
+    predicted = motion(
+        environment(tmp_path / "all", wheel, "train"), "predict", "network", "Clips 1"
+    )
+    assert predicted.returncode == 0, predicted.stdout

@@ -65,14 +65,14 @@ def main(args: ClassifyVectors) -> None:
         for part in stream_vectors(args.vectors, kind)
         for key, vector in zip(part.video_ids, part.vectors, strict=True)
     }
-    chosen = scored_videos(videos, args.role, args.manifest, args.split)
-    train = _known(videos.train, vectors, "left out of training")
-    _known(chosen, vectors, "predicted as videos without motion")
+    scored = scored_videos(videos, args.role, args.manifest, args.split)
+    train = _with_vector(videos.train, vectors, "left out of training")
+    _with_vector(scored, vectors, "predicted as videos without motion")
     nothing = np.zeros_like(vectors[train[0]])
-    found = svm_margins(
+    all_margins = svm_margins(
         np.stack([vectors[key] for key in train]),
         [videos.label[key] for key in train],
-        np.stack([vectors.get(key, nothing) for key in chosen]),
+        np.stack([vectors.get(key, nothing) for key in scored]),
         len(videos.classes),
         args.svm.cost,
         args.seed,
@@ -80,25 +80,29 @@ def main(args: ClassifyVectors) -> None:
     names = videos.classes
     predictions = [
         Prediction(key, names[videos.label[key]], names[int(margins.argmax())], shares.tolist())
-        for key, margins, shares in zip(chosen, found, as_probabilities(found), strict=True)
+        for key, margins, shares in zip(
+            scored, all_margins, as_probabilities(all_margins), strict=True
+        )
     ]
     top1 = top1_percent(predictions)
     log.info("top-1 %.2f %% on %d %s videos", top1, len(predictions), args.role)
     write_predictions(args.out, predictions, args.stamp(), videos.classes)
 
 
-def _known(chosen: Sequence[str], vectors: Mapping[str, FloatArray], consequence: str) -> list[str]:
+def _with_vector(
+    ids: Sequence[str], vectors: Mapping[str, FloatArray], consequence: str
+) -> list[str]:
     """Videos that have a vector; the others are named."""
-    known = [key for key in chosen if key in vectors]
-    missing = [key for key in chosen if key not in vectors]
-    if not known:
+    usable = [key for key in ids if key in vectors]
+    missing = [key for key in ids if key not in vectors]
+    if not usable:
         raise DatasetError(
-            f"none of {len(chosen)} videos has a vector; expected vectors of the target's dataset"
+            f"none of {len(ids)} videos has a vector; expected vectors of the target's dataset"
         )
     if missing:
-        told = f"{len(missing)} of {len(chosen)} videos have no vector and are {consequence}"
-        log.warning(f"{told}: {', '.join(missing)}")
-    return known
+        message = f"{len(missing)} of {len(ids)} videos have no vector and are {consequence}"
+        log.warning(f"{message}: {', '.join(missing)}")
+    return usable
 
 
 def svm_margins(
@@ -120,10 +124,10 @@ def svm_margins(
             "expected two or more, look into the skipped tables beside the vectors"
         )
     model = LinearSVC(C=cost, random_state=seed, max_iter=MAX_ITERATIONS)
-    with warnings.catch_warnings(record=True) as told:
+    with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", ConvergenceWarning)
         model.fit(vectors.astype(np.float64), np.asarray(labels))
-    if told:
+    if caught:
         log.warning("the SVM did not converge in %d iterations", MAX_ITERATIONS)
     return class_margins(model, unseen.astype(np.float64), num_classes)
 

@@ -9,8 +9,8 @@ from numpy.typing import NDArray
 
 from pipelines.classifiers.feature_classifier import Seen, TrainingVideos
 from pipelines.classifiers.methods import fit
+from pipelines.classifiers.motion_grid import SHAPE
 from pipelines.classifiers.motion_match import COMPARISONS
-from pipelines.classifiers.motion_volume import SHAPE
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
 from pipelines.data.manifest import read_manifest
 from pipelines.data.select_source import read_source

@@ -1,4 +1,4 @@
-"""Command: how well the motion of videos matches, each with each, for all trainings on them."""
+"""Command: how well the motion of videos matches, in all pairs, for all trainings on them."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -6,14 +6,14 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.classifiers import motion_match
-from pipelines.classifiers.motion_volume import SHAPE
+from pipelines.classifiers.motion_grid import SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import digest_of
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import VideoFeatures, kept_arrays, read_features, write_features
 from pipelines.io.progress import Progress
 
-# Matches of the same videos before they got other labels, in a folder for each version of the code.
+# The matches are kept here, so that new labels for the same videos cost nothing.
 KEPT = Path("scratch/matches")
 
 
@@ -29,16 +29,16 @@ def main(args: CompareMotion) -> None:
         for video in read_features(*args.features)
     }
     marks = args.stamp()
-    digests = {name: digest_of(each.tobytes()) for name, each in volumes.items()}
+    digests = {name: digest_of(volume.tobytes()) for name, volume in volumes.items()}
     names = sorted(volumes, key=digests.__getitem__)
     key = digest_of("".join(digests[name] for name in names).encode())
     kept = kept_arrays(
         KEPT / marks["code"] / f"{key}.npz",
         lambda: {"matches": _matches([volumes[name] for name in names])},
     )
-    found = kept["matches"].astype(np.float32)
-    rows = np.arange(len(found))
-    columns = (VideoFeatures(name, rows, rows, found[:, n]) for n, name in enumerate(names))
+    matches = kept["matches"].astype(np.float32)
+    rows = np.arange(len(matches))
+    columns = (VideoFeatures(name, rows, rows, matches[:, n]) for n, name in enumerate(names))
     write_features(args.out, columns, len(names), marks)
 
 
@@ -52,15 +52,18 @@ def _matches(videos: Sequence[FloatArray]) -> FloatArray:
     views, every = motion_match.by_view(videos), []
     with Progress("compare motion", len(views) * len(videos), "videos") as progress:
         for volumes in views:
-            parts = np.concatenate([motion_match.in_parts(each[None])[0] for each in volumes])
-            known, found = motion_match.known_videos(parts, motion_match.mixture(volumes)), []
+            parts = np.concatenate([motion_match.in_parts(volume[None])[0] for volume in volumes])
+            references, chunks = (
+                motion_match.references_of(parts, motion_match.mixture(volumes)),
+                [],
+            )
             for start in range(0, len(volumes), motion_match.CHUNK):
                 matches = motion_match.both_matches(
-                    volumes[start : start + motion_match.CHUNK], known
+                    volumes[start : start + motion_match.CHUNK], references
                 )
-                found.append(matches.reshape(-1, *matches.shape[2:]))
+                chunks.append(matches.reshape(-1, *matches.shape[2:]))
                 progress.advance(matches.shape[2])
-            every.append(np.concatenate(found, axis=1))
+            every.append(np.concatenate(chunks, axis=1))
     return np.concatenate(every)
 
 

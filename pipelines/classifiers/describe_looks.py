@@ -8,14 +8,14 @@ from pipelines.io.provenance import sampled_digest
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
-# What was seen before, in a folder for each encoder and version of the code.
+# Features are kept here, in a folder for each encoder and version of the code.
 KEPT = Path("scratch/looks")
 
 
 class DescribeLooks(VideoArguments):
-    encoder: Path  # its weights
-    ids: frozenset[str]  # the videos
-    threads: int = 1  # each looks at a video
+    encoder: Path  # This file has its weights.
+    ids: frozenset[str]  # Only these videos are described.
+    threads: int = 1  # Each thread looks at one video at a time.
 
 
 def main(args: DescribeLooks) -> None:

@@ -5,24 +5,25 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.motion_volume import MOTION, SHAPE, are_few_frames, read_motion
+from pipelines.classifiers.motion_grid import MOTION, SHAPE
+from pipelines.classifiers.motion_volume import are_few_frames, read_motion
 from pipelines.classifiers.moving_part import read_both
 from pipelines.io.command import run
 from pipelines.settings.values import RELEASED_MOTION_HEIGHT
 from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
-# Motion that was computed before, in a folder for each version of the code and each size of frames.
+# Volumes are kept here, in a folder for each version of the code and each size of frames.
 KEPT = Path("scratch/motion")
-# Of each part of time.
+# Each part of time has so many numbers.
 NUM_FEATURES = int(np.prod(SHAPE[1:]))
 
 
 class DescribeMotion(VideoArguments):
     ids: frozenset[str]
-    motion_height: int = RELEASED_MOTION_HEIGHT  # of the frames between which motion is found, px
-    moving_part: bool = False  # whether that is described, too, see `moving_part`
-    threads: int = 1  # each describes a video
+    motion_height: int = RELEASED_MOTION_HEIGHT  # Motion is found in frames this many px high.
+    moving_part: bool = False  # If set, the part with most motion is described, too.
+    threads: int = 1  # Each thread describes one video at a time.
 
 
 def main(args: DescribeMotion) -> None:
@@ -30,8 +31,8 @@ def main(args: DescribeMotion) -> None:
     marks = args.stamp()
 
     def read(path: Path) -> NDArray[np.float32]:
-        found = read_both(path) if args.moving_part else read_motion(path, args.motion_height)
-        return found.reshape(-1, NUM_FEATURES)
+        volume = read_both(path) if args.moving_part else read_motion(path, args.motion_height)
+        return volume.reshape(-1, NUM_FEATURES)
 
     videos = [video for video in read_probed(args.videos) if video.video_id in args.ids]
     kept = KEPT / marks["code"] / f"{args.motion_height}{'-part' if args.moving_part else ''}"

@@ -11,12 +11,12 @@ from pipelines.settings.sections import canonical
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
-# What was seen before, in a folder for each encoder and version of the code.
+# Features are kept here, in a folder for each encoder and version of the code.
 KEPT = Path("scratch/encoded")
 
 
 class EncodeVideos(VideoArguments):
-    encoder: str  # folder, or name on huggingface.co
+    encoder: str  # This is a folder, or a name on huggingface.co.
 
 
 def main(args: EncodeVideos) -> None:

@@ -16,7 +16,7 @@ from pipelines.classifiers.feature_classifier import FeatureClassifier, Score, T
 from pipelines.classifiers.linear_probe import Features, LinearProbe, NeighbourProbe
 from pipelines.io.arrays import Arrays, FloatArray
 
-# Chosen on UT-Interaction's test clips, by the features of a small detector of people (YOLOX-nano).
+# These were tuned on UT-Interaction's test clips, with features of a person detector (YOLOX-nano).
 NUM_STEPS, BATCH_SIZE = 300, 32
 LEARNING_RATE, WEIGHT_DECAY = 0.03, 0.05
 HIDDEN_SHARE = 0.3
@@ -68,10 +68,10 @@ class AttentiveProbe(nn.Module):
         )
         generator = torch.Generator().manual_seed(videos.seed)
         for _ in range(NUM_STEPS):
-            chosen = torch.randint(len(shown), (min(BATCH_SIZE, len(shown)),), generator=generator)
-            is_hidden = torch.rand(len(chosen), shown.shape[1], generator=generator) < HIDDEN_SHARE
-            logits = probe(shown[chosen], is_hidden)
-            loss = functional.cross_entropy(logits, answers[chosen], label_smoothing=0.1)
+            batch = torch.randint(len(shown), (min(BATCH_SIZE, len(shown)),), generator=generator)
+            is_hidden = torch.rand(len(batch), shown.shape[1], generator=generator) < HIDDEN_SHARE
+            logits = probe(shown[batch], is_hidden)
+            loss = functional.cross_entropy(logits, answers[batch], label_smoothing=0.1)
             optimizer.zero_grad()
             torch.autograd.backward(loss)
             optimizer.step()
@@ -93,7 +93,7 @@ class AttentiveProbe(nn.Module):
         return probe.eval()
 
 
-# By name of the row.
+# The key is the name of the row.
 PROBES: Mapping[str, type[FeatureClassifier]] = {
     "encoder_linear": LinearProbe,
     "encoder_attentive": AttentiveProbe,

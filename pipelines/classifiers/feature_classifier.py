@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.motion_volume import MOTION
+from pipelines.classifiers.motion_grid import MOTION
 from pipelines.io.arrays import Arrays, FloatArray, IntArray
 
 if TYPE_CHECKING:

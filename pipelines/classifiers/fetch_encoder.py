@@ -15,13 +15,13 @@ from pipelines.io.progress import Progress
 from pipelines.models.encoder_files import fetched, licence, read_config, size_to_fetch, unavailable
 
 WEIGHTS = "model.safetensors"
-# Of its training alone.
+# Only its pretraining used this tensor.
 UNUSED = "embeddings.mask_token"
 
 
 class FetchEncoder(Arguments):
-    encoder: str  # folder of a DINOv2, or its name on huggingface.co
-    out: Output  # its weights to write, .safetensors
+    encoder: str  # This is a DINOv2's folder, or its name on huggingface.co.
+    out: Output  # The weights are written here as .safetensors.
 
 
 def main(args: FetchEncoder) -> None:

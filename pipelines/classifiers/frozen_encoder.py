@@ -26,8 +26,8 @@ from pipelines.video.decoding import FrameArray, VideoReader
 
 # More frames of a clip would only be left out again: encoders take 8 to 64.
 FRAMES_PER_SECOND = 15.0
-# Parts of time, height and width that are told apart: of V-JEPA 2 (ViT-L) 256 kB a video, where all
-# its patches would be 16 MB.
+# Features are averaged in so many parts of time, height and width. For V-JEPA 2 (ViT-L) that leaves
+# 256 kB of a video's 16 MB.
 GRID = (8, 4, 4)
 
 
@@ -65,14 +65,14 @@ class FrozenEncoder:
 
         Places are ordered by time, then by row.
         """
-        known = thinned(frames, self.num_frames)
-        clip = torch.from_numpy(np.stack(spread(known, self.num_frames)))
+        kept = thinned(frames, self.num_frames)
+        clip = torch.from_numpy(np.stack(spread(kept, self.num_frames)))
         shown = self._processor([clip.permute(0, 3, 1, 2)], return_tensors="pt")
         (pixels,) = (value.to(self._device) for value in shown.values())
         with self._turn:
-            found = self._see(pixels)
-        time, height, width = map(min, GRID, found.shape[2:])
-        pooled = adaptive_avg_pool3d(found, (time, height, width))[0].flatten(1).T
+            features = self._see(pixels)
+        time, height, width = map(min, GRID, features.shape[2:])
+        pooled = adaptive_avg_pool3d(features, (time, height, width))[0].flatten(1).T
         return pooled.half().cpu().numpy()
 
 
@@ -80,7 +80,7 @@ def _seeing(model: Any) -> Callable[[torch.Tensor], torch.Tensor]:  # noqa: ANN4
     """Function from prepared frames to what the encoder says of each place, (1, D, T', H', W')."""
     kind = model.config.model_type
     if kind == "xclip":
-        # One vector for the whole clip.
+        # X-CLIP gives one vector for the whole clip.
         return lambda clips: model.get_video_features(clips).pooler_output[..., None, None, None]
     if kind in PICTURE_ENCODERS:
         return lambda pictures: _patches_of_pictures(model, pictures)
@@ -91,6 +91,6 @@ def _seeing(model: Any) -> Callable[[torch.Tensor], torch.Tensor]:  # noqa: ANN4
 def _patches_of_pictures(model: Any, pictures: torch.Tensor) -> torch.Tensor:  # noqa: ANN401
     """What an encoder of pictures says of each patch, (T, 3, H, W) -> (1, D, T, H', W')."""
     height, width = (side // model.config.patch_size for side in pictures.shape[2:])
-    # Tokens of no place come first.
+    # The class token and registers come first.
     tokens: torch.Tensor = model(pictures).last_hidden_state[:, -height * width :]
     return tokens.reshape(1, len(tokens), height, width, -1).permute(0, 4, 1, 2, 3)

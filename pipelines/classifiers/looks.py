@@ -4,26 +4,30 @@ T frames, P places in time and picture, D numbers for each place.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
 from safetensors import safe_open
 
 from pipelines.io.arrays import FloatArray
-from pipelines.models.dinov2 import Dinov2
+from pipelines.io.threads import in_chunks
 from pipelines.video.decoding import FrameArray, VideoReader
+
+if TYPE_CHECKING:
+    from pipelines.models.dinov2 import Dinov2
 
 Item = TypeVar("Item")
 
 NUM_FRAMES = 4
-# Side in px of the square in their middle that is looked at: the videos' shapes may tell classes,
-# too, which would help on no new video.
+# The encoder sees a square of this side in the middle of a frame. The shape of a video may reveal
+# its class, which would not help on new videos.
 SIDE_PX = 168
-# The frames are some of so many.
+# The frames are picked from a video that is thinned to this rate.
 FRAMES_PER_SECOND = 5.0
-# Parts of height and width that are told apart.
+# Features are averaged in so many parts of height and width.
 GRID = (4, 4)
 # Longer videos are thinned to this many frames for each that the encoder takes.
 MOST_FRAMES = 8
@@ -32,10 +36,10 @@ MOST_FRAMES = 8
 class PictureEncoder(NamedTuple):
     """A published encoder as `fetch_encoder` keeps it."""
 
-    name: str  # its folder, or its name on huggingface.co
+    name: str  # This is its folder, or its name on huggingface.co.
     licence: str
     num_heads: int
-    weights: Mapping[str, NDArray[Any]]  # in half precision
+    weights: Mapping[str, NDArray[Any]]  # They have half precision.
 
 
 def read_encoder(path: Path) -> PictureEncoder:
@@ -50,8 +54,15 @@ class Looks:
     """Looks at videos with an encoder."""
 
     def __init__(self, encoder: PictureEncoder) -> None:
-        self._see = Dinov2(encoder.weights, encoder.num_heads)
-        self.num_features = self._see.num_features
+        self._encoder = encoder
+        self.num_features = len(encoder.weights["layernorm.weight"])
+
+    @cached_property
+    def _network(self) -> "Dinov2":
+        """It is built at its first use, since jobs that find all features stored need none."""
+        from pipelines.models.dinov2 import Dinov2
+
+        return Dinov2(self._encoder.weights, self._encoder.num_heads)
 
     def encode_file(self, path: Path) -> NDArray[np.float16]:
         """Features (P, D) of a video file."""
@@ -63,12 +74,17 @@ class Looks:
 
         Places are ordered by time, then by row.
         """
-        return np.concatenate(self.encode_frames(spread(thinned(frames, NUM_FRAMES), NUM_FRAMES)))
+        kept = thinned(frames, NUM_FRAMES)
+        # A very short video repeats frames.
+        numbers, order = np.unique(spread(range(len(kept)), NUM_FRAMES), return_inverse=True)
+        return np.concatenate(self.encode_frames([kept[number] for number in numbers])[order])
 
     def encode_frames(self, frames: Sequence[FrameArray]) -> NDArray[np.float16]:
         """Features of each frame, (T, P / T, D)."""
-        found = [_pooled(self._see(_middle(frame))) for frame in frames]
-        return np.stack(found).astype(np.float16)
+        features: list[FloatArray] = []
+        for chunk in in_chunks(map(_middle, frames), NUM_FRAMES):
+            features += map(_pooled, self._network(np.stack(chunk)))
+        return np.stack(features).astype(np.float16)
 
 
 def _pooled(patches: FloatArray) -> FloatArray:

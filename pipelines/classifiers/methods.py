@@ -22,8 +22,8 @@ from pipelines.classifiers.feature_classifier import (
     unit,
 )
 from pipelines.classifiers.motion_and_looks import MotionAndLooks
+from pipelines.classifiers.motion_grid import MOTION, NUM_COLUMNS, NUM_ROWS, NUM_TIMES, SHAPE
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
-from pipelines.classifiers.motion_volume import MOTION, NUM_COLUMNS, NUM_ROWS, NUM_TIMES, SHAPE
 from pipelines.io.arrays import Arrays, FloatArray, IntArray
 from pipelines.io.errors import DatasetError
 

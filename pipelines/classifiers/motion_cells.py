@@ -11,23 +11,25 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.classifiers.motion_grid import NUM_COLUMNS as NUM_COLUMNS
+from pipelines.classifiers.motion_grid import NUM_DIRECTIONS as NUM_DIRECTIONS
+from pipelines.classifiers.motion_grid import NUM_ROWS as NUM_ROWS
 from pipelines.io.arrays import FloatArray
 from pipelines.io.compiling import compiled_loops
 from pipelines.trajectories.farneback import Level, expand, follow, refine, smoothed_images
 
 GreyFrames = NDArray[np.uint8]
 
-VECTORS = 16  # float32 values that a loop takes at a time
+VECTORS = 16  # A loop takes so many float32 values at a time.
 
-NUM_ROWS, NUM_COLUMNS, NUM_DIRECTIONS = 12, 16, 8
-# All px are those of frames 120 px high. Slower points are noise, px per second.
+# All px are those of frames 120 px high. Points slower than this, in px per second, are noise.
 MIN_SPEED = np.float32(6)
-# At this speed the edges of a point count in full, px per second.
+# At this speed, in px per second, the edges of a point count in full.
 FULL_SPEED = np.float32(20)
-# Fainter edges are noise, grey levels per px.
+# Edges fainter than this, in grey levels per px, are noise.
 MIN_EDGE = np.float32(1)
 
-# The arc tangent's polynomial to 1e-5 (Abramowitz and Stegun, 4.4.49), in eighths of a turn.
+# This polynomial is the arc tangent in eighths of a turn, to 1e-5 (Abramowitz and Stegun, 4.4.49).
 A0, A1, A2, A3, A4 = (
     np.float32(4 / np.pi * factor)
     for factor in (0.9998660, -0.3302995, 0.1801410, -0.0851330, 0.0208351)
@@ -37,14 +39,14 @@ A0, A1, A2, A3, A4 = (
 class Flow(NamedTuple):
     """Settings of Farneback's flow that fit the size of the frames."""
 
-    num_levels: int  # sizes of the frames, each half of the one before
-    iterations: int  # at each of them
-    window_px: int  # side of the square whose points are taken to move alike
-    poly_radius: int  # of the neighbourhood that a polynomial describes, px
-    poly_sigma: float  # its Gaussian weight, px
+    num_levels: int  # Each level halves the size of the frames.
+    iterations: int  # Every level gets so many.
+    window_px: int  # Points in a square of this side are taken to move alike.
+    poly_radius: int  # A polynomial describes a neighbourhood of this radius in px.
+    poly_sigma: float  # The neighbourhood has Gaussian weights with this sigma in px.
 
 
-# By the height of the frames, px. Smaller ones take a third of the time.
+# The key is the height of the frames in px. The smaller frames take a third of the time.
 FLOWS = {120: Flow(2, 3, 13, 7, 1.5), 60: Flow(1, 2, 7, 5, 1.1)}
 
 
@@ -54,12 +56,12 @@ def cell_motion(frames: GreyFrames, fps: float) -> FloatArray:
     Frames are (T, H, W), the result (T - 1, 12, 16, 16).
     """
     flow = _flow(frames)
-    found = np.zeros((len(flow), NUM_ROWS, NUM_COLUMNS, 2 * NUM_DIRECTIONS), np.float32)
+    sums = np.zeros((len(flow), NUM_ROWS, NUM_COLUMNS, 2 * NUM_DIRECTIONS), np.float32)
     parts = flow[..., : frames.shape[2]].swapaxes(1, 2).reshape(len(flow), 2, -1)
     middle = parts.shape[2] // 2
-    parts.partition(middle)  # which sorts a copy
-    _add_up(flow, parts[..., middle], frames, fps, found)
-    return found
+    parts.partition(middle)  # This sorts a copy.
+    _add_up(flow, parts[..., middle], frames, fps, sums)
+    return sums
 
 
 def _flow(frames: GreyFrames) -> FloatArray:
@@ -69,7 +71,7 @@ def _flow(frames: GreyFrames) -> FloatArray:
     levels = [Level(height >> n, width >> n, 2.0**n) for n in range(how.num_levels)]
     window = (np.float32(1 / how.window_px),) * (how.window_px // 2 + 1)
     if how.num_levels == 1:
-        # One call for all frames: each call of compiled code takes time to start.
+        # One call handles all frames, because each call of compiled code takes time to start.
         return follow(frames, how.poly_radius, how.poly_sigma, window, how.iterations)
     polynomials = (
         [expand(image, how.poly_radius, how.poly_sigma) for image in smoothed_images(frame, levels)]
@@ -89,14 +91,14 @@ def _flow(frames: GreyFrames) -> FloatArray:
 
 @compiled_loops
 def _add_up(
-    flow: FloatArray, camera: FloatArray, frames: GreyFrames, fps: float, found: FloatArray
+    flow: FloatArray, camera: FloatArray, frames: GreyFrames, fps: float, sums: FloatArray
 ) -> None:
     """Add the mean over each cell of flow (T, H, 2, P) and of the edges of what moves.
 
     The flow's rows are padded to whole vectors, and so is everything that is computed from it.
     """
     count, height, _, pitch = flow.shape
-    cell_px = height // NUM_ROWS
+    cell_px = height // sums.shape[1]
     to_speed, to_moves = np.float32(fps * 120 / height), np.float32(height / 120)
     bright = np.zeros((height, pitch + VECTORS), np.float32)
     rows = np.zeros((5, pitch), np.float32)
@@ -105,7 +107,7 @@ def _add_up(
     for number in range(count):
         _brightness(frames[number], frames[number + 1], bright)
         for y in range(height):
-            here, cells = flow[number, y], found[number, y // cell_px]
+            here, cells = flow[number, y], sums[number, y // cell_px]
             _speeds(here[0], here[1], camera[number], to_speed, to_moves, right, down, moves)
             _share(right, down, MIN_SPEED, directions, lower, upper)
             _add(directions, lower, upper, cell_px, 0, cells)
@@ -113,8 +115,8 @@ def _add_up(
             vertical = np.float32(0.5 if 0 < y < height - 1 else 1)
             _edges(above, bright[y], below, vertical, moves, right, down)
             _share(right, down, MIN_EDGE, directions, lower, upper)
-            _add(directions, lower, upper, cell_px, NUM_DIRECTIONS, cells)
-    found /= np.float32(cell_px * cell_px)
+            _add(directions, lower, upper, cell_px, cells.shape[1] // 2, cells)
+    sums /= np.float32(cell_px * cell_px)
 
 
 @compiled_loops
@@ -213,11 +215,12 @@ def _add(
     cells: FloatArray,
 ) -> None:
     """Add a row's lengths to its cells, whose directions begin at `start`."""
+    last = np.uint64(cells.shape[1] // 2 - 1)
     for first in range(cell_px):
-        # From cell to cell: the processor would wait for the sum before it adds to it again.
-        for column in range(NUM_COLUMNS):
+        # The inner loop changes the cell, or the processor would wait for each sum in turn.
+        for column in range(len(cells)):
             x = column * cell_px + first
             direction = np.uint64(directions[x])
-            following = (direction + np.uint64(1)) & np.uint64(NUM_DIRECTIONS - 1)
+            following = (direction + np.uint64(1)) & last
             cells[column, np.uint64(start) + direction] += lower[x]
             cells[column, np.uint64(start) + following] += upper[x]

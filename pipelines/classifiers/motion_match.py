@@ -3,7 +3,7 @@
 One of them is moved over the picture and cut a little in time. And videos are alike where places
 move in as many directions at once, as in a fight.
 
-V videos, N known ones, C = 5 similarities. Volumes are those of `motion_volume.motion_volume`.
+V videos, N references, C = 5 similarities. Volumes are those of `motion_volume.motion_volume`.
 In a match S = 64 parts of time and directions are compared wave by wave (Fourier), F of them.
 """
 
@@ -13,9 +13,8 @@ from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
-from scipy.fft import rfft2
 
-from pipelines.classifiers.motion_volume import (
+from pipelines.classifiers.motion_grid import (
     EDGES,
     MOTION,
     NUM_COLUMNS,
@@ -35,45 +34,46 @@ class Comparison(NamedTuple):
     columns: int
 
 
-# Each gives two similarities: where the videos are, and moved.
+# A comparison gives two similarities: one without a move, and one for the best move.
 COMPARISONS = (Comparison(MOTION, 4, 6), Comparison(EDGES, 2, 3))
 MOTION_MOVED = 1
 # Mixtures that differ by so much have nothing in common.
 MIXTURE_REACH = 0.4
-# Beginnings and ends that are tried for a better match, as shares of the time.
+# These beginnings and ends, as shares of the time, are tried for a better match.
 CUTS = ((0.0, 1.0), (0.1, 1.0), (0.0, 0.9), (-0.08, 1.08))
 # Volumes are compared in so many parts of time.
 NUM_PARTS = 8
-# Empty cells beside the picture, so that nothing leaves it on one side and comes in on the other.
+# Empty cells pad the picture, so that nothing leaves it on one side and comes in on the other.
 PADDED = (NUM_ROWS + 4, NUM_COLUMNS + 8)
-NUM_WAVES = (PADDED[0], PADDED[1] // 2 + 1)  # over its height and width
+NUM_WAVES = (PADDED[0], PADDED[1] // 2 + 1)
 # Shorter waves than these hold 1 % of the motion and take most of the time.
 LONG_WAVES = (6, 7)
-# Videos that are compared at a time, and known ones: what is computed fits into the cache.
+# So many videos are compared with so many references at a time, which fits into the cache.
 CHUNK, BLOCK = 8, 128
 
 
-class Known(NamedTuple):
-    """Videos with which others are compared."""
+class References(NamedTuple):
+    """The videos with which a new one is compared."""
 
-    waves: Sequence[FloatArray]  # real and imaginary parts, by comparison, (F, 2 S, N)
-    mixture: FloatArray  # see `mixture`
+    waves: Sequence[FloatArray]  # A comparison has real and imaginary parts, (F, 2 S, N).
+    mixture: FloatArray  # The function `mixture` explains it.
     has_short_waves: bool
 
 
-def known_videos(parts: FloatArray, mixture: FloatArray, has_short_waves: bool = False) -> Known:
+def references_of(
+    parts: FloatArray, mixture: FloatArray, has_short_waves: bool = False
+) -> References:
     """Videos to compare with, by `in_parts` without cuts, (N, 8, 12, 16, 16), and `mixture`.
 
     Models of release f3d9ed1 have learned from short waves, too.
     """
-    waves = [
-        np.concatenate([each.real, each.imag], axis=1) for each in _spectra(parts, has_short_waves)
-    ]
-    return Known(waves, mixture, has_short_waves)
+    spectra = _spectra(parts, has_short_waves)
+    waves = [np.concatenate([spectrum.real, spectrum.imag], axis=1) for spectrum in spectra]
+    return References(waves, mixture, has_short_waves)
 
 
 class Compared:
-    """Similarities of some videos among themselves, computed where they are not known.
+    """Similarities of some videos among themselves, computed where they are not given.
 
     `videos` are volumes of the whole picture, or P = 2 with that of its moving part, which has C
     similarities of its own. `matches` are the best matches of all to all, plain and with mirror
@@ -95,53 +95,53 @@ class Compared:
         """The volumes at some places, by view."""
         return [[view[place] for place in places] for view in self._views]
 
-    def __call__(self, asked: IntArray, known: IntArray) -> FloatArray:
-        """Similarities of those at some places to others, without and with mirroring.
+    def __call__(self, asked: IntArray, references: IntArray) -> FloatArray:
+        """Similarities of the videos at some places to those at others, without and with mirroring.
 
         They are (2, P C, V, N).
         """
-        found = []
-        views = zip(self.volumes(asked), self.volumes(known), self._matches, strict=True)
-        for asked_volumes, known_volumes, matches in views:
-            mixtures, others = mixture(asked_volumes), mixture(known_volumes)
-            if matches is None:
-                (parts,) = in_parts(np.stack(known_volumes))
-                videos = known_videos(parts, others, self._has_short_waves)
-                own = both_matches(asked_volumes, videos)
+        by_views = []
+        views = zip(self.volumes(asked), self.volumes(references), self._matches, strict=True)
+        for asked_volumes, reference_volumes, all_matches in views:
+            mixtures = mixture(asked_volumes), mixture(reference_volumes)
+            if all_matches is None:
+                (parts,) = in_parts(np.stack(reference_volumes))
+                videos = references_of(parts, mixtures[1], self._has_short_waves)
+                matches = both_matches(asked_volumes, videos)
             else:
-                own = matches[:, :, asked][..., known]
-            found.append([with_mixture(each, mixtures, others) for each in own])
-        return np.concatenate(found, axis=1)
+                matches = all_matches[:, :, asked][..., references]
+            by_views.append([with_mixture(half, *mixtures) for half in matches])
+        return np.concatenate(by_views, axis=1)
 
 
 def by_view(videos: Sequence[FloatArray]) -> list[list[FloatArray]]:
     """Volumes of the whole picture and, where all videos have them, of its moving part."""
     views = [video.reshape(-1, *SHAPE) for video in videos]
-    return [[each[number] for each in views] for number in range(min(map(len, views)))]
+    return [[video[number] for video in views] for number in range(min(map(len, views)))]
 
 
-def both_matches(volumes: Sequence[FloatArray], known: Known) -> FloatArray:
+def both_matches(volumes: Sequence[FloatArray], references: References) -> FloatArray:
     """Best matches without and with mirror images, (2, C - 1, V, N)."""
-    plain, mirrored_ones = (best_matches(volumes, known, each) for each in (False, True))
+    plain, mirrored_ones = (best_matches(volumes, references, flag) for flag in (False, True))
     return np.stack([plain, np.maximum(plain, mirrored_ones)])
 
 
 def similarities(
-    volumes: Sequence[FloatArray], known: Known, is_mirrored: bool = False
+    volumes: Sequence[FloatArray], references: References, is_mirrored: bool = False
 ) -> FloatArray:
-    """Similarities (C, V, N) of volumes (24, 12, 16, 16) to known ones.
+    """Similarities (C, V, N) of volumes (24, 12, 16, 16) to the references.
 
     With `is_mirrored` mirror images match, too.
     """
-    found = best_matches(volumes, known)
+    matches = best_matches(volumes, references)
     if is_mirrored:
-        found = np.maximum(found, best_matches(volumes, known, is_mirrored))
-    return with_mixture(found, mixture(volumes), known.mixture)
+        matches = np.maximum(matches, best_matches(volumes, references, is_mirrored))
+    return with_mixture(matches, mixture(volumes), references.mixture)
 
 
-def with_mixture(matches: FloatArray, mixtures: FloatArray, known: FloatArray) -> FloatArray:
+def with_mixture(matches: FloatArray, mixtures: FloatArray, references: FloatArray) -> FloatArray:
     """Best matches (C - 1, V, N) and how alike mixtures are, (C, V, N)."""
-    apart = np.linalg.norm(mixtures[:, None] - known, axis=2) / MIXTURE_REACH
+    apart = np.linalg.norm(mixtures[:, None] - references, axis=2) / MIXTURE_REACH
     # The exponent of the regression's kernel makes a bell curve of it.
     return np.concatenate([matches, (1 - apart**2)[None]])
 
@@ -151,19 +151,19 @@ def mixture(volumes: Sequence[FloatArray]) -> FloatArray:
 
     All four are 0 if every place moves in only one direction.
     """
-    found = []
+    mixtures = []
     for volume in volumes:
         roots = np.sqrt(volume[..., MOTION])
         turned = [(roots * np.roll(roots, turn, axis=-1)).sum() for turn in range(1, 5)]
-        found.append(np.array(turned) / ((roots**2).sum() + 1e-6))
-    return np.array(found, np.float32)
+        mixtures.append(np.array(turned) / ((roots**2).sum() + 1e-6))
+    return np.array(mixtures, np.float32)
 
 
 def in_parts(volumes: FloatArray, cuts: Sequence[tuple[float, float]] = CUTS[:1]) -> FloatArray:
     """Eight parts of time, a little blurred over the picture, (cuts, V, 8, 12, 16, 16)."""
     blurred = volumes
     for axis in (2, 3):
-        wide = np.pad(blurred, [(int(each == axis),) * 2 for each in range(5)])
+        wide = np.pad(blurred, [(int(number == axis),) * 2 for number in range(5)])
         size = volumes.shape[axis]
         before, after = (np.take(wide, range(start, start + size), axis) for start in (0, 2))
         blurred = np.asarray((before + 2 * blurred + after) / 4, np.float32)
@@ -179,61 +179,71 @@ def in_parts(volumes: FloatArray, cuts: Sequence[tuple[float, float]] = CUTS[:1]
 
 
 def best_matches(
-    volumes: Sequence[FloatArray], known: Known, is_mirrored: bool = False
+    volumes: Sequence[FloatArray], references: References, is_mirrored: bool = False
 ) -> FloatArray:
     """Correlations (C - 1, V, N): for each comparison where the videos are, then the best move's.
 
     With `is_mirrored` those of the volumes' mirror images alone.
     """
-    found = np.empty((2 * len(COMPARISONS), len(volumes), len(known.mixture)), np.float32)
+    best = np.empty((2 * len(COMPARISONS), len(volumes), len(references.mixture)), np.float32)
     for start in range(0, len(volumes), CHUNK):
         chunk = np.stack(volumes[start : start + CHUNK])
         views = in_parts(mirrored(chunk) if is_mirrored else chunk, CUTS)
-        spectra = _spectra(views.reshape(-1, *views.shape[2:]), known.has_short_waves)
-        for number, (waves, others) in enumerate(zip(spectra, known.waves, strict=True)):
+        spectra = _spectra(views.reshape(-1, *views.shape[2:]), references.has_short_waves)
+        for number, (waves, stored) in enumerate(zip(spectra, references.waves, strict=True)):
             place = slice(2 * number, 2 * number + 2), slice(start, start + CHUNK)
-            matches = _correlations(waves, others, COMPARISONS[number], known.has_short_waves)
-            found[place] = matches.reshape(2, len(CUTS), len(chunk), -1).max(axis=1)
-    return found
+            matches = _correlations(waves, stored, COMPARISONS[number], references.has_short_waves)
+            best[place] = matches.reshape(2, len(CUTS), len(chunk), -1).max(axis=1)
+    return best
 
 
 def _spectra(parts: FloatArray, has_short_waves: bool) -> list[NDArray[np.complex64]]:
     """Fourier transforms over the picture of the roots of shares, by comparison, (F, S, V)."""
-    chosen = _chosen_waves(has_short_waves)
-    found = []
+    spectra = []
     for comparison in COMPARISONS:
         motion = parts[..., comparison.channels]
-        shares = motion / (motion.sum(axis=(1, 2, 3, 4), keepdims=True) + 1e-6)
-        waves = np.moveaxis(rfft2(np.sqrt(shares), s=PADDED, axes=(2, 3)), 4, 2)
-        num, times, directions, height, width = waves.shape
-        flat = waves.reshape(num, times * directions, height * width)[..., chosen]
-        found.append(np.ascontiguousarray(flat.transpose(2, 1, 0)))
-    return found
+        roots = np.sqrt(motion / (motion.sum(axis=(1, 2, 3, 4), keepdims=True) + 1e-6))
+        pictures = np.moveaxis(roots, 4, 2).reshape(-1, NUM_ROWS * NUM_COLUMNS)
+        waves = (pictures @ _transform(has_short_waves)).view(np.complex64)
+        spectra.append(np.ascontiguousarray(waves.reshape(len(parts), -1, waves.shape[1]).T))
+    return spectra
+
+
+@cache
+def _transform(has_short_waves: bool) -> FloatArray:
+    """The Fourier transform from cells to the compared waves, (12 * 16, 2 F).
+
+    Real and imaginary parts alternate.
+    """
+    row, column = np.indices((NUM_ROWS, NUM_COLUMNS)).reshape(2, -1, 1)
+    down, right = np.indices(NUM_WAVES).reshape(2, -1)[:, _compared_waves(has_short_waves)]
+    phase = 2 * np.pi * (row * down / PADDED[0] + column * right / PADDED[1])
+    return np.ascontiguousarray(np.exp(-1j * phase), np.complex64).view(np.float32)
 
 
 def _correlations(
-    asked: NDArray[np.complex64], known: FloatArray, comparison: Comparison, has_short_waves: bool
+    asked: NDArray[np.complex64], stored: FloatArray, comparison: Comparison, has_short_waves: bool
 ) -> FloatArray:
     """Correlations (2, V, N) where the videos are, and of the best move."""
     real, imaginary = (part.transpose(0, 2, 1) for part in (asked.real, asked.imag))
     rows = [np.concatenate(pair, axis=2) for pair in ((real, imaginary), (-imaginary, real))]
-    # Both parts of each product, (F, 2 V, 2 S) x (F, 2 S, N).
+    # One product, (F, 2 V, 2 S) x (F, 2 S, N), gives both real and imaginary parts.
     factors = np.concatenate(rows, axis=1)
     moves = _moves(comparison.rows, comparison.columns, has_short_waves)
-    num, found = asked.shape[2], []
-    for start in range(0, known.shape[2], BLOCK):
-        products = factors @ known[..., start : start + BLOCK]
+    num, blocks = asked.shape[2], []
+    for start in range(0, stored.shape[2], BLOCK):
+        products = factors @ stored[..., start : start + BLOCK]
         moved = moves @ products.reshape(2 * len(products), -1)
-        found.append(np.stack([moved[0], moved.max(axis=0)]).reshape(2, num, -1))
-    return np.concatenate(found, axis=2)
+        blocks.append(np.stack([moved[0], moved.max(axis=0)]).reshape(2, num, -1))
+    return np.concatenate(blocks, axis=2)
 
 
 @cache
-def _chosen_waves(has_short_waves: bool) -> NDArray[np.int64]:
+def _compared_waves(has_short_waves: bool) -> NDArray[np.int64]:
     """Places of the compared waves among those of a Fourier transform."""
     rows, columns = NUM_WAVES if has_short_waves else LONG_WAVES
     down, right = np.indices(NUM_WAVES).reshape(2, -1)
-    # Those over the height run both ways.
+    # Waves over the height run both ways.
     return np.flatnonzero((np.minimum(down, NUM_WAVES[0] - down) < rows) & (right < columns))
 
 
@@ -245,7 +255,7 @@ def _moves(rows: int, columns: int, has_short_waves: bool) -> FloatArray:
         (row, column) for row in range(-rows, rows + 1) for column in range(-columns, columns + 1)
     ]
     row, column = np.array(sorted(moves, key=lambda move: move != (0, 0))).T[..., None]
-    down, right = np.indices(NUM_WAVES).reshape(2, -1)[:, _chosen_waves(has_short_waves)]
+    down, right = np.indices(NUM_WAVES).reshape(2, -1)[:, _compared_waves(has_short_waves)]
     phase = 2 * np.pi * (row * down / height + column * right / width)
     # The transform of real numbers leaves out the half that mirrors the other.
     times = np.where((right == 0) | (right == width // 2), 1, 2) / (height * width)

@@ -23,16 +23,16 @@ from pipelines.classifiers.feature_classifier import (
     held_out_folds,
     unit,
 )
+from pipelines.classifiers.motion_grid import MOTION, SHAPE
 from pipelines.classifiers.motion_match import (
     MOTION_MOVED,
     NUM_PARTS,
     Compared,
     in_parts,
-    known_videos,
     mixture,
+    references_of,
     similarities,
 )
-from pipelines.classifiers.motion_volume import MOTION, SHAPE
 from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray
 
 log = logging.getLogger(__name__)
@@ -104,7 +104,7 @@ class SimilarityClassifier:
         self._weights, self._is_mirrored, self._sharpness = weights, is_mirrored, sharpness
         self._has_short_waves = has_short_waves
         self._known = [
-            known_videos(self._volumes[:, view].astype(np.float32), own, has_short_waves)
+            references_of(self._volumes[:, view].astype(np.float32), own, has_short_waves)
             for view, own in enumerate(mixtures.swapaxes(0, 1))
         ]
 

@@ -13,40 +13,32 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.motion_cells import NUM_COLUMNS as NUM_COLUMNS
-from pipelines.classifiers.motion_cells import NUM_DIRECTIONS, cell_motion
-from pipelines.classifiers.motion_cells import NUM_ROWS as NUM_ROWS
+from pipelines.classifiers.motion_cells import cell_motion
+from pipelines.classifiers.motion_grid import EDGES as EDGES
+from pipelines.classifiers.motion_grid import MIRRORED as MIRRORED
+from pipelines.classifiers.motion_grid import MOTION as MOTION
+from pipelines.classifiers.motion_grid import NUM_TIMES as NUM_TIMES
+from pipelines.classifiers.motion_grid import SHAPE as SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.threads import in_chunks, in_order
 from pipelines.settings.values import RELEASED_MOTION_HEIGHT
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader, grey
 
-FRAME_SIZE = (RELEASED_MOTION_HEIGHT, RELEASED_MOTION_HEIGHT * 4 // 3)  # height, width in px
+FRAME_SIZE = (RELEASED_MOTION_HEIGHT, RELEASED_MOTION_HEIGHT * 4 // 3)
 FRAMES_PER_SECOND = 15.0
-NUM_TIMES = 24
-SHAPE = (NUM_TIMES, NUM_ROWS, NUM_COLUMNS, 2 * NUM_DIRECTIONS)
-# The last axis: directions of motion, then those in which what moves gets brighter.
-MOTION, EDGES = slice(0, NUM_DIRECTIONS), slice(NUM_DIRECTIONS, 2 * NUM_DIRECTIONS)
-# Of videos with more frames a second, at least one frame for each part of time is kept.
+# A video with more frames a second keeps at least one frame for each part of time.
 FAST = 60.0
 # Videos of 10 to 60 frames a second have a rate in this range after thinning.
 USUAL_FPS = (10.0, 22.5)
-# Fewer show no action.
+# Fewer frames show no action.
 LEAST_FRAMES = 4
-# Pairs of frames that are computed together.
+# So many pairs of frames are computed together.
 CHUNK = 16
 # Longer videos, of 4 minutes or more, are summed up in fewer steps than they have frames.
 MAX_STEPS = 4096
-# Of all motion, so much is cut off at either end.
+# This share of all motion is cut off at either end.
 STILL_SHARE = 0.03
-
-# Direction d of a mirrored video was direction MIRRORED[d]: rightward (0) becomes leftward (4).
-MIRRORED = [
-    first + (NUM_DIRECTIONS // 2 - direction) % NUM_DIRECTIONS
-    for first in (0, NUM_DIRECTIONS)
-    for direction in range(NUM_DIRECTIONS)
-]
 
 
 def kept_fps(fps: float, seconds: float) -> float:
@@ -109,23 +101,18 @@ def motion_between(
 ) -> Iterator[FloatArray]:
     """Motion from each frame, RGB or grey, to the next, (12, 16, 16).
 
-    With threads, others are read meanwhile.
+    With several threads, the next frames are read meanwhile.
     """
     greys = (frame if frame.ndim == 2 else grey(frame) for frame in frames)
     chunks = map(np.stack, in_chunks(greys, CHUNK, num_shared=1))
     find = partial(cell_motion, fps=fps)
-    found = map(find, chunks) if num_threads == 1 else in_order(find, chunks, num_threads - 1)
-    return chain.from_iterable(found)
+    motion = map(find, chunks) if num_threads == 1 else in_order(find, chunks, num_threads - 1)
+    return chain.from_iterable(motion)
 
 
 def volume_of(motion: Iterable[FloatArray]) -> FloatArray:
     """The volume of a video, or of a part of it, from the motion between its frames."""
     return _retimed(_steps(motion))
-
-
-def mirrored(volumes: FloatArray) -> FloatArray:
-    """The volumes (V, 24, 12, 16, 16) of the same videos with left and right exchanged."""
-    return np.ascontiguousarray(volumes[:, :, :, ::-1, MIRRORED])
 
 
 def _steps(motion: Iterable[FloatArray]) -> FloatArray:
@@ -155,7 +142,7 @@ def _retimed(motion: FloatArray) -> FloatArray:
     if amount[-1] > 0:
         limits = np.array([STILL_SHARE, 1 - STILL_SHARE]) * amount[-1]
         start, end = np.interp(limits, amount, np.arange(num_frames + 1)).tolist()
-    # How much of each part of time lies between each two frames.
+    # The shares say how much of each part of time lies between each two frames.
     passed = np.linspace(start, end, NUM_TIMES + 1)[:, None] - np.arange(num_frames)
     shares = np.diff(passed.clip(0, 1), axis=0) / (max(end - start, 1e-6) / NUM_TIMES)
     return np.tensordot(shares.astype(np.float32), motion, 1)

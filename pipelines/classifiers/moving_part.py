@@ -10,9 +10,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from pipelines.classifiers.motion_grid import MOTION, SHAPE
 from pipelines.classifiers.motion_volume import (
-    MOTION,
-    SHAPE,
     frame_size,
     motion_between,
     open_motion,
@@ -24,14 +23,13 @@ from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.decoding import FrameArray, VideoReader
 from pipelines.video.shrinking import shrunk
 
-# The smallest part that is cut out, of the picture's height and width. Frames are read so large
-# that it needs no enlarging.
+# The part has at least this share of the picture's height and width. Frames are read so large that
+# it needs no enlarging.
 LEAST_SHARE = 0.25
 READ_SIZE = frame_size(round(MOTION_HEIGHT / LEAST_SHARE))
 # At most this many frames are kept in memory: 40 MB, half a minute of video.
 MOST_KEPT = 500
-# Share of the motion that may lie beyond each edge of the part, and the margin that is then added,
-# in cells.
+# This share of the motion may lie beyond each edge of the part. Then a margin, in cells, is added.
 BEYOND, MARGIN = 0.15, 1.0
 
 
@@ -64,9 +62,9 @@ def both_volumes(path: Path, reader: VideoReader) -> FloatArray:
             yield frame
 
     def added_up(motion: Iterable[FloatArray]) -> Iterator[FloatArray]:
-        for each in motion:
-            np.add(total, each, out=total)
-            yield each
+        for step in motion:
+            np.add(total, step, out=total)
+            yield step
 
     whole = volume_of(added_up(motion_between(frames(), usual_fps(reader.fps))))
     part = moving_part(total)

@@ -167,12 +167,13 @@ def main(args: argparse.Namespace) -> None:
 def _predict(args: argparse.Namespace) -> None:
     """Without -o a line per video as it comes, else a table and its sum."""
     from pipelines.inference.model_folder import load_model
-    from pipelines.inference.predict_videos import class_table, write_class_table
 
     if args.out is None:
         model = load_model(args.model, args.device)
         _results(model, args.videos, args.every, args.shown, is_printing=True)
         return
+    from pipelines.inference.predict_videos import class_table, write_class_table
+
     with _all_results(args) as (_, found):
         write_class_table(args.out, class_table(found))
         for name, count in Counter(each.predicted for each in found).most_common():

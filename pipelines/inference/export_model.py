@@ -4,6 +4,7 @@ import tempfile
 import time
 from pathlib import Path
 
+import cv2
 import numpy as np
 
 from pipelines.data.generate_demo import write_video
@@ -40,14 +41,16 @@ FPS = 30
 
 
 def measured_speed(model: Model) -> Speed:
-    """Time on this computer for a clip of noise, as long as most that the model was taught."""
+    """Time on this computer for a made-up clip, as long as the usual one of its training."""
     length = min(model.config.clip_seconds, MOST_SECONDS)
-    shape = max(2, round(length * FPS)), 240, 320, 3
+    blobs = np.random.default_rng(0).integers(0, 256, (12, 16, 3), np.uint8)
+    picture = cv2.resize(blobs, (320, 240))
     with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "clip.avi"
-        write_video(path, np.random.default_rng(0).integers(0, 256, shape, np.uint8), FPS, "")
-        # The first answer compiles code and fills caches.
-        for _ in range(2):
+        # The answer for the first, very short clip loads code and weights.
+        for num_frames in (4, max(2, round(length * FPS))):
+            path = Path(folder) / f"{num_frames}.avi"
+            frames = [np.roll(picture, 2 * number, axis=1) for number in range(num_frames)]
+            write_video(path, np.stack(frames), FPS, "")
             started = time.process_time()
             list(model.results([path], num_threads=1))
             seconds = time.process_time() - started

@@ -9,12 +9,13 @@ from typing import Any, TypeVar, cast
 
 from numba import njit
 from numba.core.compiler import Compiler
+from numba.core.runtime.nrt import rtsys
 
 Function = TypeVar("Function", bound=Callable[..., object])
 
 log = logging.getLogger(__name__)
 
-# What is below, and the loops of `vectors`, are in all machine code that numba keeps.
+# All cached machine code depends on this file and on the loops of `vectors`.
 _SHARED = hashlib.sha256(
     b"".join(Path(__file__).with_name(name).read_bytes() for name in ("compiling.py", "vectors.py"))
 ).digest()
@@ -32,10 +33,9 @@ def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 
     def decorate(function: Function) -> Function:
         try:
             dispatcher = njit(cache=True, **options)(function)
-            # These names are numba's own. Under others, edits of the two files go unnoticed.
+            # These names are private. If numba changes them, its cache works in the usual way.
             with suppress(AttributeError):
-                kept = dispatcher._cache._cache_file
-                kept._source_stamp = kept._source_stamp, _SHARED
+                _adapt_cache(dispatcher._cache)
             return cast(Function, dispatcher)
         except RuntimeError as error:
             # It refuses where none of the places can be written.
@@ -47,6 +47,28 @@ def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 
             return cast(Function, njit(**options)(function))
 
     return decorate
+
+
+def _adapt_cache(cache: Any) -> None:  # noqa: ANN401 - numba's own
+    """Make the cache notice edits of the shared files, and load without starting the compiler.
+
+    Before it loads machine code, numba imports all that it could ever compile, which takes half a
+    second in every process. Machine code only needs numba's memory management.
+    """
+    index = cache._cache_file
+    index._source_stamp = index._source_stamp, _SHARED
+    guard, load, initialize = (
+        cache._guard_against_spurious_io_errors,
+        cache._load_overload,
+        rtsys.initialize,
+    )
+
+    def load_overload(signature: object, context: object) -> object:
+        initialize(context)
+        with guard():
+            return load(signature, context)
+
+    cache.load_overload = load_overload
 
 
 class _DistinctArguments(Compiler):

@@ -1,9 +1,9 @@
 """DINOv2 for processors, in numpy: as fast as PyTorch, which takes seconds to start and 7 GB.
 
-A picture has H x W patches, with D numbers for each. Of L = 1 + H W tokens the first has no place.
+Each of T pictures has H x W patches with D numbers. The class token makes that L = 1 + H W tokens.
 
 Source: Oquab et al., "DINOv2", TMLR 2024; transformers/models/dinov2/modeling_dinov2.py, whose
-names the weights have. Those that only scale a block's result are multiplied into its last layer.
+names the weights have. LayerScale is multiplied into the layer before it.
 """
 
 from collections.abc import Mapping
@@ -17,18 +17,20 @@ from pipelines.io.arrays import FloatArray
 from pipelines.io.compiling import compiled_loops
 
 EPSILON = np.float32(1e-6)
-# Of the pictures that it was trained on: red, green, blue, from 0 to 255.
+# These describe the pictures that it was trained on: red, green, blue, from 0 to 255.
 RGB_MEAN, RGB_STD = (123.675, 116.28, 103.53), (58.395, 57.12, 57.375)
 
 
 class Layer(NamedTuple):
-    weight: FloatArray  # (inputs, outputs)
+    """A linear layer."""
+
+    weight: FloatArray  # (outputs, inputs)
     bias: FloatArray
 
-    def __call__(self, tokens: FloatArray) -> FloatArray:
-        found = tokens @ self.weight
-        found += self.bias
-        return found
+    def __call__(self, tokens: FloatArray, out: FloatArray | None = None) -> FloatArray:
+        result: FloatArray = np.matmul(tokens, self.weight.T, out=out)
+        result += self.bias
+        return result
 
 
 class Norm(NamedTuple):
@@ -37,18 +39,18 @@ class Norm(NamedTuple):
     weight: FloatArray
     bias: FloatArray
 
-    def __call__(self, tokens: FloatArray) -> FloatArray:
-        found = tokens - tokens.mean(axis=-1, keepdims=True)
-        variance = np.square(found).mean(axis=-1, keepdims=True)
-        found *= 1 / np.sqrt(variance + EPSILON)
-        found *= self.weight
-        found += self.bias
-        return found
+    def __call__(self, tokens: FloatArray, out: FloatArray) -> FloatArray:
+        np.subtract(tokens, tokens.mean(axis=-1, keepdims=True), out=out)
+        variance = np.vecdot(out, out)[:, None] / out.shape[-1]
+        out *= 1 / np.sqrt(variance + EPSILON)
+        out *= self.weight
+        out += self.bias
+        return out
 
 
 class Block(NamedTuple):
     norm1: Norm
-    attention: Layer  # queries, keys and values
+    attention: Layer  # It gives queries, keys and values.
     mixed: Layer
     norm2: Norm
     widened: Layer
@@ -56,10 +58,7 @@ class Block(NamedTuple):
 
 
 class Dinov2:
-    """The network by its published weights, whatever their precision; it computes in float32.
-
-    It has as many blocks as there are weights of. The fewer, the faster.
-    """
+    """The network with its published weights, whatever their precision; it computes in float32."""
 
     def __init__(self, weights: Mapping[str, NDArray[Any]], num_heads: int) -> None:
         def array(name: str) -> FloatArray:
@@ -68,85 +67,99 @@ class Dinov2:
         def norm(name: str) -> Norm:
             return Norm(array(f"{name}.weight"), array(f"{name}.bias"))
 
-        def layer(*names: str, scale: FloatArray | None = None) -> Layer:
-            """One layer of several, whose outputs are side by side."""
-            parts = [array(f"{name}.weight") for name in names]
-            weight = np.concatenate([part.reshape(len(part), -1) for part in parts]).T
-            bias = np.concatenate([array(f"{name}.bias") for name in names])
-            if scale is not None:
-                weight, bias = weight * scale, bias * scale
-            return Layer(np.ascontiguousarray(weight), bias)
+        def layer(*names: str, scale: str = "") -> Layer:
+            """Join layers, so that their outputs lie side by side."""
+            weight, bias = (
+                np.concatenate([weights[f"{name}.{kind}"] for name in names], dtype=np.float32)
+                for kind in ("weight", "bias")
+            )
+            if scale:
+                weight *= array(scale)[:, None]
+                bias *= array(scale)
+            return Layer(weight.reshape(len(weight), -1), bias)
 
         patches = "embeddings.patch_embeddings.projection"
         self._patch_px = weights[f"{patches}.weight"].shape[-1]
         self._patches = layer(patches)
-        self._first = array("embeddings.cls_token")[0]
-        self._places = array("embeddings.position_embeddings")[0]
+        self._class_token = array("embeddings.cls_token")[0]
+        self._positions = array("embeddings.position_embeddings")[0]
         self._norm = norm("layernorm")
-        self._num_heads, self.num_features = num_heads, len(self._norm.weight)
+        self._num_heads = num_heads
         self._blocks: list[Block] = []
         while f"encoder.layer.{len(self._blocks)}.norm1.weight" in weights:
             name = f"encoder.layer.{len(self._blocks)}"
-            seen = (f"{name}.attention.attention.{each}" for each in ("query", "key", "value"))
-            first, second = (array(f"{name}.layer_scale{each}.lambda1") for each in (1, 2))
+            parts = (f"{name}.attention.attention.{part}" for part in ("query", "key", "value"))
             self._blocks.append(
                 Block(
                     norm(f"{name}.norm1"),
-                    layer(*seen),
-                    layer(f"{name}.attention.output.dense", scale=first),
+                    layer(*parts),
+                    layer(f"{name}.attention.output.dense", scale=f"{name}.layer_scale1.lambda1"),
                     norm(f"{name}.norm2"),
                     layer(f"{name}.mlp.fc1"),
-                    layer(f"{name}.mlp.fc2", scale=second),
+                    layer(f"{name}.mlp.fc2", scale=f"{name}.layer_scale2.lambda1"),
                 )
             )
 
-    def __call__(self, picture: NDArray[np.uint8]) -> FloatArray:
-        """What it sees in each patch, (H, W, D), of an RGB picture (height, width, 3)."""
-        px = self._patch_px
-        height, width = (side // px for side in picture.shape[:2])
-        mean, deviation = (np.array(each, np.float32) for each in (RGB_MEAN, RGB_STD))
-        colours = (picture.astype(np.float32) - mean) / deviation
-        patches = colours[: height * px, : width * px].reshape(height, px, width, px, 3)
-        # The weights lie by colour, then by row.
-        patches = patches.transpose(0, 2, 4, 1, 3).reshape(height * width, -1)
-        tokens = np.concatenate([self._first, self._patches(patches)]) + self._at(height, width)
-        for block in self._blocks:
-            tokens += self._attended(block.norm1(tokens), block)
-            wide = block.widened(block.norm2(tokens))
-            _gelu(wide.reshape(-1))
-            tokens += block.narrowed(wide)
-        return self._norm(tokens[1:]).reshape(height, width, -1)
+    def __call__(self, pictures: NDArray[np.uint8]) -> FloatArray:
+        """The features of every patch, (T, H, W, D), of RGB pictures (T, height, width, 3).
 
-    def _at(self, height: int, width: int) -> FloatArray:
-        """What tokens are given for their places, (L, D): those of its training, resized."""
-        first, others = self._places[:1], self._places[1:]
-        side = round(len(others) ** 0.5)
+        A few pictures at a time are faster than single ones.
+        """
+        px = self._patch_px
+        num, height, width = len(pictures), pictures.shape[1] // px, pictures.shape[2] // px
+        colours = np.asarray((pictures - np.array(RGB_MEAN)) / RGB_STD, np.float32)
+        patches = colours[:, : height * px, : width * px].reshape(num, height, px, width, px, 3)
+        # The weights are ordered by colour, then by row.
+        patches = patches.transpose(0, 1, 3, 5, 2, 4).reshape(num * height * width, -1)
+        embedded = self._patches(patches).reshape(num, height * width, -1)
+        tokens = np.insert(embedded, 0, self._class_token, axis=1) + self._resized(height, width)
+        tokens = tokens.reshape(-1, tokens.shape[-1])
+        # All blocks write into the same arrays, because fresh memory is slow.
+        normed, update = np.empty((2, *tokens.shape), np.float32)
+        projected = wide = None
+        for block in self._blocks:
+            projected = block.attention(block.norm1(tokens, normed), projected)
+            self._attend(projected, num, normed)
+            tokens += block.mixed(normed, update)
+            wide = block.widened(block.norm2(tokens, normed), wide)
+            _gelu(wide.reshape(-1))
+            tokens += block.narrowed(wide, update)
+        features = self._norm(tokens, normed).reshape(num, 1 + height * width, -1)
+        return features[:, 1:].reshape(num, height, width, -1)
+
+    def _resized(self, height: int, width: int) -> FloatArray:
+        """The position embeddings (L, D) for another number of patches than in its training."""
+        of_class, of_patches = self._positions[:1], self._positions[1:]
+        side = round(len(of_patches) ** 0.5)
         down, right = (
             cv2.resize(np.eye(side, dtype=np.float32), (side, size), interpolation=cv2.INTER_CUBIC)
             for size in (height, width)
         )
-        grid = np.tensordot(down, others.reshape(side, side, -1), 1)
-        return np.concatenate([first, (right @ grid).reshape(height * width, -1)])
+        grid = np.tensordot(down, of_patches.reshape(side, side, -1), 1)
+        return np.concatenate([of_class, (right @ grid).reshape(height * width, -1)])
 
-    def _attended(self, tokens: FloatArray, block: Block) -> FloatArray:
-        parts = block.attention(tokens).reshape(len(tokens), 3, self._num_heads, -1)
-        queries, keys, values = parts.transpose(1, 2, 0, 3)
-        weights: FloatArray = queries @ keys.swapaxes(1, 2)
-        weights *= np.float32(queries.shape[-1] ** -0.5)
-        weights -= weights.max(axis=-1, keepdims=True)
-        np.exp(weights, out=weights)
-        found: FloatArray = weights @ values
-        found /= weights.sum(axis=-1, keepdims=True)
-        return block.mixed(found.swapaxes(0, 1).reshape(tokens.shape))
+    def _attend(self, projected: FloatArray, num_pictures: int, out: FloatArray) -> None:
+        """Self-attention within each picture, from (T L, 3 D) to (T L, D)."""
+        shape = num_pictures, len(out) // num_pictures
+        inputs = projected.reshape(*shape, 3, self._num_heads, -1).transpose(0, 2, 3, 1, 4)
+        outputs = out.reshape(*shape, self._num_heads, -1).swapaxes(1, 2)
+        for (queries, keys, values), result in zip(inputs, outputs, strict=True):
+            # A query has a column, since numpy is faster at sums over rows than within them.
+            weights = keys @ queries.swapaxes(1, 2)
+            weights -= weights.max(axis=1, keepdims=True)
+            weights *= np.float32(queries.shape[-1] ** -0.5)
+            np.exp(weights, out=weights)
+            np.matmul(weights.swapaxes(1, 2), values, out=result)
+            result /= weights.sum(axis=1)[..., None]
 
 
 @compiled_loops
 def _gelu(values: FloatArray) -> None:
-    """Multiply each of some values (V,) with the share of a normal distribution below it."""
+    """Apply GELU to values (V,) in place."""
     f = np.float32
     for place in range(len(values)):
         value = values[place]
-        # The error function as a quotient of polynomials, right to 1e-6.
+        # This quotient of polynomials is the error function to within 1e-6.
         x = min(max(value * f(0.70710678), f(-3.8325069)), f(3.8325069))
         y = x * x
         above = f(3.4082911e-3) + y * f(2.2905065e-4)

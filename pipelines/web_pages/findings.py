@@ -9,10 +9,8 @@ from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
-from sklearn.metrics import confusion_matrix
 
 from pipelines.annotations.timed_events import BACKGROUND
-from pipelines.clustering.kmeans import grouped, members
 from pipelines.tables.compare_methods import Compared
 
 # An interval that reaches further than this to one side says little, in points.
@@ -57,7 +55,8 @@ def guessing(found: pd.DataFrame) -> float:
 def confusion_rows(found: pd.DataFrame) -> tuple[list[str], list[tuple[str, int, list[int]]]]:
     """Classes, and per tested class its number of clips and what it is taken for, in percent."""
     classes = sorted({*found["label"], *found["predicted"]})
-    counts = confusion_matrix(found["label"], found["predicted"], labels=classes)
+    pairs = Counter(zip(found["label"], found["predicted"], strict=True))
+    counts = np.array([[pairs[label, answer] for answer in classes] for label in classes])
     clips = found.groupby("label")["video_id"].nunique()
     rows = [
         (name, int(clips[name]), np.rint(100 * row / row.sum()).astype(int).tolist())
@@ -190,6 +189,9 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
     count = min(most, len(embedded) // CLIPS_PER_GROUP)
     if count < 2:
         return []
+    # scikit-learn takes a second to import, and most pages have no groups.
+    from pipelines.clustering.kmeans import grouped, members
+
     clusters, distances = grouped(np.stack(embedded["embedding"].tolist()), count, SEED)
     found = []
     for number, places in enumerate(members(clusters, distances, num_shown)):

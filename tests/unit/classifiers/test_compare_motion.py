@@ -2,7 +2,7 @@ import numpy as np
 
 from pipelines.classifiers import compare_motion, motion_match
 from pipelines.classifiers.classify_videos import _read_matches
-from pipelines.classifiers.motion_match import both_matches, in_parts, known_videos, mixture
+from pipelines.classifiers.motion_match import both_matches, in_parts, mixture, references_of
 from pipelines.classifiers.motion_volume import NUM_TIMES, SHAPE
 from pipelines.io.features_store import VideoFeatures, write_features
 
@@ -24,7 +24,7 @@ def test_each_pair_is_compared_once_whatever_the_order(tmp_path, monkeypatch):
     )
     asked = ["k", "a", "e"]
     expected = [
-        both_matches(some, known_videos(in_parts(some)[0], mixture(some)))
+        both_matches(some, references_of(in_parts(some)[0], mixture(some)))
         for some in np.stack([volumes[name] for name in asked], axis=1)
     ]
 

@@ -3,17 +3,17 @@ import pytest
 
 from pipelines.classifiers import motion_match, motion_similarity
 from pipelines.classifiers.feature_classifier import TrainingVideos
+from pipelines.classifiers.motion_grid import MOTION, SHAPE, mirrored
 from pipelines.classifiers.motion_match import (
     COMPARISONS,
     MOTION_MOVED,
     both_matches,
     in_parts,
-    known_videos,
     mixture,
+    references_of,
     similarities,
 )
 from pipelines.classifiers.motion_similarity import Labelled, SimilarityClassifier, held_out_scores
-from pipelines.classifiers.motion_volume import MOTION, SHAPE, mirrored
 
 RIGHT, DOWN, LEFT, UP_LEFT, UP = 0, 2, 4, 5, 6
 
@@ -31,7 +31,7 @@ def clips(directions, num, seed=0, columns=(5, 8), noise=0.2):
 
 
 def known_clips(volumes, has_short_waves=True):
-    return known_videos(in_parts(volumes)[0], mixture(volumes), has_short_waves)
+    return references_of(in_parts(volumes)[0], mixture(volumes), has_short_waves)
 
 
 def accuracy(classifier, volumes, labels):

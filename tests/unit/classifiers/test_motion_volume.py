@@ -7,12 +7,12 @@ import pytest
 
 import pipelines.classifiers.motion_volume as volumes
 from pipelines.classifiers.motion_cells import FLOWS, NUM_COLUMNS, NUM_ROWS
+from pipelines.classifiers.motion_grid import mirrored
 from pipelines.classifiers.motion_volume import (
     FRAME_SIZE,
     MOTION,
     SHAPE,
     frame_size,
-    mirrored,
     read_motion,
 )
 

@@ -9,14 +9,14 @@ from tests.encoders import SIZES, write_encoder
 
 def test_it_sees_what_the_published_code_sees(tmp_path):
     folder = write_encoder(tmp_path, "dinov2")
-    picture = np.random.default_rng(0).integers(0, 256, (24, 32, 3), np.uint8)
-    colours = (picture - np.array(RGB_MEAN)) / np.array(RGB_STD)
-    shown = torch.from_numpy(colours).permute(2, 0, 1).float()
+    pictures = np.random.default_rng(0).integers(0, 256, (2, 24, 32, 3), np.uint8)
+    colours = (pictures - np.array(RGB_MEAN)) / np.array(RGB_STD)
+    shown = torch.from_numpy(colours).permute(0, 3, 1, 2).float()
     with torch.inference_mode():
-        published = AutoModel.from_pretrained(folder)(shown[None]).last_hidden_state[0]
+        published = AutoModel.from_pretrained(folder)(shown).last_hidden_state
 
     see = Dinov2(load_file(folder / "model.safetensors"), SIZES["num_attention_heads"])
 
     # Patches of 8 px; the first token has no place.
-    expected = published[1:].reshape(3, 4, -1)
-    np.testing.assert_allclose(see(picture), expected, atol=1e-5, rtol=1e-4)
+    expected = published[:, 1:].reshape(2, 3, 4, -1)
+    np.testing.assert_allclose(see(pictures), expected, atol=1e-5, rtol=1e-4)

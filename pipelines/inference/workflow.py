@@ -61,10 +61,25 @@ def run_module(module: str, *arguments: str) -> NoReturn:
     os.execve(command[0], command, environment())
 
 
+def predictions_of(run: Path) -> Path:
+    """The test predictions of a run's folder, results/evaluation/NAME/METHOD/SPLIT/SEED.
+
+    If NAME is the address of a network, they lie at the address of its test.
+    """
+    folder = run.absolute()
+    if not (run / "test.parquet").exists() and "evaluation" in folder.parts[-5:-4]:
+        stages, rest = folder.parents[3], Path(*folder.parts[-3:])
+        for tested in sorted(stages.glob(f"*/{rest}/test.parquet")):
+            with suppress(FileNotFoundError):
+                if folder.parts[-4] in (tested.parents[3] / "settings.json").read_text():
+                    return tested
+    return run / "test.parquet"
+
+
 def check_model(path: Path) -> None:
     """Raise a ConfigError where there is no model; it names those that are near."""
     folder = path if path.is_dir() else path.parent
-    is_run = path.exists() and (folder / "test.parquet").is_file()
+    is_run = path.exists() and predictions_of(folder).is_file()
     if is_run or (path / MODEL_CONFIG).is_file():
         return
     near = [

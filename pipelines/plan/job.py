@@ -29,6 +29,7 @@ NEW_SETTINGS: Mapping[str, object] = {
     "typical_looks": 0.0,  # of the demo's clips
     "unused_videos": None,  # of HMDB51
     "without_looks": "",
+    "zero_init_residual": False,
 }
 
 

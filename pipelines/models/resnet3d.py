@@ -74,6 +74,13 @@ class ResidualBlock(nn.Module):
         return self.relu(out)
 
 
+def zero_residual_branches(network: nn.Module) -> None:
+    """Let every `ResidualBlock` start as its shortcut alone (Goyal et al. 2017, section 5.1)."""
+    for block in network.modules():
+        if isinstance(block, ResidualBlock):
+            nn.init.zeros_(block.get_parameter(f"bn{block.num_convolutions}.weight"))
+
+
 # in_channels, width, temporal kernel, stride, BatchNorm eps -> block
 MakeBlock = Callable[[int, int, int, Triple, float], ResidualBlock]
 

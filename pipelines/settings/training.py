@@ -214,7 +214,15 @@ class DistillationRecipe(RecipeConfig, kw_only=True):
     distillation_weight: Positive = 50.0
 
 
-class SupervisedRecipe(RecipeConfig, kw_only=True):
+class LabelledRecipe(RecipeConfig, kw_only=True):
+    """A training on true labels."""
+
+    # In a network with random weights, the last batch norm of each residual block starts at zero,
+    # as SlowFast's ZERO_INIT_FINAL_BN. It affects the backbones r3d-*, r2d3d-18 and slow-*.
+    zero_init_residual: bool = False
+
+
+class SupervisedRecipe(LabelledRecipe, kw_only=True):
     """The upper bound: trained with the labels of a source that is labelled throughout."""
 
     clips_per_video: Count = 1
@@ -222,7 +230,7 @@ class SupervisedRecipe(RecipeConfig, kw_only=True):
     schedule: ScheduleConfig = ScheduleConfig(length=45, drops=(20, 40))
 
 
-class TransferRecipe(RecipeConfig, kw_only=True):
+class TransferRecipe(LabelledRecipe, kw_only=True):
     """A training that may leave stages of its network as they are."""
 
     # Which stages of the network are trained. all: every one. linear_probe: only the last layer.

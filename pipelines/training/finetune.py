@@ -12,6 +12,7 @@ from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.io.command import run
 from pipelines.models import heads
 from pipelines.models.backbones import NUM_CHANNELS
+from pipelines.models.resnet3d import zero_residual_branches
 from pipelines.models.weights import load_classifier
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import FinetuningRecipe, LabelsConfig, TransferRecipe
@@ -33,6 +34,8 @@ def starting_model(
     if init_from is not None:
         pretrained, _ = load_classifier(init_from, PRETRAINING_RULES)
         heads.take_backbone(model, pretrained)
+    elif recipe.zero_init_residual:
+        zero_residual_branches(model)
     heads.trainable_stages(model, recipe.trainable, recipe.frozen_statistics == "updated")
     return model
 
@@ -55,8 +58,8 @@ def main(args: Finetune) -> None:
     if recipe.adapter_rank:
         heads.add_adapters(model, recipe.adapter_rank, args.seed)
     task = _task(model, args.teacher, recipe, args.clips)
-    known = videos.train, videos.validation, videos.of_clip
-    train_on_clips(args, source, task, *known, classes=videos.classes)
+    training_data = videos.train, videos.validation, videos.of_clip
+    train_on_clips(args, source, task, *training_data, classes=videos.classes)
 
 
 def _task(

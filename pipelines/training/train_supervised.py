@@ -7,6 +7,7 @@ from pipelines.io.command import run
 from pipelines.io.errors import DatasetError
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import build_classifier
+from pipelines.models.resnet3d import zero_residual_branches
 from pipelines.settings.training import SupervisedRecipe
 from pipelines.training.clip_sources import hold_out_at_random, open_clip_source
 from pipelines.training.tasks import Classification
@@ -37,6 +38,8 @@ def main(args: TrainSupervised) -> None:
     model = build_classifier(
         args.backbone, NUM_CHANNELS["rgb"], len(classes), recipe.dropout, args.seed
     )
+    if recipe.zero_init_residual:
+        zero_residual_branches(model)
     task = Classification(model, "rgb")
     train_on_clips(args, source, task, train, held, label, classes=classes)
 

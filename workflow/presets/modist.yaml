@@ -15,3 +15,4 @@ training:
     schedule: {length: 196, decay: cosine, drops: [], warmup: 34, warmup_start: 0.1, validate_every: 10}
     dropout: 0.5
     checkpoint: last
+    zero_init_residual: true

@@ -4,6 +4,7 @@ base: modist
 protocol: modist_ssv2_full
 evaluation:
   clips: {sampling: segments} # 16 frames spread over the whole video, as SlowFast's loader of this dataset
+  methods: {random: {zero_init_residual: true}} # [S]
   finetuning:
     clips_per_video: 1
     batch_size: 16

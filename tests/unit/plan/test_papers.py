@@ -202,3 +202,11 @@ def test_actions_are_detected_by_imagenets_network_too(jobs):
 
     assert job.inputs["init_from"].startswith("results/pretraining/weights/")
     assert job.settings["backbone"] == "slow-r50"
+
+
+@pytest.mark.parametrize("table", ["modist_table4", "modist_table5"])
+def test_modists_baselines_start_with_residual_branches_at_zero_as_slowfasts(jobs, table):
+    rows = {name.removesuffix("_full"): pair for name, pair in jobs(table).items()}
+
+    for job in rows["random"][0], rows["supervised"][1]:
+        assert job.settings["recipe"]["zero_init_residual"]

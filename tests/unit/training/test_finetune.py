@@ -3,6 +3,7 @@ import torch
 
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import ModelMeta, load_model, save_model
+from pipelines.settings.training import TransferRecipe
 from pipelines.training import finetune as finetune_command
 from pipelines.training.history_store import read_history
 from tests.commands import run_command
@@ -43,6 +44,20 @@ def finetune(tiny_dataset, tmp_path):
         return tmp_path / name / "model.pt"
 
     return run
+
+
+@pytest.mark.parametrize("is_pretrained", [False, True])
+def test_residual_branches_start_at_zero_in_a_random_network_only(tmp_path, is_pretrained):
+    path, recipe = tmp_path / "start.pt", TransferRecipe(zero_init_residual=True)
+    usual = build_classifier("motion-r50", 3, 2, 0.0, seed=0).state_dict()
+    save_model(path, ModelMeta("motion-r50", "rgb", 2), usual, {})
+
+    init_from = path if is_pretrained else None
+    state = finetune_command.starting_model("motion-r50", init_from, 2, recipe, 0).state_dict()
+
+    changed = [name for name in usual if not torch.equal(state[name], usual[name])]
+    assert changed == [name for name in usual if name.endswith("bn3.weight") and not is_pretrained]
+    assert not any(state[name].any() for name in changed)
 
 
 def test_frozen_stages_stay_as_they_were_pretrained(finetune, models):

@@ -37,6 +37,7 @@ from pipelines.inference.members import (
     knows_moving_part,
 )
 from pipelines.inference.model import MemberConfig
+from pipelines.inference.workflow import predictions_of
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp
@@ -100,7 +101,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     same classifier, which was taught more labels.
     """
     folder = (path if path.is_dir() else path.parent).resolve()
-    tested = folder / "test.parquet"
+    tested = predictions_of(folder)
     project = next((each.parent for each in folder.parents if each.name == "results"), None)
     if project is None or not tested.is_file():
         raise ConfigError(
@@ -127,7 +128,9 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     else:
         raise ConfigError(f"{path}: its method keeps no model that could be used on other videos")
     split = folder.parent.name
-    manifest = next(file for file in inputs if file.parent.name == "splits")
+    manifest = next(
+        file for file in inputs if file.parent.name == "splits" or file.stem == "manifest"
+    )
     videos = read_manifest(manifest)
     trained = model.stamp if networks else told
     config = json.loads(trained["config"])

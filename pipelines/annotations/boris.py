@@ -260,11 +260,12 @@ def project_text(
     recordings: Mapping[Path, tuple[float, float, Sequence[Event]]],
     date: str,
     classes: Iterable[str] = (),
+    comments: Mapping[Path, Mapping[Event, str]] | None = None,
 ) -> str:
     """A project file that BORIS opens, with an observation for each recording.
 
     Of these the length in seconds, the frames per second and the events are given. Its behaviours
-    are those of the events and all `classes`.
+    are those of the events and all `classes`. `comments` stand at the starts of their events.
     """
     events = [event for *_, found in recordings.values() for event in found]
     points = {event.label for event in events if event.end == event.start}
@@ -297,7 +298,7 @@ def project_text(
         },
         "observations": {
             path.stem if stems[path.stem] == 1 else str(path): _observation(
-                path, *found, states, date
+                path, *found, states, date, (comments or {}).get(path, {})
             )
             for path, found in recordings.items()
         },
@@ -311,13 +312,21 @@ def project_text(
 
 
 def _observation(
-    path: Path, seconds: float, fps: float, events: Sequence[Event], states: set[str], date: str
+    path: Path,
+    seconds: float,
+    fps: float,
+    events: Sequence[Event],
+    states: set[str],
+    date: str,
+    comments: Mapping[Event, str],
 ) -> dict[str, object]:
     video = str(path.absolute())
     moments = [
-        [round(time, 3), event.subject, event.label, "", "", round(time * fps)]
+        [round(time, 3), event.subject, event.label, "", comment, round(time * fps)]
         for event in events
-        for time in (event.start, event.end)[: 2 if event.label in states else 1]
+        for time, comment in ((event.start, comments.get(event, "")), (event.end, ""))[
+            : 2 if event.label in states else 1
+        ]
     ]
     return {
         "file": {"1": [video], **{str(player): [] for player in range(2, 9)}},

@@ -8,7 +8,7 @@ import os
 import re
 import xml.etree.ElementTree as ElementTree
 from collections import defaultdict, deque
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from itertools import count, pairwise
 from pathlib import Path
 
@@ -27,6 +27,8 @@ from pipelines.io.errors import DatasetError
 _SCHEMA = "http://www.mpi.nl/tools/elan/EAFv3.0.xsd"
 # The type of tiers that are called as their class: an annotation without text is of that class.
 _CLASS_TIER = "event"
+# The type of tiers with a comment on each event of their parent tier; these are no events.
+_COMMENT_TIER = "comment on event"
 _WITH_TIMES, _PART = "ALIGNABLE_ANNOTATION", "REF_ANNOTATION"
 # A stretch of time in milliseconds.
 _Span = tuple[float, float]
@@ -53,6 +55,8 @@ def read_annotation_file(path: Path) -> Annotations:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
     marks, remarks = [], []
     for tier in document.iterfind("TIER"):
+        if tier.get("LINGUISTIC_TYPE_REF") == _COMMENT_TIER:
+            continue
         name, subject = tier.get("TIER_ID", ""), tier.get("PARTICIPANT", "")
         num_left_out = 0
         for annotation, label in _labels(tier, name.removesuffix(f" ({subject})")):
@@ -149,11 +153,16 @@ def _shares(span: _Span, num: int) -> list[_Span]:
 
 
 def annotation_text(
-    video: Path, events: Sequence[Event], date: str, classes: Iterable[str] = ()
+    video: Path,
+    events: Sequence[Event],
+    date: str,
+    classes: Iterable[str] = (),
+    comments: Mapping[Event, str] | None = None,
 ) -> bytes:
     """A file that ELAN opens: a tier for each class, and for each subject of it.
 
     ELAN allows no overlap within a tier. Each of the `classes` without an event gets an empty tier.
+    `comments` stand in a tier below that of their events.
     """
     schema = "{http://www.w3.org/2001/XMLSchema-instance}noNamespaceSchemaLocation"
     document = ElementTree.Element(
@@ -182,12 +191,13 @@ def annotation_text(
         tiers.setdefault((event.label, event.subject), []).append(event)
     for label in {*classes} - {event.label for event in events}:
         tiers[label, ""] = []
-    for (label, subject), own in sorted(tiers.items()):
+    for (label, subject), of_tier in sorted(tiers.items()):
         name = f"{label} ({subject})" if subject else label
         tier = ElementTree.SubElement(
             document, "TIER", LINGUISTIC_TYPE_REF=_CLASS_TIER, PARTICIPANT=subject, TIER_ID=name
         )
-        for event in own:
+        commented = {}
+        for event in of_tier:
             annotation = ElementTree.SubElement(
                 ElementTree.SubElement(tier, "ANNOTATION"),
                 "ALIGNABLE_ANNOTATION",
@@ -196,6 +206,10 @@ def annotation_text(
                 TIME_SLOT_REF2=slots[event.end],
             )
             ElementTree.SubElement(annotation, "ANNOTATION_VALUE").text = event.label
+            if comments and event in comments:
+                commented[annotation.attrib["ANNOTATION_ID"]] = comments[event]
+        if commented:
+            _add_comments(document, name, commented, numbers)
     ElementTree.SubElement(
         document,
         "LINGUISTIC_TYPE",
@@ -203,6 +217,22 @@ def annotation_text(
         LINGUISTIC_TYPE_ID=_CLASS_TIER,
         TIME_ALIGNABLE="true",
     )
+    if comments:
+        kind = {"CONSTRAINTS": "Symbolic_Association", "LINGUISTIC_TYPE_ID": _COMMENT_TIER}
+        ElementTree.SubElement(document, "LINGUISTIC_TYPE", kind, TIME_ALIGNABLE="false")
+        ElementTree.SubElement(document, "CONSTRAINT", STEREOTYPE=kind["CONSTRAINTS"])
     ElementTree.indent(document)
     text: bytes = ElementTree.tostring(document, "UTF-8", xml_declaration=True)
     return text + b"\n"
+
+
+def _add_comments(
+    document: ElementTree.Element, parent: str, comments: Mapping[str, str], numbers: Iterator[int]
+) -> None:
+    """Add a tier with comments on annotations of another one, which are given by their IDs."""
+    about = {"LINGUISTIC_TYPE_REF": _COMMENT_TIER, "PARENT_REF": parent}
+    tier = ElementTree.SubElement(document, "TIER", about, TIER_ID=f"{parent} [comment]")
+    for annotation_id, text in comments.items():
+        ids = {"ANNOTATION_ID": f"a{next(numbers)}", "ANNOTATION_REF": annotation_id}
+        comment = ElementTree.SubElement(ElementTree.SubElement(tier, "ANNOTATION"), _PART, ids)
+        ElementTree.SubElement(comment, "ANNOTATION_VALUE").text = text

@@ -2,6 +2,7 @@
 
 import contextlib
 import logging
+import math
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
@@ -10,10 +11,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations import boris, elan, feral
-from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
+from pipelines.annotations.timed_events import NOTHING, seconds_text
 from pipelines.events.close_look import look_closely
 from pipelines.events.finder import EventFinder, Found
 from pipelines.events.motion_windows import read_blocks
+from pipelines.events.time_budget import Budget, time_budget
 from pipelines.io.atomic import short_name, write_bytes
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import MachineError, PipelineError, UnreadableVideoError
@@ -22,7 +24,7 @@ from pipelines.io.threads import num_processors
 from pipelines.io.unfinished import Unfinished
 from pipelines.video.container import VideoContainer
 
-COLUMNS = ("video", "start", "end", "label", "probability")
+COLUMNS = ("video", "start", "end", "label", "probability", "subject")
 # Models of clips judge parts of this length, and have to be so sure that one shows an event.
 PART_SECONDS, LEAST_PROBABILITY = 0.5, 0.7
 
@@ -37,6 +39,7 @@ class Searched(NamedTuple):
     seconds: float
     fps: float
     events: Sequence[Found]
+    subjects: tuple[str, ...] = ("",)  # the animals that were cut out; "" for the whole picture
 
 
 def find_events(
@@ -45,30 +48,30 @@ def find_events(
     finder: EventFinder | Judge,
     classes: Sequence[str],
     **about: object,
-) -> None:
-    """Print events as they are found, or write them.
+) -> list[Searched]:
+    """Print events as they are found, or write them; returns them too.
 
     A model of clips has no finder, but judges recordings part by part. Results that a stopped call
     left count if they are `about` the same model.
     """
     with Unfinished(out, Searched) if out else contextlib.nullcontext() as unfinished:
-        known = unfinished.begin(videos, **about) if unfinished else {}
-        found = []
+        finished = unfinished.begin(videos, **about) if unfinished else {}
+        searched = []
         for video in videos:
-            if not known.get(video):
+            if not finished.get(video):
                 try:
-                    known[video] = [_search(finder, video, is_printing=not out)]
+                    finished[video] = [_search(finder, video, is_printing=not out)]
                 except (UnreadableVideoError, MachineError) as error:
                     log.warning("skipped, %s", error)
                     continue
                 if unfinished:
-                    unfinished.add(known[video][0])
-            found += known[video]
-        if not found:
+                    unfinished.add(finished[video][0])
+            searched += finished[video]
+        if not searched:
             raise PipelineError(f"none of {len(videos)} recordings can be used")
-        named = [name for name in classes if name != NOTHING]
-        for path in write_events(out, found, named) if out else ():
+        for path in write_events(out, searched, classes) if out else ():
             sys.stdout.write(f"{path}\n")
+    return searched
 
 
 def _search(finder: EventFinder | Judge, video: str, is_printing: bool) -> Searched:
@@ -138,33 +141,62 @@ def event_paths(out: Path, videos: Sequence[Path]) -> list[Path]:
     ]
 
 
-def write_events(out: Path, found: Sequence[Searched], classes: Sequence[str] = ()) -> list[Path]:
+def write_events(
+    out: Path, searched: Sequence[Searched], classes: Sequence[str] = ()
+) -> list[Path]:
     """Write what was found as the ending of the name says; returns the files.
 
     In those for other programs one can mark events of all `classes`, found or not.
     """
-    date = datetime.now().astimezone().replace(microsecond=0)
     if out.suffix == ".csv":
         rows = [
-            (one.video, *map(seconds_text, event[:2]), event.label, f"{event.probability:.3f}")
-            for one in found
-            for event in one.events
+            (one.video, *map(seconds_text, event[:2]), label, f"{probability:.3f}", subject)
+            for one in searched
+            for *event, label, probability, subject in one.events
         ]
-        write_csv_rows(out, COLUMNS, (dict(zip(COLUMNS, row, strict=True)) for row in rows))
+        columns = COLUMNS if any(any(one.subjects) for one in searched) else COLUMNS[:-1]
+        write_csv_rows(out, columns, (dict(zip(COLUMNS, row, strict=True)) for row in rows))
         return [out]
-    events = {Path(one.video): [Event(*event[:3]) for event in one.events] for one in found}
-    if out.suffix in {".boris", ".json"}:
-        observed = {
-            Path(one.video): (one.seconds, one.fps, events[Path(one.video)]) for one in found
-        }
-        if out.suffix == ".boris":
-            naive = date.replace(tzinfo=None).isoformat()
-            text = boris.project_text(out.stem, observed, naive, classes)
-        else:
-            text = feral.labels_text(observed, classes)
-        write_bytes(out, text.encode())
-        return [out]
-    paths = event_paths(out, [*events])
-    for path, (video, own) in zip(paths, events.items(), strict=True):
-        write_bytes(path, elan.annotation_text(video, own, date.isoformat(), classes))
+    date = datetime.now().astimezone().replace(microsecond=0)
+    comments = {
+        Path(one.video): {e.event: f"{100 * e.probability:.0f} % sure" for e in one.events}
+        for one in searched
+    }
+    observed = {
+        Path(one.video): (one.seconds, one.fps, [event.event for event in one.events])
+        for one in searched
+    }
+    paths = event_paths(out, [*observed])
+    if out.suffix == ".boris":
+        naive = date.replace(tzinfo=None).isoformat()
+        write_bytes(out, boris.project_text(out.stem, observed, naive, classes, comments).encode())
+    elif out.suffix == ".json":
+        write_bytes(out, feral.labels_text(observed, classes).encode())
+    else:
+        for path, (video, (*_, events)) in zip(paths, observed.items(), strict=True):
+            text = elan.annotation_text(video, events, date.isoformat(), classes, comments[video])
+            write_bytes(path, text)
     return paths
+
+
+def budget_of(one: Searched, classes: Sequence[str], bin_seconds: float = math.inf) -> list[Budget]:
+    events = [event.event for event in one.events]
+    return [*time_budget(events, one.seconds, classes, one.subjects, bin_seconds)]
+
+
+def write_budget(
+    path: Path, searched: Sequence[Searched], classes: Sequence[str], bin_seconds: float
+) -> None:
+    """Write a row for each recording, subject, class and time bin; see `Budget`."""
+
+    def text(value: object) -> str:
+        return (
+            seconds_text(value) if isinstance(value, float) else "" if value is None else str(value)
+        )
+
+    rows = [
+        {"video": one.video, **{name: text(value) for name, value in row._asdict().items()}}
+        for one in searched
+        for row in budget_of(one, classes, bin_seconds)
+    ]
+    write_csv_rows(path, ("video", *Budget._fields), rows)

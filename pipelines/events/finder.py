@@ -15,6 +15,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
+from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
 from pipelines.events.best_path import Run, SteadyPath, runs
 from pipelines.events.motion_regression import MotionRegression
@@ -45,6 +46,12 @@ class Found(NamedTuple):
     end: float
     label: str
     probability: float  # that it is one
+    subject: str = ""  # who does it, where animals are tracked
+
+    @property
+    def event(self) -> Event:
+        """The same without how sure it is."""
+        return Event(self.start, self.end, self.label, self.subject)
 
 
 class Smoothing(NamedTuple):

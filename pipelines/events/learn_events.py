@@ -1,7 +1,7 @@
 """Command: learn to find events from marked recordings, and test that on each of them."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -42,11 +42,13 @@ class Tested(NamedTuple):
     true: Sequence[Event]  # what somebody has marked
     marked: Sequence[Span]  # stretches in which nothing else happens
     found: Sequence[Found]  # by the model
+    subjects: Sequence[str] = ("",)  # the animals that were cut out; "" for the whole picture
 
-    @property
-    def found_events(self) -> list[Event]:
-        """What was found, without how sure that is."""
-        return [Event(*event[:3]) for event in self.found]
+    def by_subject(self) -> Iterator[tuple[str, list[Event], list[Found]]]:
+        """Each subject with its true and its found events."""
+        for subject in self.subjects:
+            true = [event for event in self.true if subject in ("", event.subject)]
+            yield subject, true, [event for event in self.found if event.subject == subject]
 
     @property
     def judged(self) -> Sequence[Span]:
@@ -62,8 +64,12 @@ def classes_of(tested: Sequence[Tested]) -> list[str]:
 def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
     """How well the events of each group of recordings agree."""
     classes = classes_of(tested)
-    tallies = (tally(one.true, one.found_events, classes, one.judged) for one in tested)
-    return by_group(tallies, (one.group for one in tested))
+    tallies = [
+        tally(true, [event.event for event in found], classes, one.judged)
+        for one in tested
+        for _, true, found in one.by_subject()
+    ]
+    return by_group(tallies, (one.group for one in tested for _ in one.subjects))
 
 
 class _Row(NamedTuple):
@@ -78,14 +84,16 @@ class _Row(NamedTuple):
 
 
 def write_tested(path: Path, recordings: Iterable[Tested], stamp: Mapping[str, str]) -> None:
-    """Write a row for each recording, marked stretch, true and found event."""
+    """Write a row for each subject of a recording, marked stretch, true and found event."""
     rows = []
     for one in recordings:
         who = one.path, one.group
-        rows.append(_Row(*who, "recording", 0.0, one.seconds, "", "", 1.0))
+        rows += [_Row(*who, "recording", 0.0, one.seconds, "", name, 1.0) for name in one.subjects]
         rows += [_Row(*who, "marked", *span, "", "", 1.0) for span in one.marked]
         rows += [_Row._make([*who, "true", *event, 1.0]) for event in one.true]
-        rows += [_Row._make([*who, "found", *event[:3], "", event[3]]) for event in one.found]
+        rows += [
+            _Row._make([*who, "found", *event.event, event.probability]) for event in one.found
+        ]
     write_rows(path, rows, _Row, stamp)
 
 
@@ -95,14 +103,17 @@ def read_tested(path: Path) -> list[Tested]:
         by_recording[row.path].append(row)
     tested = []
     for name, rows in by_recording.items():
-        (whole,), marked, true, found = (
+        wholes, marked, true, found = (
             [row for row in rows if row.kind == kind]
             for kind in ("recording", "marked", "true", "found")
         )
         true_events = [Event(row.start, row.end, row.label, row.subject) for row in true]
         spans = [(row.start, row.end) for row in marked]
-        found_events = [Found(row.start, row.end, row.label, row.probability) for row in found]
-        tested.append(Tested(name, whole.end, whole.group, true_events, spans, found_events))
+        found_events = [
+            Found(row.start, row.end, row.label, row.probability, row.subject) for row in found
+        ]
+        seconds, group, subjects = wholes[0].end, wholes[0].group, [row.subject for row in wholes]
+        tested.append(Tested(name, seconds, group, true_events, spans, found_events, subjects))
     return tested
 
 

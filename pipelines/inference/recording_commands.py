@@ -1,10 +1,26 @@
 """The commands of `motion` for recordings with events."""
 
 import argparse
+import importlib.util
+import json
 import logging
-from collections.abc import Iterator
+import math
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
 
-from pipelines.inference.command_line import output_file
+from pipelines.inference import workflow
+from pipelines.inference.command_line import output_file, print_line, seconds, video_paths
+from pipelines.io.atomic import short_name
+from pipelines.io.errors import ConfigError, PipelineError
+
+if TYPE_CHECKING:
+    from pipelines.events.find_events import Searched
+
+LEAST_BIN_SECONDS = 1.0
 
 log = logging.getLogger("pipelines")
 
@@ -19,8 +35,41 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         "--out",
         type=output_file(".csv, .boris, .eaf, .json"),
         help="file to write: .csv, .boris for BORIS, .eaf for ELAN, which has one per recording, "
-        "or .json for FERAL",
+        "or .json for FERAL. NAME_budget.csv and NAME_budget.html beside it get the time budget",
     )
+    find.add_argument(
+        "--bin",
+        type=seconds,
+        default="10min",
+        metavar="TIME",
+        help="length of the time bins of the budget (default: %(default)s)",
+    )
+
+    compare = commands.add_parser("compare", help="how well two files of events agree")
+    compare.set_defaults(command=_compare)
+    compare.add_argument("first", type=Path, help="events of one observer: .boris, .eaf, .csv ...")
+    compare.add_argument("second", type=Path, help="those of another one, or of `motion find`")
+    compare.add_argument(
+        "--videos",
+        dest="video_folders",
+        nargs="+",
+        metavar="FOLDER",
+        help="the recordings, for their lengths, if they are not where the files say",
+    )
+    compare.add_argument(
+        "--frame-rate",
+        type=_positive,
+        default=24.0,
+        help="of a project in Label Studio (default: %(default)s)",
+    )
+    compare.add_argument("-o", "--out", type=output_file(".csv"), help="table to write, .csv")
+
+
+def _positive(text: str) -> float:
+    with suppress(ValueError):
+        if 0 < float(text) < math.inf:
+            return float(text)
+    raise argparse.ArgumentTypeError(f"expected a number above 0, found {text}")
 
 
 def _find(args: argparse.Namespace) -> None:
@@ -32,6 +81,8 @@ def _find(args: argparse.Namespace) -> None:
     from pipelines.inference.model import usable
     from pipelines.inference.model_folder import load_model
 
+    if args.bin < LEAST_BIN_SECONDS:
+        raise ConfigError(f"--bin: expected a second or more, such as 5min, found {args.bin:g} s")
     if args.out:
         find_events.check_free(args.out, args.videos)
     model = load_model(args.model, "cpu")
@@ -47,6 +98,60 @@ def _find(args: argparse.Namespace) -> None:
         for part in map(usable, model.results([video], find_events.PART_SECONDS)):
             yield Found(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
 
-    find_events.find_events(
-        args.videos, args.out, finder or judge, model.classes, model=model.config.weights_sha256
+    classes = [name for name in model.classes if name != NOTHING]
+    searched = find_events.find_events(
+        args.videos, args.out, finder or judge, classes, model=model.config.weights_sha256
     )
+    if args.out:
+        page = args.out.with_name(short_name(f"{args.out.stem}_budget.html"))
+        find_events.write_budget(page.with_suffix(".csv"), searched, classes, args.bin)
+        print_line(str(page.with_suffix(".csv")))
+        _write_page(page, searched, classes)
+
+
+def _write_page(page: Path, searched: Sequence["Searched"], classes: Sequence[str]) -> None:
+    """Run the command that builds the page: pages are a layer above this one."""
+    import msgspec
+
+    if importlib.util.find_spec("jinja2") is None:
+        log.warning("no page: %s", workflow.missing_packages(ModuleNotFoundError(name="jinja2")))
+        return
+    with TemporaryDirectory() as folder:
+        events, job = Path(folder, "searched.json"), Path(folder, "job.json")
+        events.write_text(json.dumps(msgspec.to_builtins(searched)))
+        job.write_text(json.dumps({"searched": str(events), "classes": classes, "out": str(page)}))
+        command = [*workflow.START, "pipelines.web_pages.build_new_recordings_page", str(job)]
+        if subprocess.run(command, env=workflow.environment(), check=False).returncode:
+            raise PipelineError(f"the events are written, but not {page}; the reason stands above")
+    print_line(str(page))
+
+
+def _compare(args: argparse.Namespace) -> None:
+    from pipelines.events.compare_observers import Compared, compare, read_pairs
+    from pipelines.events.measures import seconds as length
+    from pipelines.io.csv_rows import write_csv_rows
+
+    if args.out and args.out.resolve() in (args.first.resolve(), args.second.resolve()):
+        raise ConfigError(f"{args.out} is one of the compared files. Name another one after -o")
+    videos = video_paths(args.video_folders) if args.video_folders else []
+    pairs = read_pairs(args.first, args.second, videos, args.frame_rate)
+    rows = [
+        (
+            row.label or "all classes",
+            *(
+                "" if math.isnan(value) else f"{value:.{digits}f}"
+                for value, digits in ((row.kappa, 3), (row.time_f1, 1), (row.event_f1, 1))
+            ),
+            *map(str, (row.matched, row.only_first, row.only_second)),
+        )
+        for row in compare(pairs)
+    ]
+    titles = "", "kappa", "F1 of time", "F1 of events", "matched", "only first", "only second"
+    widths = [max(map(len, column)) for column in zip(titles, *rows, strict=True)]
+    for label, *numbers in (titles, *rows):
+        print_line("  ".join([label.ljust(widths[0]), *map(str.rjust, numbers, widths[1:])]))
+    minutes = sum(length(pair.observed) for pair in pairs) / 60
+    print_line(f"Compared {minutes:.1f} minutes; each subject's time counts separately.")
+    if args.out:
+        columns = Compared._fields
+        write_csv_rows(args.out, columns, (dict(zip(columns, row, strict=True)) for row in rows))

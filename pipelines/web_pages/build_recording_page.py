@@ -11,14 +11,12 @@ from pipelines.events import measures
 from pipelines.events.learn_events import Tested, classes_of, read_tested, tallies_of
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
-from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, still
-from pipelines.web_pages.clips import encoded, rendered
+from pipelines.web_pages.clips import rendered
+from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts, when
 
 # Recordings with a timeline; of more, some are shown.
 MAX_RECORDINGS = 12
 MAX_MISTAKES = 12
-STILL_SIZE = (135, 240)  # height, width in px
-FILM_SIZE = (144, 192)
 # Classes with fewer events are warned of.
 FEW_EVENTS = 5
 
@@ -45,7 +43,7 @@ def main(args: BuildRecordingPage) -> None:
         "num_events": sum(len(one.true) for one in tested),
         "notes": notes(tested, classes, Path(f"{args.target}.yaml")),
         "budgets": budgets(tested, classes),
-        "recordings": [timeline(args.root, one, classes) for one in shown],
+        **shared_parts([timeline(args.root, one) for one in shown], classes),
         "mistakes": mistakes(args.root, tested),
     }
     write_text(args.out, rendered("recordings.html", content))
@@ -87,7 +85,7 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
     """How often and how long each class happens, as marked and as found, in the marked time."""
     tallies, rows = tallies_of(tested), []
     time_f1, event_f1 = measures.f1_by_class(tallies)
-    total = sum(measures.seconds(one.judged) for one in tested)
+    total = sum(measures.seconds(one.judged) * len(one.subjects) for one in tested)
     for place, name in enumerate(classes):
         row: dict[str, Any] = {"name": name}
         for kind in ("true", "found"):
@@ -102,81 +100,52 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
     return rows
 
 
-def timeline(root: Path, one: Tested, classes: Sequence[str]) -> dict[str, object]:
-    """A recording's events, true and found, above stills of it."""
-    times = (np.arange(NUM_FRAMES) + 0.5) * one.seconds / NUM_FRAMES
-    frames = [still(root / one.path, min(STILL_SIZE), time) for time in times.tolist()]
-    black = np.zeros((*STILL_SIZE, 3), np.uint8)
-    strip = encode_strip([black if frame is None else frame for frame in frames], STILL_SIZE)
-    found = [(event, f", {100 * event.probability:.0f} % sure") for event in one.found]
-    return {
-        "name": one.path,
-        "seconds": one.seconds,
-        "true": [bar(event, "", one.seconds, classes) for event in one.true],
-        "found": [bar(Event(*event[:3]), sure, one.seconds, classes) for event, sure in found],
-        "stills": encoded(strip),
-        "times": [clock(time) for time in times.tolist()],
-    }
-
-
-def bar(event: Event, more: str, length: float, classes: Sequence[str]) -> dict[str, object]:
-    """An event on a timeline, in percent of the recording."""
-    return {
-        "left": 100 * event.start / length,
-        "width": max(0.2, 100 * (event.end - event.start) / length),
-        "colour": classes.index(event.label),
-        "text": f"{event.label}, {clock(event.start)} to {clock(event.end)}{more}",
-    }
-
-
-def clock(time: float) -> str:
-    """A time in a recording.
-
-    >>> clock(62.54), clock(3723)
-    ('1:02.5', '1:02:03.0')
-    """
-    minutes, rest = divmod(round(10 * time), 600)
-    hours, minutes = divmod(minutes, 60)
-    start = f"{hours}:{minutes:02}" if hours else str(minutes)
-    return f"{start}:{rest // 10:02}.{rest % 10}"
+def timeline(root: Path, one: Tested) -> Timeline:
+    """The true and the found events of each subject."""
+    lanes = [
+        (": ".join(filter(None, [subject, kind])), events)
+        for subject, true, found in one.by_subject()
+        for kind, events in (("true", true), ("found", found))
+    ]
+    return Timeline(one.path, root / one.path, one.seconds, lanes)
 
 
 def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
     """Events that were missed, invented or taken for others: of each kind some."""
     missed, invented = [], []
     for one in tested:
-        found = one.found_events
-        right = measures.matches(one.true, found)
-        known, used = ({pair[side] for pair in right} for side in (0, 1))
-        for place, event in enumerate(one.true):
-            if place not in known:
-                missed.append((one, event, _instead(event, found)))
-        for place, event in enumerate(found):
-            is_new = not measures.shared([event[:2]], measures.merged(one.true))
-            if place not in used and is_new and measures.shared([event[:2]], one.marked):
-                invented.append((one, event, f"found {event.label}, nothing is marked"))
-    kinds = missed, invented
-    chosen = [one for kind in kinds for one in kind[:: -(-2 * len(kind) // MAX_MISTAKES) or 1]]
-    return [
-        {
-            "film": encoded(film_strip(root / one.path, FILM_SIZE, event.start, event.end)),
-            "what": what,
-            "where": f"{one.path}, {clock(event.start)} to {clock(event.end)}",
-        }
-        for one, event, what in chosen
+        for _, true, scored in one.by_subject():
+            found = [event.event for event in scored]
+            right = measures.matches(true, found)
+            matched_true, matched_found = ({pair[side] for pair in right} for side in (0, 1))
+            for place, event in enumerate(true):
+                if place not in matched_true:
+                    missed.append((one.path, event, _instead(event, found)))
+            busy = measures.merged(measures.with_length(true))
+            for place, event in enumerate(found):
+                is_judged = measures.within([event], one.marked)
+                if place not in matched_found and is_judged and not measures.within([event], busy):
+                    invented.append((one.path, event, f"found {event.label}, nothing is marked"))
+    shown = [
+        mistake
+        for kind in (missed, invented)
+        for mistake in kind[:: -(-2 * len(kind) // MAX_MISTAKES) or 1]
     ]
+    return [film(root / path, path, event, caption) for path, event, caption in shown]
 
 
 def _instead(event: Event, found: Sequence[Event]) -> str:
     """What was found in the time of an event that was missed."""
-    others = [other for other in found if measures.shared([event[:2]], [other[:2]])]
-    if not others:
+
+    def shared_seconds(other: Event) -> float:
+        spans = ([one[:2]] for one in measures.with_length([event, other]))
+        return measures.seconds(measures.shared(*spans))
+
+    most = max(found, key=shared_seconds, default=None)
+    if most is None or not shared_seconds(most):
         return f"{event.label}, not found"
-    most = max(
-        others, key=lambda other: measures.seconds(measures.shared([event[:2]], [other[:2]]))
-    )
     if most.label == event.label:
-        return f"{event.label}, found at {clock(most.start)} to {clock(most.end)}"
+        return f"{event.label}, found at {when(most)}"
     return f"{event.label}, taken for {most.label}"
 
 

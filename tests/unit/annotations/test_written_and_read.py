@@ -215,7 +215,8 @@ def test_feral_has_a_class_for_each_frame(tmp_path):
         for video, first, last, label in in_frames(session):
             events[Path(video)].append(Event(first / FPS, last / FPS, label))
         recordings = {
-            video: (length / 1000, FPS, events[video])
+            # An event may lie in a last frame that has only begun.
+            video: ((length * FPS // 1000 + 1) / FPS, FPS, events[video])
             for video, length in zip(events, session.lengths, strict=True)
         }
         path.write_text(feral.labels_text(recordings, ["rear"]))

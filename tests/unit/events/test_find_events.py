@@ -5,9 +5,15 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.annotations.event_files import read_marks
+from pipelines.annotations.event_files import is_event_file, read_marks
 from pipelines.annotations.timed_events import Event
-from pipelines.events.find_events import Searched, check_free, joined_parts, write_events
+from pipelines.events.find_events import (
+    Searched,
+    check_free,
+    joined_parts,
+    write_budget,
+    write_events,
+)
 from pipelines.events.finder import Found
 from pipelines.io.errors import PipelineError
 from pipelines.io.unfinished import Unfinished
@@ -54,7 +60,10 @@ def test_classes_that_were_not_found_can_be_marked(tmp_path):
         ("wave", "State event"),
     ]
     document = ElementTree.parse(tiers)
-    assert [tier.get("TIER_ID") for tier in document.iterfind("TIER")] == classes
+    assert [tier.get("TIER_ID") for tier in document.iterfind("TIER")] == [
+        *classes,
+        "wave [comment]",
+    ]
     assert len(read_marks(project, 25)) == len(read_marks(tiers, 25)) == 3
 
     # Somebody marks a jump in its tier, and types nothing.
@@ -63,6 +72,26 @@ def test_classes_that_were_not_found_can_be_marked(tmp_path):
     ElementTree.SubElement(missed, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **times)
     document.write(tiers)
     assert Event(2.0, 5.2, "jump") in [mark.event for mark in read_marks(tiers, 25)]
+
+
+def test_other_programs_show_who_does_it_and_how_sure_that_is(tmp_path):
+    events = [Found(1.0, 2.0, "wave", 0.9, "Ada"), Found(1.5, 3.0, "wave", 0.4, "Bo")]
+    searched = [Searched(str(tmp_path / "day.mp4"), 20.0, 25.0, events, ["Ada", "Bo"])]
+
+    paths = [write_events(tmp_path / f"a.{end}", searched)[0] for end in ("csv", "boris", "eaf")]
+
+    for path in paths:
+        assert [mark.event for mark in read_marks(path, 25)] == [one.event for one in events]
+    moments = json.loads(paths[1].read_text())["observations"]["day"]["events"]
+    assert [moment[4] for moment in moments] == ["90 % sure", "40 % sure", "", ""]
+    comments = ElementTree.parse(paths[2]).iterfind(".//REF_ANNOTATION/ANNOTATION_VALUE")
+    assert [comment.text for comment in comments] == ["90 % sure", "40 % sure"]
+
+
+def test_a_time_budget_beside_recordings_is_not_taken_for_marks(tmp_path):
+    searched = [Searched("day.mp4", 20.0, 25.0, FOUND)]
+    write_budget(tmp_path / "budget.csv", searched, ["wave"], bin_seconds=5)
+    assert not is_event_file(tmp_path / "budget.csv")
 
 
 def test_a_stopped_search_goes_on(tmp_path):

@@ -1,0 +1,86 @@
+"""Ethograms of recordings above stills of them, for the pages of tested and of new recordings."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+from markupsafe import Markup
+
+from pipelines.annotations.timed_events import Event
+from pipelines.events.finder import Found
+from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, still
+from pipelines.web_pages.clips import encoded, rendered
+
+STILL_SIZE = (135, 240)  # height, width in px
+FILM_SIZE = (144, 192)
+# A film shows at least so much, so that one sees a moment.
+LEAST_FILM_SECONDS = 1.0
+
+
+class Timeline(NamedTuple):
+    """A recording, and the events of each lane by the lane's name."""
+
+    name: str
+    video: Path
+    seconds: float
+    lanes: Sequence[tuple[str, Sequence[Event | Found]]]
+
+
+def shared_parts(timelines: Sequence[Timeline], classes: Sequence[str]) -> Mapping[str, Markup]:
+    """The style of these pages and their ethograms, as HTML in which users' text is escaped."""
+    content = {"classes": classes, "recordings": [_drawn(one, classes) for one in timelines]}
+    templates = {"style": "recording_pages.css", "ethograms": "recording_timelines.html"}
+    return {name: Markup(rendered(template, content)) for name, template in templates.items()}
+
+
+def _drawn(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:
+    times = ((np.arange(NUM_FRAMES) + 0.5) * timeline.seconds / NUM_FRAMES).tolist()
+    frames = [still(timeline.video, min(STILL_SIZE), time) for time in times]
+    black = np.zeros((*STILL_SIZE, 3), np.uint8)
+    strip = encode_strip([black if frame is None else frame for frame in frames], STILL_SIZE)
+    return {
+        "name": timeline.name,
+        "seconds": timeline.seconds,
+        "lanes": [
+            (name, [_bar(event, timeline.seconds, classes) for event in events])
+            for name, events in timeline.lanes
+        ],
+        "stills": encoded(strip),
+        "times": [*map(clock, times)],
+    }
+
+
+def _bar(event: Event | Found, seconds: float, classes: Sequence[str]) -> dict[str, object]:
+    """An event on a lane, in percent of the recording."""
+    sure = f", {100 * event.probability:.0f} % sure" if isinstance(event, Found) else ""
+    return {
+        "left": 100 * event.start / seconds,
+        "width": max(0.2, 100 * (event.end - event.start) / seconds),
+        "colour": classes.index(event.label),
+        "text": f"{event.label}, {when(event)}{sure}",
+    }
+
+
+def film(video: Path, name: str, event: Event | Found, caption: str) -> dict[str, str]:
+    """A moving picture of an event, with what it shows and where that is."""
+    margin = max(0.0, LEAST_FILM_SECONDS - (event.end - event.start)) / 2
+    strip = film_strip(video, FILM_SIZE, max(0.0, event.start - margin), event.end + margin)
+    where = ", ".join(filter(None, [name, event.subject, when(event)]))
+    return {"film": encoded(strip), "what": caption, "where": where}
+
+
+def when(event: Event | Found) -> str:
+    return " to ".join(dict.fromkeys([clock(event.start), clock(event.end)]))
+
+
+def clock(time: float) -> str:
+    """A time in a recording.
+
+    >>> clock(62.54), clock(3723)
+    ('1:02.5', '1:02:03.0')
+    """
+    minutes, rest = divmod(round(10 * time), 600)
+    hours, minutes = divmod(minutes, 60)
+    start = f"{hours}:{minutes:02}" if hours else str(minutes)
+    return f"{start}:{rest // 10:02}.{rest % 10}"

@@ -1,0 +1,31 @@
+import msgspec
+
+from pipelines.events.find_events import Searched
+from pipelines.events.finder import Found
+from pipelines.web_pages.build_new_recordings_page import BuildNewRecordingsPage, main
+from tests.browser import Browser
+from tests.unit.web_pages.conftest import write_clip
+
+
+def test_the_page_shows_ethogram_budget_and_the_least_sure_event_first(tmp_path):
+    video, page, label = tmp_path / "day.avi", tmp_path / "page.html", "<b>wave</b>"
+    write_clip(video, "down", seconds=10)
+    events = [Found(1, 3, label, 0.9, "hen"), Found(5, 5, "peck", 0.3, "cock")]
+    searched = [Searched(str(video), 10, 10, events, ["hen", "cock"])]
+    (tmp_path / "found.json").write_bytes(msgspec.json.encode(searched))
+
+    main(BuildNewRecordingsPage(tmp_path / "found.json", (label, "peck"), page))
+
+    with Browser(tmp_path / "profile") as browser:
+        browser.open(page, width=400)
+
+        def texts(selector):
+            return browser.ask(
+                f"[...document.querySelectorAll('{selector}')].map(e => e.innerText)"
+            )
+
+        assert texts(".row > span")[:2] == [f"hen: {label}", "cock: peck"]
+        assert texts("figcaption")[0].startswith("peck, 30 % sure")
+        assert texts("tbody tr:first-child td")[:3] == ["1", "2.0", "20.0"]
+        assert browser.ask("[...document.images].map(e => e.naturalWidth > 0)") == [True, True]
+        assert browser.ask("document.documentElement.scrollWidth") <= 400

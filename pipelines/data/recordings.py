@@ -11,11 +11,13 @@ from typing import NamedTuple
 
 import msgspec
 
-from pipelines.annotations.annotation_table import one_spelling
+from pipelines.annotations.annotation_table import class_key, one_spelling
+from pipelines.annotations.answers import ANSWERS, Answer, is_answer_table, read_answers
 from pipelines.annotations.event_files import event_reader
 from pipelines.annotations.other_programs import UNNAMED, Unread, why_not_read
 from pipelines.annotations.recording_table import recording_name
 from pipelines.annotations.timed_events import NOTHING, Annotations, Event
+from pipelines.annotations.track_files import without_frame_files
 from pipelines.data.annotation_files import (
     Source,
     by_recording,
@@ -27,6 +29,7 @@ from pipelines.data.annotation_files import (
 from pipelines.data.copies import backups
 from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
 from pipelines.data.manifest import video_id_of
+from pipelines.data.recording_tracks import Tracked, match_tracks
 from pipelines.io.errors import DatasetError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_names import VideoNames
@@ -49,6 +52,12 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
     # Stretches in which nothing else happens, as (start, end); None is the end of the recording.
     marked: tuple[tuple[float, float | None], ...]
     counts_frames: bool = False  # whether all these times are numbers of frames, not seconds
+    answers: tuple[Answer, ...] = ()  # to `motion ask`, always in seconds
+    tracks: Tracked | None = None  # the subjects of events and answers are called like them
+
+    @property
+    def teaches(self) -> bool:
+        return bool(self.events or self.marked or self.answers)
 
     @property
     def video_id(self) -> str:
@@ -78,8 +87,14 @@ class _Saved(NamedTuple):
 
 def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
     """What is marked in the recordings of a dataset; files are read again once one has changed."""
+    paths = possible_files(root, options, table)
+    if not paths:
+        return Marked()
+    # Answers count wherever the marks are.
+    if (root / ANSWERS).is_file() and root / ANSWERS not in paths:
+        paths += [root / ANSWERS] if is_answer_table(root / ANSWERS) else []
     files = []
-    for path in possible_files(root, options, table):
+    for path in without_frame_files(paths):
         status = path.stat()
         files.append(_Saved(path, status.st_mtime_ns, status.st_size, status.st_ino))
     if not files:
@@ -102,7 +117,8 @@ def _read(
     unread: dict[Path, Unread] = {}
     errors: list[DatasetError] = []
     remarks: list[str] = []
-    for file in files:
+    answer_tables = [file.path for file in files if is_answer_table(file.path)]
+    for file in (file for file in files if file.path not in answer_tables):
         try:
             found = _read_file(file.path, options.frame_rate)
             if not isinstance(found, Annotations):
@@ -136,13 +152,16 @@ def _read(
             f"Of several observations of the same the last counts: {listed(repeated, 3)}. If they "
             "are of different animals, name these as subjects"
         )
+    recordings = _recordings(names.paths, kept, options) if kept else []
+    recordings, on_answers = _with_answers(root, recordings, answer_tables, names)
+    recordings, on_tracks = _with_tracks(root, recordings)
     return Marked(
-        _recordings(names.paths, kept, options) if kept else (),
+        recordings,
         {path: source.file for path, source in counted.items()},
         [(path, one.file) for path in counted for one in sources[path] if one is not counted[path]],
         sorted(missing),
         unread,
-        [*(f"Left out: {error}" for error in errors), *remarks],
+        [*on_tracks, *on_answers, *(f"Left out: {error}" for error in errors), *remarks],
     )
 
 
@@ -186,6 +205,57 @@ def _recordings(
             )
         )
     return found
+
+
+def _with_answers(
+    root: Path, recordings: Sequence[Recording], tables: Sequence[Path], names: VideoNames
+) -> tuple[list[Recording], list[str]]:
+    """Recordings with the answers about marked classes, and what to tell the user of them."""
+    classes = {class_key(event.label): event.label for one in recordings for event in one.events}
+    answers, remarks = defaultdict(list), []
+    for table in tables if recordings else ():
+        rows = read_answers(table)
+        paths = names.find((video for video, _ in rows), table, root)
+        usable = [
+            row for row in rows if row[0] in paths and class_key(row[1].event.label) in classes
+        ]
+        for video, (event, is_yes) in usable:
+            label = classes[class_key(event.label)]
+            answers[paths[video]].append(Answer(event._replace(label=label), is_yes))
+        remark = f"{table} adds {len(usable)} answers, {sum(row[1].is_yes for row in usable)} yes"
+        if len(usable) < len(rows):
+            remark += f"; {len(rows) - len(usable)} more are about missing videos or classes"
+        remarks.append(remark)
+    replace = msgspec.structs.replace
+    return [replace(one, answers=tuple(answers[one.path])) for one in recordings], remarks
+
+
+def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Recording], list[str]]:
+    """Recordings with their tracks, and what to tell the user of these."""
+    subjects = {
+        one.path: {event.subject for event in (*one.events, *(a.event for a in one.answers))}
+        for one in recordings
+        if one.teaches
+    }
+    tracks, remarks = match_tracks(root, subjects)
+
+    def tracked(recording: Recording) -> Recording:
+        track = tracks.get(recording.path)
+        if track is None or not track.subjects:
+            return msgspec.structs.replace(recording, tracks=track)
+
+        def renamed(event: Event) -> list[Event]:
+            """What has no subject is done by all."""
+            names = [track.names[event.subject]] if event.subject else track.subjects
+            return [event._replace(subject=name) for name in names]
+
+        events = sorted({event for marked in recording.events for event in renamed(marked)})
+        answers = [Answer(event, a.is_yes) for a in recording.answers for event in renamed(a.event)]
+        return msgspec.structs.replace(
+            recording, events=tuple(events), answers=tuple(answers), tracks=track
+        )
+
+    return [*map(tracked, recordings)], remarks
 
 
 def in_seconds(recording: Recording, length: float, fps: float) -> Recording:

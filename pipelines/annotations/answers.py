@@ -1,0 +1,76 @@
+"""The table of answers to `motion ask`: is this stretch of a recording of that class, yes or no?
+
+Answers stand apart from other marks, because they say nothing about the rest of their recording,
+and a no says nothing about other classes.
+"""
+
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.annotations.event_files import beginning_of
+from pipelines.annotations.timed_events import Event, checked, parse_seconds, seconds_text
+from pipelines.io.atomic import check_unedited, update_file
+from pipelines.io.csv_rows import CsvRow, Form, Table, has_columns, read_table, write_csv_rows
+from pipelines.io.errors import DatasetError
+from pipelines.video.video_files import path_cell
+
+ANSWERS = "answers.csv"
+COLUMNS = ("video", "start", "end", "label", "answer", "subject")
+_NEEDED = COLUMNS[:-1]
+_MEANINGS = {"yes": True, "y": True, "no": False, "n": False}
+
+
+class Answer(NamedTuple):
+    event: Event
+    is_yes: bool
+
+
+def is_answer_table(path: Path) -> bool:
+    return path.name == ANSWERS and has_columns(beginning_of(path), _NEEDED)
+
+
+def read_answers(path: Path) -> list[tuple[str, Answer]]:
+    """Each answer with its recording; rows without an answer are passed over."""
+    rows = [row for row in _read(path).rows if row.values["answer"]]
+    return [(row.values["video"], _answer(path, row)) for row in rows]
+
+
+def write_answer(path: Path, video: str, event: Event, is_yes: bool | None) -> None:
+    """Write an answer in place of an earlier one to the same question; None takes that back."""
+    question = {
+        "video": path_cell(video),
+        "start": seconds_text(event.start),
+        "end": seconds_text(event.end),
+        "label": event.label,
+        "subject": event.subject,
+    }
+
+    def update() -> None:
+        table = _read(path)
+        rows = [
+            row.values
+            for row in table.rows
+            if any(row.values.get(name, "") != text for name, text in question.items())
+        ]
+        if is_yes is not None:
+            rows.append(question | {"answer": "yes" if is_yes else "no"})
+        check_unedited(path, table.form.digest)
+        write_csv_rows(path, [*dict.fromkeys([*table.columns, *COLUMNS])], rows, table.form)
+
+    update_file(path, update)
+
+
+def _read(path: Path) -> Table:
+    return read_table(path, _NEEDED) if path.exists() else Table([*COLUMNS], [], Form())
+
+
+def _answer(path: Path, row: CsvRow) -> Answer:
+    place, values = f"{path} line {row.line}", row.values
+    if values["answer"].casefold() not in _MEANINGS or not values["label"]:
+        raise DatasetError(
+            f"{place}: expected a label and the answer yes or no, found {values['label']!r} and "
+            f"{values['answer']!r}"
+        )
+    start, end = (parse_seconds(values[name], place) for name in ("start", "end"))
+    event = checked(Event(start, end, values["label"], values.get("subject", "")), place)
+    return Answer(event, _MEANINGS[values["answer"].casefold()])

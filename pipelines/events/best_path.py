@@ -13,7 +13,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.io.arrays import FloatArray
+from pipelines.io.arrays import FloatArray, IntArray
+from pipelines.io.compiling import compiled
 
 Path = NDArray[np.int8]
 
@@ -36,7 +37,7 @@ def best_paths(scores: FloatArray, thresholds: FloatArray, costs: FloatArray) ->
     """
     start = np.zeros((len(costs), scores.shape[1] + 1), np.float32)
     value, came_from = _forward(start, scores, thresholds, costs)
-    return _back(came_from, value.argmax(axis=1))[1] - 1
+    return _back(came_from, value.argmax(axis=1)) - 1
 
 
 class SteadyPath:
@@ -57,7 +58,7 @@ class SteadyPath:
         # From all states that may turn out to be the best.
         num_states = self._waiting.shape[2]
         every = np.repeat(self._waiting, num_states, axis=1)
-        _, paths = _back(every, np.arange(num_states))
+        paths = _back(every, np.arange(num_states))
         # They end in different ones.
         settled = int((paths != paths[0]).any(axis=0).argmax()) if len(every) else 0
         self._waiting = self._waiting[settled:]
@@ -65,37 +66,53 @@ class SteadyPath:
 
     def finish(self) -> Path:
         """The rest."""
-        return _back(self._waiting, self._value.argmax(axis=1))[1][0] - 1
+        return _back(self._waiting, self._value.argmax(axis=1))[0] - 1
 
 
 def _forward(
     value: FloatArray, scores: FloatArray, thresholds: FloatArray, costs: FloatArray
 ) -> tuple[FloatArray, Path]:
     """Value of the best path to each state, (G, K + 1), and the states before, (T, G, K + 1)."""
-    # The first state is nothing.
-    num, states = len(scores), value.shape[1]
-    came_from = np.empty((num, *value.shape), np.int8)
-    stay, settings = np.arange(states, dtype=np.int8), np.arange(len(costs))
-    gains = np.zeros_like(value)
-    for step in range(num):
-        best = value.argmax(axis=1)
-        changed = (value[settings, best] - costs)[:, None]
-        came_from[step] = np.where(changed > value, best[:, None], stay)
-        gains[:, 1:] = scores[step] - thresholds[:, None]
-        value = np.maximum(value, changed) + gains
-        # Only differences count; sums over days would lose digits.
-        value -= value.max(axis=1, keepdims=True)
+    value, came_from = value.copy(), np.empty((len(scores), *value.shape), np.int8)
+    _advance(value, np.ascontiguousarray(scores, np.float32), thresholds, costs, came_from)
     return value, came_from
 
 
-def _back(came_from: Path, state: NDArray[np.integer]) -> tuple[NDArray[np.integer], Path]:
-    """The state before the first step, and the path (G, T) that ends in a state of each setting."""
-    path = np.empty((len(state), len(came_from)), np.int8)
-    settings = np.arange(len(state))
-    for step in range(len(came_from) - 1, -1, -1):
-        path[:, step] = state
-        state = came_from[step, settings, state]
-    return state, path
+@compiled()
+def _advance(
+    values: FloatArray,
+    scores: FloatArray,
+    thresholds: FloatArray,
+    costs: FloatArray,
+    came_from: Path,
+) -> None:
+    """The first state is nothing."""
+    for setting in range(len(values)):
+        value = values[setting]
+        for step in range(len(scores)):
+            best = value.argmax()
+            changed, highest = value[best] - costs[setting], np.float32(-np.inf)
+            for state in range(len(value)):
+                came_from[step, setting, state] = best if changed > value[state] else state
+                value[state] = max(value[state], changed)
+                if state:
+                    value[state] += scores[step, state - 1] - thresholds[setting]
+                highest = max(highest, value[state])
+            # Only differences count; sums over days would lose digits.
+            for state in range(len(value)):
+                value[state] -= highest
+
+
+@compiled()
+def _back(came_from: Path, last_states: IntArray) -> Path:
+    """The path (G, T) that ends in a state of each setting."""
+    path = np.empty((len(last_states), len(came_from)), np.int8)
+    for setting in range(len(last_states)):
+        state = last_states[setting]
+        for step in range(len(came_from) - 1, -1, -1):
+            path[setting, step] = state
+            state = came_from[step, setting, state]
+    return path
 
 
 def runs(path: Path) -> list[Run]:

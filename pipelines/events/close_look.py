@@ -14,12 +14,13 @@ from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import of_every_class
 from pipelines.classifiers.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.classifiers.moving_part import READ_SIZE, moving_part, part_volume, small
+from pipelines.events.cuts import Cut
 from pipelines.events.learning import Marked
 from pipelines.events.measures import with_length
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.features_store import kept_arrays
 from pipelines.io.threads import in_order
-from pipelines.video.decoding import grey
+from pipelines.video.decoding import grey, resized
 
 # Of longer events the middle is looked at, and of shorter ones what is around them.
 MOST_SECONDS, LEAST_SECONDS = 20.0, 0.5
@@ -29,50 +30,57 @@ MOST_MARKED = 250
 
 def with_looks(recordings: Sequence[Marked], seed: int, num_threads: int = 1) -> list[Marked]:
     """Recordings, with a closer look at their marked events or at some of each class."""
-    events = [
-        [(number, event) for event in with_length(one.events)]
-        for number, one in enumerate(recordings)
-    ]
+    events = [[(n, event) for event in with_length(one.events)] for n, one in enumerate(recordings)]
     every = [*chain.from_iterable(events)]
     _, classes = np.unique([event.label for _, event in every], return_inverse=True)
     rng = np.random.default_rng(seed)
     places = of_every_class(np.arange(len(every)), classes, MOST_MARKED, rng)
-    chosen = [every[place] for place in places]
+    # The name of the only class needs no look.
+    sample = [every[place] for place in places] if classes.any() else []
 
     def look(asked: tuple[int, Event]) -> FloatArray | None:
         number, event = asked
         take = recordings[number].look
         return take(event.start, event.end) if take else None
 
-    seen = dict(zip(chosen, in_order(look, chosen, num_threads), strict=True))
+    volumes = dict(zip(sample, in_order(look, sample, num_threads), strict=True))
     return [
-        one._replace(looks=[seen.get(each) for each in own])
-        for one, own in zip(recordings, events, strict=True)
+        one._replace(looks=[*map(volumes.get, of_recording)])
+        for one, of_recording in zip(recordings, events, strict=True)
     ]
 
 
-def look_once(kept: Path, path: Path, start: float, end: float) -> FloatArray | None:
-    """As `look_closely`; what is seen of a recording is kept in a folder of its own."""
+def look_once(
+    kept: Path, path: Path, start: float, end: float, cut: Cut | None = None
+) -> FloatArray | None:
+    """As `look_closely`; what is seen of a recording with this cut is kept in a folder."""
 
     def look() -> Arrays:
-        found = look_closely(path, start, end)
-        return {} if found is None else {"motion": found}
+        volume = look_closely(path, start, end, cut)
+        return {} if volume is None else {"motion": volume}
 
-    found = kept_arrays(kept / f"{start:.3f}-{end:.3f}.npz", look)
-    return np.asarray(found["motion"], np.float32) if found else None
+    arrays = kept_arrays(kept / f"{start:.3f}-{end:.3f}.npz", look)
+    return np.asarray(arrays["motion"], np.float32) if arrays else None
 
 
-def look_closely(path: Path, start: float, end: float) -> FloatArray | None:
+def look_closely(path: Path, start: float, end: float, cut: Cut | None = None) -> FloatArray | None:
     """Motion volume of an event between two times; None where too few frames show it."""
     middle = (start + end) / 2
     length = min(max(end - start, LEAST_SECONDS), MOST_SECONDS)
     start, end = middle - length / 2, middle + length / 2
+    box = cut.covering(start, end) if cut else None
+    if cut and not box:
+        return None
     with open_motion(path, READ_SIZE, length) as reader:
         if start > 1:
             reader.skip_to(start)
         shown = takewhile(lambda frame: frame.seconds <= end, reader.timed())
         # Motion needs no colours.
-        frames = [grey(frame.pixels) for frame in shown if frame.seconds >= start]
+        frames = [
+            resized(box.of(reader.grey(reader.stored_size())), *READ_SIZE) if box else grey(pixels)
+            for seconds, pixels in shown
+            if seconds >= start
+        ]
     if len(frames) < 2:
         return None
     whole = motion_between(map(small, frames), usual_fps(reader.fps))

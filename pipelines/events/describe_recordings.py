@@ -6,7 +6,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.data.recordings import Recording, in_seconds
-from pipelines.events.motion_windows import NUM_SUMMARY, read_blocks
+from pipelines.events.motion_windows import NUM_SUMMARY
+from pipelines.events.summaries import MOTION, read_summaries
 from pipelines.io.command import run
 from pipelines.video.probed_files import read_list, read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
@@ -24,7 +25,8 @@ def main(args: DescribeRecordings) -> None:
     marks = args.stamp()
 
     def read(path: Path) -> NDArray[np.float16]:
-        return np.concatenate([*read_blocks(path, args.threads)]).astype(np.float16)
+        blocks = read_summaries(path, num_threads=args.threads)
+        return np.concatenate([block[0, :, MOTION].astype(np.float16) for block in blocks])
 
     videos = read_probed(args.videos)
     files = {video.path: video for video in videos}

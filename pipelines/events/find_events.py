@@ -7,14 +7,17 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from functools import partial
+from itertools import chain, pairwise
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations import boris, elan, feral
 from pipelines.annotations.timed_events import NOTHING, seconds_text
+from pipelines.classifiers.looks import PictureEncoder
 from pipelines.events.close_look import look_closely
-from pipelines.events.finder import EventFinder, Found
-from pipelines.events.motion_windows import read_blocks
+from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, required_tracks, warn_of_lost
+from pipelines.events.finder import EventFinder, Found, Search
+from pipelines.events.summaries import read_summaries
 from pipelines.events.time_budget import Budget, time_budget
 from pipelines.io.atomic import short_name, write_bytes
 from pipelines.io.csv_rows import write_csv_rows
@@ -22,6 +25,7 @@ from pipelines.io.errors import MachineError, PipelineError, UnreadableVideoErro
 from pipelines.io.progress import Progress
 from pipelines.io.threads import num_processors
 from pipelines.io.unfinished import Unfinished
+from pipelines.models.dinov2 import Dinov2
 from pipelines.video.container import VideoContainer
 
 COLUMNS = ("video", "start", "end", "label", "probability", "subject")
@@ -42,10 +46,42 @@ class Searched(NamedTuple):
     subjects: tuple[str, ...] = ("",)  # the animals that were cut out; "" for the whole picture
 
 
+class Searcher:
+    """Looks through recordings with a model of events, as that has learned to."""
+
+    def __init__(
+        self,
+        finder: EventFinder,
+        encoder: PictureEncoder | None,
+        cutting: Cutting,
+        videos: Sequence[str],
+    ) -> None:
+        self._finder, self._cutting = finder, cutting
+        self._encoder = Dinov2(encoder.weights, encoder.num_heads) if encoder else None
+        self.tracks = required_tracks([*map(Path, videos)], cutting)
+
+    def cuts(self, video: Path) -> list[Cut]:
+        return read_cuts(self.tracks[video], video, self._cutting) if self.tracks else []
+
+    def events(
+        self, video: Path, cuts: Sequence[Cut], reached: Callable[[float], None]
+    ) -> Iterator[Found]:
+        """The events of each cut, or of the whole picture, as they end."""
+        searches = {
+            subject: Search(self._finder, partial(look_closely, video, cut=cut))
+            for subject, cut in by_subject(cuts).items()
+        }
+        blocks = read_summaries(video, cuts, self._encoder, num_processors(), reached)
+        for block, following in pairwise(chain(blocks, [None])):
+            for (subject, search), summary in zip(searches.items(), block, strict=True):  # type: ignore[arg-type]
+                for event in search.add(summary, is_last=following is None):
+                    yield event._replace(subject=subject)
+
+
 def find_events(
     videos: Sequence[str],
     out: Path | None,
-    finder: EventFinder | Judge,
+    searcher: Searcher | Judge,
     classes: Sequence[str],
     **about: object,
 ) -> list[Searched]:
@@ -60,7 +96,7 @@ def find_events(
         for video in videos:
             if not finished.get(video):
                 try:
-                    finished[video] = [_search(finder, video, is_printing=not out)]
+                    finished[video] = [_search(searcher, video, is_printing=not out)]
                 except (UnreadableVideoError, MachineError) as error:
                     log.warning("skipped, %s", error)
                     continue
@@ -74,27 +110,30 @@ def find_events(
     return searched
 
 
-def _search(finder: EventFinder | Judge, video: str, is_printing: bool) -> Searched:
+def _search(searcher: Searcher | Judge, video: str, is_printing: bool) -> Searched:
     path, events = Path(video), []
     with contextlib.closing(VideoContainer(path)) as file:
         seconds, fps = file.seconds, file.fps
+    cuts = searcher.cuts(path) if isinstance(searcher, Searcher) else []
+    warn_of_lost(path, seconds, cuts)
     # If events are printed, the progress bar is shown only on a terminal, not in a file or pipe.
     is_shown = not is_printing or (sys.stdout.isatty() and sys.stderr.isatty())
     with Progress(path.name, round(seconds), "seconds", is_shown=is_shown) as bar:
-        if isinstance(finder, EventFinder):
-            blocks = read_blocks(path, num_processors(), bar.reach)
-            stream = finder.stream(blocks, partial(look_closely, path))
+        if isinstance(searcher, Searcher):
+            stream = searcher.events(path, cuts, bar.reach)
         else:
-            stream = joined_parts(finder(video), bar.reach)
+            stream = joined_parts(searcher(video), bar.reach)
         for event in stream:
             events.append(event)
             if is_printing:
                 place = f"{event.start:8.1f} {event.end:8.1f}  {100 * event.probability:3.0f} %"
-                sys.stdout.write(f"{video}  {place}  {event.label}\n")
+                what = ": ".join(filter(None, [event.subject, event.label]))
+                sys.stdout.write(f"{video}  {place}  {what}\n")
                 sys.stdout.flush()
     if is_printing and not events:
         sys.stderr.write(f"{video}: no events found\n")
-    return Searched(video, seconds, fps, events)
+    subjects = tuple(by_subject(cuts))
+    return Searched(video, seconds, fps, sorted(events) if cuts else events, subjects)
 
 
 def joined_parts(

@@ -1,14 +1,13 @@
 """Finds events in recordings.
 
-First each moment is scored, and the best path through the scores says when something happens. Then
-each event is named as a whole, after a closer look where that is known to help.
+First each view scores each moment, and the best path through their weighted sum says when something
+happens. Then each event is named as a whole, after a closer look where that is known to help.
 
 T steps, K classes.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from itertools import chain, pairwise
+from dataclasses import dataclass, replace
 from typing import NamedTuple, Self
 
 import numpy as np
@@ -17,16 +16,12 @@ from numpy.typing import NDArray
 
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
-from pipelines.events.best_path import Run, SteadyPath, runs
-from pipelines.events.motion_regression import MotionRegression
-from pipelines.events.motion_windows import (
-    CONTEXT,
-    NUM_SUMMARY,
-    STEP_SECONDS,
-    describe_events,
-    describe_moments,
-)
-from pipelines.io.arrays import Arrays, FloatArray, below
+from pipelines.events.best_path import NOTHING, Run, SteadyPath, runs
+from pipelines.events.motion_windows import CONTEXT, STEP_SECONDS
+from pipelines.events.regression import Regression
+from pipelines.events.summaries import absent_steps
+from pipelines.events.views import LOOKS, MOTION, VIEWS, View
+from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
 # Gives the motion volume of what happens between two times, see `close_look.look_closely`.
 Look = Callable[[float, float], FloatArray | None]
@@ -37,6 +32,11 @@ ANY_SHARE = 0.5
 WHOLE_WEIGHT = 2.0
 # An event without length is judged by so many steps on either side.
 AROUND = 2
+# The closer look has this share in an event's name where motion has at least ENOUGH_MOTION.
+CLOSER_SHARE, ENOUGH_MOTION = 0.5, 0.5
+LONGEST_STEPS = 1500
+# What the names of the encoder's weights begin with, beside those of a finder that sees looks.
+ENCODER = "encoder."
 
 
 class Found(NamedTuple):
@@ -81,6 +81,30 @@ class Sureness(NamedTuple):
 USUAL_SURENESS = Sureness(6.0, -3.0)
 
 
+class Scorer(NamedTuple):
+    """What has been learned from one view, and how much that counts."""
+
+    view: View
+    moments: Regression
+    wholes: Regression
+    finding: float = 1.0  # its share in the scores that say when something happens
+    naming: float = 1.0  # and in those that say what it is
+
+    def moment_scores(self, summary: FloatArray, steps: IntArray) -> FloatArray:
+        """Scores (N, K) of one or more steps; 0 where the animal is lost."""
+        blocks = map(self.moments.scores_of, self.view.of_moments(summary, steps))
+        return np.concatenate([*blocks]) * ~absent_steps(summary)[steps, None]
+
+    def event_scores(
+        self, summary: FloatArray, scores: FloatArray, events: Sequence[Run]
+    ) -> FloatArray:
+        """Scores (E, K) of events as a whole, by the summary and this view's step scores."""
+        spans = [(event.first * STEP_SECONDS, event.end * STEP_SECONDS) for event in events]
+        moments = np.stack([scores[max(0, e.first) : e.end].mean(axis=0) for e in events])
+        whole = self.wholes.scores_of(self.view.of_events(summary, spans))
+        return np.asarray((moments + WHOLE_WEIGHT * whole) / (1 + WHOLE_WEIGHT), np.float32)
+
+
 @dataclass(eq=False)
 class EventFinder:
     """Says what happens when; `learning.learn` makes one."""
@@ -88,128 +112,172 @@ class EventFinder:
     classes: Sequence[str]  # in the order of the scores
     # Places of classes that never happen at once; each tier has events of its own.
     tiers: Sequence[Sequence[int]]
-    moments: MotionRegression
-    wholes: MotionRegression
+    scorers: Sequence[Scorer]  # that of motion first
     smoothings: Sequence[Smoothing]  # of each tier
     # Tells classes apart by a closer look; None where that is not known to help.
     names: SimilarityClassifier | None = None
     sureness: Sureness = USUAL_SURENESS  # how sure events are, see `learning.fit_sureness`
+    # Longer events are named piece by piece, so that they need not be in memory; 0 for no limit.
+    longest_steps: int = LONGEST_STEPS
+
+    @property
+    def sees_looks(self) -> bool:
+        return any(scorer.view is LOOKS for scorer in self.scorers)
+
+    def with_sensitivity(self, factor: float) -> Self:
+        """A finder that needs less evidence for an event if the factor is above 1, else more."""
+        smoothings = [one._replace(threshold=one.threshold / factor) for one in self.smoothings]
+        return replace(self, smoothings=smoothings)
 
     def find(self, summary: FloatArray, look: Look | None = None) -> list[Found]:
         """The events of a recording, by its summary (T, S)."""
-        return sorted(self.stream([summary], look))
-
-    def stream(self, summaries: Iterable[FloatArray], look: Look | None = None) -> Iterator[Found]:
-        """The events of a long recording as they end, by its summary, which comes block by block.
-
-        Only what belongs to events that have not ended is in memory.
-        """
-        tiers = [
-            (_PointTier if smoothing.gap else _Tier)(places, smoothing)
-            for places, smoothing in zip(self.tiers, self.smoothings, strict=True)
-        ]
-        end: FloatArray = np.zeros((0, NUM_SUMMARY), np.float32)
-        # What is still needed of the recording, from step `first` on.
-        first, summary = 0, end
-        scores = np.zeros((0, len(self.classes)), np.float32)
-        for block, following in pairwise(chain(summaries, [end])):
-            is_last = following is end
-            summary = np.concatenate([summary, block])
-            new = self._next_scores(summary, len(scores), is_last)
-            scores = np.concatenate([scores, new])
-            for tier in tiers:
-                own = [
-                    Run(run.first - first, run.end - first, run.label)
-                    for run in tier.add(new, is_last)
-                ]
-                yield from tier.joined(
-                    self._named(summary, scores, tier.places, own, first, look), is_last
-                )
-            kept = min(len(scores) - CONTEXT, *(tier.first - first for tier in tiers))
-            if kept > 0:
-                first, summary, scores = first + kept, summary[kept:], scores[kept:]
+        return sorted(Search(self, look).add(summary, is_last=True))
 
     def judge(self, summary: FloatArray) -> tuple[FloatArray, FloatArray]:
-        """Probabilities (K + 1,) of a clip's classes and, last, of nothing; and its embedding."""
-        scores = self.moments.scores_of(describe_moments(summary))
-        (own,) = event_scores(self.wholes, summary, scores, [Run(0, len(summary), 0)]).clip(1e-6, 1)
-        sure = self.sureness(float(own.max()))
-        features = describe_events(summary, [(0, len(summary) * STEP_SECONDS)])
-        probabilities = np.append(sure * own / own.sum(), 1 - sure)
-        return probabilities.astype(np.float32), self.wholes.space.place(features)[0]
+        """Probabilities (K + 1,) of a clip's classes and, last, of nothing; and its embedding.
 
-    def _next_scores(self, summary: FloatArray, num_scored: int, is_last: bool) -> FloatArray:
-        """Scores of the steps that have enough around them."""
-        end = len(summary) if is_last else max(num_scored, len(summary) - CONTEXT)
-        start = max(0, num_scored - CONTEXT)
-        if end == num_scored:
-            return np.zeros((0, len(self.classes)), np.float32)
-        features = describe_moments(summary[start:])[num_scored - start : end - start]
-        return self.moments.scores_of(features)
-
-    def _named(
-        self,
-        summary: FloatArray,
-        scores: FloatArray,
-        places: Sequence[int],
-        events: Sequence[Run],
-        first: int,
-        look: Look | None,
-    ) -> Iterator[Found]:
-        if not events:
-            return
-        of_events = event_scores(self.wholes, summary, scores, events)[:, places]
-        for event, own in zip(events, of_events, strict=True):
-            start, end = (
-                round((first + step) * STEP_SECONDS, 3) for step in (event.first, event.end)
-            )
-            score, shares = float(own.max()), own
-            volume = look(start, end) if look and self.names and len(places) > 1 else None
-            if self.names and volume is not None:
-                # Half by the usual scores and half by the closer look's.
-                both = np.stack([own, self.names.score(volume).probabilities[places]]).clip(1e-6)
-                shares = (both / both.sum(axis=1, keepdims=True)).mean(axis=0)
-                score *= float(shares.max())
-            label = self.classes[places[int(shares.argmax())]]
-            yield Found(start, end, label, self.sureness(score))
+        Clips are judged by their motion alone.
+        """
+        motion = self.scorers[0]
+        steps = motion.moment_scores(summary, np.arange(len(summary)))
+        (scores,) = motion.event_scores(summary, steps, [Run(0, len(summary), 0)]).clip(1e-6, 1)
+        sure = self.sureness(float(scores.max()))
+        features = motion.view.of_events(summary, [(0, len(summary) * STEP_SECONDS)])
+        probabilities = np.append(sure * scores / scores.sum(), 1 - sure)
+        return probabilities.astype(np.float32), motion.wholes.space.place(features)[0]
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         """All that `restore` needs beside the names of the classes."""
         tier_of = {place: number for number, tier in enumerate(self.tiers) for place in tier}
-        named = self.names.arrays() if self.names else {}
-        return {
+        arrays: dict[str, NDArray[np.generic]] = {
             "tier": np.array([tier_of[place] for place in range(len(self.classes))]),
             "smoothing": np.array(self.smoothings),
             "sureness": np.array(self.sureness),
-            **{f"moments.{name}": array for name, array in self.moments.arrays().items()},
-            **{f"wholes.{name}": array for name, array in self.wholes.arrays().items()},
-            **{f"names.{name}": array for name, array in named.items()},
+            "longest_steps": np.array([self.longest_steps]),
+        }
+        parts = {"names.": self.names.arrays()} if self.names else {}
+        for view, moments, wholes, *shares in self.scorers:
+            arrays[f"{_prefix(view)}shares"] = np.array(shares)
+            parts[f"{_prefix(view)}moments."] = moments.arrays()
+            parts[f"{_prefix(view)}wholes."] = wholes.arrays()
+        return arrays | {
+            f"{prefix}{name}": array for prefix in parts for name, array in parts[prefix].items()
         }
 
     @classmethod
     def restore(cls, arrays: Arrays, classes: Sequence[str]) -> Self:
+        """Models of version 0.2 have one smoothing, and neither shares nor a longest event."""
         tier_of = arrays["tier"]
         tiers = [np.flatnonzero(tier_of == number).tolist() for number in np.unique(tier_of)]
-        # Models of earlier versions have one for all tiers.
         smoothings = np.atleast_2d(arrays["smoothing"]).tolist()
         smoothings = smoothings * (len(tiers) if len(smoothings) == 1 else 1)
+        scorers = [
+            Scorer(
+                view,
+                Regression.restore(below("moments.", of_view)),
+                Regression.restore(below("wholes.", of_view)),
+                *map(float, of_view.get("shares", ())),
+            )
+            for view in VIEWS
+            if "moments.axes" in (of_view := below(_prefix(view), arrays))
+        ]
         names = below("names.", arrays)
         return cls(
             classes,
             tiers,
-            MotionRegression.restore(below("moments.", arrays)),
-            MotionRegression.restore(below("wholes.", arrays)),
-            [Smoothing(*own[:2], *map(int, own[2:])) for own in smoothings],
+            scorers,
+            [Smoothing(*values[:2], *map(int, values[2:])) for values in smoothings],
             SimilarityClassifier.restore(names, len(classes)) if names else None,
             Sureness(*map(float, arrays["sureness"])),
+            int(arrays["longest_steps"][0]) if "longest_steps" in arrays else 0,
         )
+
+
+def _prefix(view: View) -> str:
+    """What the names of a view's arrays begin with."""
+    return "" if view is MOTION else f"{view.name}."
+
+
+class Search:
+    """Finds the events of a long recording, whose summary comes block by block.
+
+    Only what belongs to events that have not ended is in memory.
+    """
+
+    def __init__(self, finder: EventFinder, look: Look | None = None) -> None:
+        self._finder, self._look = finder, look
+        self._tiers = [
+            _PointTier(places, smoothing)
+            if smoothing.gap
+            else _Tier(places, smoothing, finder.longest_steps)
+            for places, smoothing in zip(finder.tiers, finder.smoothings, strict=True)
+        ]
+        # What is still needed of the recording, from this step on.
+        self._first = 0
+        self._summary: FloatArray | None = None
+        self._scores = np.zeros((len(finder.scorers), 0, len(finder.classes)), np.float32)
+
+    def add(self, block: FloatArray, is_last: bool) -> list[Found]:
+        """Take the summary (T, S) of the next steps; returns the events that have ended."""
+        summary = block if self._summary is None else np.concatenate([self._summary, block])
+        scorers, num_scored = self._finder.scorers, self._scores.shape[1]
+        # Only these steps have enough around them.
+        steps = np.arange(num_scored, len(summary) - (0 if is_last else CONTEXT))
+        if len(steps):
+            new = np.stack([scorer.moment_scores(summary, steps) for scorer in scorers])
+            self._scores = np.concatenate([self._scores, new], axis=1)
+        scores = weighted(self._scores[:, num_scored:], [scorer.finding for scorer in scorers])
+        events: list[Found] = []
+        for tier in self._tiers:
+            ended = [
+                Run(run.first - self._first, run.end - self._first, run.label)
+                for run in tier.add(scores, is_last)
+            ]
+            events += tier.joined(self._named(summary, tier.places, ended), is_last)
+        needed = min(tier.first for tier in self._tiers) - self._first
+        done = max(0, min(self._scores.shape[1] - CONTEXT, needed))
+        self._first += done
+        self._summary, self._scores = summary[done:], self._scores[:, done:]
+        return events
+
+    def _named(
+        self, summary: FloatArray, places: Sequence[int], events: Sequence[Run]
+    ) -> Iterator[Found]:
+        if not events:
+            return
+        finder, scorers = self._finder, self._finder.scorers
+        by_view = [
+            scorer.event_scores(summary, scores, events)[:, places]
+            for scorer, scores in zip(scorers, self._scores, strict=True)
+        ]
+        of_events = weighted(by_view, [scorer.naming for scorer in scorers])
+        # The closer look is one at motion, so it counts less where motion says little.
+        closer = CLOSER_SHARE * min(1.0, scorers[0].naming / ENOUGH_MOTION)
+        names = finder.names if len(places) > 1 and closer else None
+        for event, scores in zip(events, of_events, strict=True):
+            start, end = (
+                round((self._first + step) * STEP_SECONDS, 3) for step in (event.first, event.end)
+            )
+            score, shares = float(scores.max()), scores
+            volume = self._look(start, end) if self._look and names else None
+            if names and volume is not None:
+                both = np.stack([scores, names.score(volume).probabilities[places]]).clip(1e-6)
+                shares = weighted(both / both.sum(axis=1, keepdims=True), [1 - closer, closer])
+                score *= float(shares.max())
+            label = finder.classes[places[int(shares.argmax())]]
+            yield Found(start, end, label, finder.sureness(score))
+
+
+def weighted(scores: FloatArray | Sequence[FloatArray], shares: Sequence[float]) -> FloatArray:
+    """The sum of the views' scores, each times its share."""
+    return np.tensordot(np.asarray(shares, np.float32), np.asarray(scores), 1)
 
 
 class _Tier:
     """The path through the scores of some classes, and its events."""
 
-    def __init__(self, places: Sequence[int], smoothing: Smoothing) -> None:
-        self.places = places
+    def __init__(self, places: Sequence[int], smoothing: Smoothing, longest_steps: int) -> None:
+        self.places, self._longest_steps = places, longest_steps
         self.first = 0  # of the steps that may belong to an event that has not ended
         self._path = SteadyPath(smoothing.threshold, smoothing.cost, len(places))
         self._waiting = np.zeros(0, np.int8)
@@ -223,7 +291,10 @@ class _Tier:
         path = np.concatenate(parts)
         # The last run may go on.
         changes = np.flatnonzero(np.diff(path)) + 1
-        settled = len(path) if is_last else int(changes[-1]) if len(changes) else 0
+        settled = int(changes[-1]) if len(changes) else 0
+        is_long = 0 < self._longest_steps <= len(path) - settled
+        if is_last or is_long or (path[settled:] == NOTHING).all():
+            settled = len(path)
         events = [
             Run(self.first + run.first, self.first + run.end, run.label)
             for run in runs(path[:settled])
@@ -292,13 +363,3 @@ def with_any(scores: FloatArray) -> FloatArray:
     """Scores (T, K) of classes that exclude each other, partly replaced by those of any class."""
     of_any = scores.clip(0, 1).sum(axis=1, keepdims=True).clip(0, 1)
     return np.asarray(ANY_SHARE * of_any + (1 - ANY_SHARE) * scores, np.float32)
-
-
-def event_scores(
-    wholes: MotionRegression, summary: FloatArray, scores: FloatArray, events: Sequence[Run]
-) -> FloatArray:
-    """Scores (E, K) of events as a whole, by the summary and the scores of their recording."""
-    spans = [(event.first * STEP_SECONDS, event.end * STEP_SECONDS) for event in events]
-    moments = np.stack([scores[max(0, e.first) : e.end].mean(axis=0) for e in events])
-    whole = wholes.scores_of(describe_events(summary, spans))
-    return np.asarray((moments + WHOLE_WEIGHT * whole) / (1 + WHOLE_WEIGHT), np.float32)

@@ -2,33 +2,30 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
-import numpy as np
 import safetensors.numpy
-from sklearn.model_selection import GroupKFold
 
 from pipelines.annotations.timed_events import Event
-from pipelines.data.recordings import Recording, check_testable, in_seconds
-from pipelines.events.close_look import look_once, with_looks
-from pipelines.events.finder import USUAL_SURENESS, EventFinder, Found
-from pipelines.events.learning import Marked, apart_in_tests, fit_sureness, learn
+from pipelines.classifiers.looks import read_encoder
+from pipelines.data.recordings import Recording, check_testable
+from pipelines.events.close_look import with_looks
+from pipelines.events.finder import ENCODER, USUAL_SURENESS, EventFinder, Found
+from pipelines.events.kept_summaries import KeptSummaries
+from pipelines.events.learning import Marked, fit_sureness, held_out_folds, learn
+from pipelines.events.marked_recordings import cutting_of, read_marked_recordings
 from pipelines.events.measures import Span, Tally, agreement, by_group, tally
 from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
-from pipelines.io.features_store import read_features
 from pipelines.io.parquet import read_rows, write_rows
 from pipelines.io.progress import Progress
 from pipelines.video.probed_files import read_list, read_probed
 
 # Tests with as many models, each of which learns from the other recordings.
 MAX_TESTS = 10
-# Closer looks at events, in a folder for each version of the code and each recording's content.
-KEPT = Path("scratch/events")
 
 
 # Events that were found beside the true ones, on disk; see docs/artifacts.md. Each recording was
@@ -120,27 +117,34 @@ def read_tested(path: Path) -> list[Tested]:
 RESULTS_VERSION = 5
 
 
-class LearnEvents(Arguments):
+class LearnEvents(Arguments, kw_only=True):
     dataset: str
     root: Path
     videos: Files  # usable recordings
     recordings: Path  # list of `Recording`
-    features: Files
+    encoder: Path | None = None  # the weights of a DINOv2; without them looks are not seen
+    features: Files = ()  # are not read: jobs of version 0.2 name them
     seed: int
     tested: Output
     model: Output
-    threads: int = 1  # that look at events
+    threads: int = 1  # that look at recordings and events
 
 
 def main(args: LearnEvents) -> None:
     """Learn from all recordings, and from all but some in turn, which are looked through."""
-    marks = args.stamp()
-    paths, known = _read(args, KEPT / marks["code"])
-    finder, found = learn_and_test(with_looks(known, args.seed, args.threads), args.seed)
-    tested = [
-        Tested(path, len(one.summary) * STEP_SECONDS, one.group, one.events, one.marked, events)
-        for path, one, events in zip(paths, known, found, strict=True)
-    ]
+    encoder = read_encoder(args.encoder) if args.encoder else None
+    files = {file.path: file for path in args.videos for file in read_probed(path)}
+    listed = read_list(args.recordings, Recording)
+    recordings = [one for one in listed if one.teaches and one.path in files]
+    timing = {path: (file.duration_seconds, file.fps) for path, file in files.items()}
+    read = read_marked_recordings(
+        args.root, recordings, timing, KeptSummaries(encoder, args.threads)
+    )
+    # Some may have been skipped.
+    check_testable(recording for recording, _ in read)
+    marked = with_looks([one for _, cuts in read for one in cuts.values()], args.seed, args.threads)
+    finder, found = learn_and_test(marked, args.seed)
+    tested = [*_tested(read, iter(found))]
     counts = Counter(event.label for one in tested for event in one.true)
     log.info("%s", ", ".join(f"{name} {count}" for name, count in counts.most_common()))
     log.info(
@@ -148,30 +152,57 @@ def main(args: LearnEvents) -> None:
         "found ones are right, %.1f %% of the time of nothing is given a class",
         *(measured.value for measured in agreement(tallies_of(tested))),
     )
-    about = {"classes": msgspec.json.encode(finder.classes).decode()}
-    write_bytes(args.model, safetensors.numpy.save(finder.arrays(), {**marks, **about}))
-    write_tested(args.tested, tested, marks)
+    arrays = finder.arrays()
+    about = {
+        "classes": msgspec.json.encode(finder.classes).decode(),
+        "cutting": cutting_of(read[0][0]),
+    }
+    if encoder and finder.sees_looks:
+        arrays |= {f"{ENCODER}{name}": array for name, array in encoder.weights.items()}
+        about |= {
+            "encoder": encoder.name,
+            "licence": encoder.licence,
+            "num_heads": str(encoder.num_heads),
+        }
+    stamp = args.stamp()
+    write_bytes(args.model, safetensors.numpy.save(arrays, {**stamp, **about}))
+    write_tested(args.tested, tested, stamp)
 
 
-def learn_and_test(known: Sequence[Marked], seed: int) -> tuple[EventFinder, list[list[Found]]]:
+def _tested(
+    read: Iterable[tuple[Recording, Mapping[str, Marked]]], found: Iterator[Sequence[Found]]
+) -> Iterator[Tested]:
+    """The recordings that can test; `found` has the events of each cut in turn."""
+    for recording, by_subject in read:
+        events = [event._replace(subject=name) for name in by_subject for event in next(found)]
+        first, *_ = cuts = [*by_subject.values()]
+        if not first.is_sampled:
+            true = [event for cut in cuts for event in cut.events]
+            seconds = len(first.summary) * STEP_SECONDS
+            yield Tested(
+                recording.path, seconds, first.group, true, first.marked, events, [*by_subject]
+            )
+
+
+def learn_and_test(marked: Sequence[Marked], seed: int) -> tuple[EventFinder, list[list[Found]]]:
     """A finder, and the events of each recording by one that has not learned from it.
 
-    Nor has that learned from what must stay with it, see `apart_in_tests`.
+    Nor has that learned from what must stay with it, see `held_out_folds`.
     """
-    groups = apart_in_tests(known)
-    num_tests = min(MAX_TESTS, len(set(groups)))
-    found: list[list[Found]] = [[] for _ in known]
-    with Progress("learn events", num_tests + 1, "models") as progress:
-        for train, test in GroupKFold(num_tests).split(groups, groups=groups):
-            # Who has seen no event finds none.
-            if any(known[place].events for place in train):
-                finder = learn([known[place] for place in train], seed)
-                for place in test:
-                    found[place] = finder.find(known[place].summary, known[place].look)
+    folds = held_out_folds(marked, MAX_TESTS)
+    found: list[list[Found]] = [[] for _ in marked]
+    with Progress("learn events", len(folds) + 1, "models") as progress:
+        for held in folds:
+            training = [one for place, one in enumerate(marked) if place not in held]
+            # A finder that has seen no event finds none.
+            if any(one.events for one in training):
+                finder = learn(training, seed)
+                for place in (place for place in held if not marked[place].is_sampled):
+                    found[place] = finder.find(marked[place].summary, marked[place].look)
             progress.advance()
-        finder = learn(known, seed)
+        finder = learn(marked, seed)
         progress.advance()
-    sure = finder.sureness = fit_sureness(known, found)
+    sure = finder.sureness = fit_sureness(marked, found)
     return finder, [
         [
             event._replace(probability=sure(USUAL_SURENESS.score(event.probability)))
@@ -179,27 +210,6 @@ def learn_and_test(known: Sequence[Marked], seed: int) -> tuple[EventFinder, lis
         ]
         for events in found
     ]
-
-
-def _read(args: LearnEvents, kept: Path) -> tuple[list[str], list[Marked]]:
-    """Paths and content of marked recordings; closer looks at them are kept in a folder."""
-    summaries = {video.video_id: video.features for video in read_features(*args.features)}
-    files = {file.path: file for path in args.videos for file in read_probed(path)}
-    marked, paths, known = [], [], []
-    for recording in read_list(args.recordings, Recording):
-        summary = summaries.get(f"{args.dataset}/{recording.video_id}")
-        if summary is None or not (recording.events or recording.marked):
-            continue
-        file, length = files[recording.path], len(summary) * STEP_SECONDS
-        timed = in_seconds(recording, length, file.fps)
-        spans = [(start, length if end is None else end) for start, end in timed.marked]
-        look = partial(look_once, kept / file.checksum, args.root / file.path)
-        marked.append(timed)
-        paths.append(file.path)
-        known.append(Marked(summary.astype(np.float32), timed.group, timed.events, spans, look))
-    # Some may have been skipped.
-    check_testable(marked)
-    return paths, known
 
 
 if __name__ == "__main__":

@@ -5,46 +5,42 @@ T steps, K classes.
 
 import logging
 from collections import Counter, defaultdict
-from collections.abc import Container, Iterable, Sequence, Sized
-from itertools import combinations
+from collections.abc import Container, Sequence, Sized
+from itertools import chain, combinations
 from typing import NamedTuple
 
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
+from scipy.optimize import nnls
 from sklearn.linear_model import LogisticRegression
 from sklearn.model_selection import GroupKFold
 
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.motion_similarity import SimilarityClassifier, of_every_class
-from pipelines.events import finder, measures
-from pipelines.events.best_path import best_paths, runs
+from pipelines.events import finder, measures, smoothing
+from pipelines.events.best_path import Run
 from pipelines.events.measures import with_length
-from pipelines.events.motion_regression import MotionRegression, Space
-from pipelines.events.motion_windows import (
-    STEP_SECONDS,
-    describe_events,
-    describe_moments,
-    mirrored,
-)
+from pipelines.events.motion_windows import STEP_SECONDS, mirrored
+from pipelines.events.regression import Regression, Space
+from pipelines.events.summaries import absent_steps
+from pipelines.events.views import MOTION, View, views_of
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
+from pipelines.io.errors import DatasetError
 
 log = logging.getLogger(__name__)
 
 # Of more moments a part is learned from, the same number of each class as far as there are so many.
 MAX_MOMENTS, MAX_EVENTS = 2000, 1000
-# Two usual moments, and two usual events, are alike to exp(-sharpness).
-MOMENT_SHARPNESS, EVENT_SHARPNESS = 3.0, 1.0
 # The stillest moments, so many of all, say what complete stillness is.
 STILL_SHARE = 0.05
 # Moments so near to a border, in steps, may show either side.
 BORDER = 0.75
-# Of these thresholds and costs, see `best_path`, those are taken that do best on held-out
-# recordings.
-THRESHOLDS = (0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.7)
-COSTS = (0.1, 0.2, 0.35, 0.6, 1.0, 1.7)
-USUAL_SMOOTHING = finder.Smoothing(0.5, 0.35)
 NUM_FOLDS = 5
+# Until held-out recordings say otherwise, motion counts so much more than each other view. Leaving
+# these shares by a distance of 1 has to save this part of their squared error.
+MOTION_PRIOR, PRIOR_STRENGTH = 2.0, 0.1
+# Views with a smaller share are left out, which saves the encoder's time.
+LEAST_SHARE = 0.05
 # See `fit_sureness`.
 NUM_USUAL = 5
 # Moments may be so much nearer to each other than nearly all marked ones, and need not be further
@@ -55,39 +51,53 @@ LEAST_SHARED = 0.1
 
 
 class Marked(NamedTuple):
-    """A recording and what somebody has marked in it."""
+    """A recording, or one tracked animal in it, and what somebody has marked."""
 
-    summary: FloatArray  # see `motion_windows.summaries`
+    summary: FloatArray  # see `summaries`
     group: str  # recordings of one group stay on one side when something is tested
     events: Sequence[Event]
     marked: Sequence[measures.Span]  # stretches in which nothing else happens
     look: finder.Look | None = None  # takes a closer one, see `close_look`
     looks: Sequence[FloatArray | None] = ()  # those at the events
+    denied: Sequence[
+        Event
+    ] = ()  # stretches of which somebody has said that they are not that class
+    # Whether somebody has only answered questions about it. Then it teaches, but can't test.
+    is_sampled: bool = False
+    path: str = ""  # the same for the animals of one recording
 
 
 def learn(recordings: Sequence[Marked], seed: int = 0) -> finder.EventFinder:
     """Learn from marked recordings.
 
-    How to smooth, and whether left and right tell classes apart, is learned on recordings that are
-    held out in turn. Closer looks name events where some were taken.
+    Recordings that are held out in turn decide whether left and right tell classes apart, how much
+    each view counts, and how to smooth. Closer looks name events where some were taken.
     """
-    known = _Known(with_stretches(with_points(recordings)), seed)
-    plain, mirrored = (known.best_smoothings(each) for each in (False, True))
-    is_mirrored = mirrored[1] > plain[1]
-    qualities = f"{mirrored[1]:.1f} and {plain[1]:.1f} % on held-out recordings"
-    are = "alike" if is_mirrored else "different"
-    log.info(f"events and their mirror images are {are}: {qualities}")
-    names = known.learn_names(seed)
-    usual = mirrored if is_mirrored else plain
-    smoothings, _ = known.best_smoothings(is_mirrored) if names else usual
-    return finder.EventFinder(
-        known.classes,
-        known.tiers,
-        known.moments.fit(is_mirrored),
-        known.wholes.fit(is_mirrored),
-        smoothings,
-        names,
+    training = _Training(with_stretches(with_points(recordings)), seed)
+    lessons = [_Lesson(view, training) for view in views_of(recordings[0].summary)]
+    plain, mirror = (lessons[0].held_out(is_mirrored) for is_mirrored in (False, True))
+    qualities = [training.best_smoothings(tried.moments)[1] for tried in (plain, mirror)]
+    is_mirrored = qualities[1] > qualities[0]
+    held_out = [mirror if is_mirrored else plain, *(lesson.held_out() for lesson in lessons[1:])]
+    finding, naming = training.finding_shares(held_out), training.naming_shares(held_out)
+    scorers = [
+        finder.Scorer(lesson.view, *lesson.fit(is_mirrored), *shares)
+        for lesson, *shares in zip(lessons, finding, naming, strict=True)
+        if lesson.view is MOTION or any(shares)
+    ]
+    names = training.learn_names(seed) if naming[0] else None
+    scores = {
+        number: finder.weighted([tried.moments[number] for tried in held_out], finding)
+        for number in plain.moments
+    }
+    smoothings, quality = training.best_smoothings(scores, ignores_names=names is not None)
+    log.info(
+        "mirror images are %s; shares in finding and naming: %s; quality %.1f",
+        "alike" if is_mirrored else "different",
+        ", ".join(f"{one.view.name} {one.finding:.2f} and {one.naming:.2f}" for one in scorers),
+        quality,
     )
+    return finder.EventFinder(training.classes, training.tiers, scorers, smoothings, names)
 
 
 def with_points(recordings: Sequence[Marked]) -> list[Marked]:
@@ -102,149 +112,247 @@ def with_points(recordings: Sequence[Marked]) -> list[Marked]:
         middle = (event.start + event.end) / 2
         return event._replace(start=middle, end=middle)
 
-    return [one._replace(events=[*map(alike, one.events)]) for one in recordings]
+    return [
+        one._replace(events=[*map(alike, one.events)], denied=with_length(one.denied))
+        for one in recordings
+    ]
 
 
 def with_stretches(recordings: Sequence[Marked]) -> list[Marked]:
-    """Recordings with events or marked stretches; those without stretches get one over all.
+    """Recordings that teach; those with marks but without stretches get one over all.
 
     In these a missing mark says little, but most of the time nothing happens. To leave out what
     looks like an event did not help where two of five marks were missing.
     """
     return [
-        one if one.marked else one._replace(marked=[(0.0, len(one.summary) * STEP_SECONDS)])
+        one
+        if one.marked or one.is_sampled
+        else one._replace(marked=[(0.0, len(one.summary) * STEP_SECONDS)])
         for one in recordings
-        if one.events or one.marked
+        if one.events or one.marked or one.denied
     ]
 
 
-def apart_in_tests(recordings: Sequence[Marked]) -> list[str]:
-    """What stays on one side when something is tested on held-out recordings.
+def held_out_folds(recordings: Sequence[Marked], max_folds: int) -> list[list[int]]:
+    """The places of the recordings that are held out together in turn; none if nothing can be.
 
-    Those are groups, such as animals. Where one alone has events, its recordings test each other.
+    Groups, such as animals, stay on one side. Where one alone has events, its recordings test each
+    other.
     """
-    if len({one.group for one in recordings if one.events}) > 1:
-        return [one.group for one in recordings]
-    return [str(number) for number in range(len(recordings))]
+    groups = [one.group for one in recordings]
+    if len({one.group for one in recordings if one.events and not one.is_sampled}) < 2:
+        groups = [one.path or str(number) for number, one in enumerate(recordings)]
+    testing = [group for group, one in zip(groups, recordings, strict=True) if not one.is_sampled]
+    num_folds = min(max_folds, len({*testing}))
+    folds = GroupKFold(num_folds).split(testing, groups=testing) if num_folds > 1 else ()
+    held_groups = ({testing[place] for place in held} for _, held in folds)
+    return [[n for n, group in enumerate(groups) if group in held] for held in held_groups]
 
 
-class _Examples:
-    """Examples with their places, targets and recordings, and one without any motion.
+class _HeldOut(NamedTuple):
+    """One view's scores of each recording, by its place, when it was held out."""
 
-    Film may be quite still where the marked recordings flicker a little.
-    """
-
-    def __init__(
-        self,
-        features: FloatArray,
-        targets: FloatArray,
-        owners: IntArray,
-        still: FloatArray,  # targets (K,) of complete stillness
-        sharpness: float,
-    ) -> None:
-        features = np.pad(features, ((0, 1), (0, 0)))
-        targets, owners = np.concatenate([targets, still[None]]), np.append(owners, -1)
-        self.space = Space.of(features, sharpness)
-        both = features, features[:, mirrored(features.shape[1])]
-        self._known = np.stack([*map(self.space.place, both)])
-        self._targets, self._owners = targets, owners
-
-    def fit(self, is_mirrored: bool, without: Iterable[int] = ()) -> MotionRegression:
-        """Learn from all examples but those of some recordings."""
-        used = ~np.isin(self._owners, [*without])
-        known = self._known[: 1 + is_mirrored, used]
-        return MotionRegression.fit(self.space, known, self._targets[used])
+    moments: dict[int, FloatArray]  # of all steps, (T, K)
+    events: dict[int, FloatArray]  # of the marked events that are learned from, (E, K)
 
 
-class _Known:
-    """Moments and events to learn from, and the recordings on which that is tried out."""
+class _Training:
+    """Which moments and events are learned from, and what is decided on held-out recordings."""
 
     def __init__(self, recordings: Sequence[Marked], seed: int) -> None:
-        self._recordings = recordings
+        self.recordings = recordings
         self.classes = sorted({event.label for one in recordings for event in one.events})
         self.tiers = exclusive_tiers([one.events for one in recordings], self.classes)
+        self.folds = held_out_folds(recordings, NUM_FOLDS)
         # See `seconds_apart`.
         self._apart = np.zeros(len(self.classes))
         for tier in self.tiers:
-            names = {self.classes[place] for place in tier}
-            self._apart[tier] = seconds_apart(recordings, names)
+            self._apart[tier] = seconds_apart(recordings, {self.classes[place] for place in tier})
         rng = np.random.default_rng(seed)
-        features = [describe_moments(one.summary) for one in recordings]
         targets = [moment_targets(one, self.classes, self._apart) for one in recordings]
-        chosen = _choose_moments(targets, rng)
-        moments, of_moments = _taken(features, chosen), _taken(targets, chosen)
-        amounts = np.linalg.norm(moments, axis=1)
-        still = of_moments[amounts <= np.quantile(amounts, STILL_SHARE)].mean(axis=0)
-        self.moments = _Examples(moments, of_moments, _owners(chosen), still, MOMENT_SHARPNESS)
-        self._places = [self.moments.space.place(each) for each in features]
-        self.wholes = self._whole_events(still, rng)
-        groups = apart_in_tests(recordings)
-        num_folds = min(NUM_FOLDS, len(set(groups)))
-        folds = GroupKFold(num_folds).split(groups, groups=groups) if num_folds > 1 else ()
-        self._folds = [held for _, held in folds]
-        # What found events are called while it is learned how to find them.
-        self._called = self.classes
-
-    def _whole_events(self, still: FloatArray, rng: np.random.Generator) -> _Examples:
-        events = [with_length(one.events) for one in self._recordings]
-        owners = _owners(events)
-        every = [event for own in events for event in own]
-        chosen = np.sort(rng.permutation(len(every))[:MAX_EVENTS])
-        features = [
-            describe_events(
-                one.summary, [every[place][:2] for place in chosen if owners[place] == number]
-            )
-            for number, one in enumerate(self._recordings)
+        # All of these have an entry for each recording.
+        self.steps = _choose_moments(targets, rng)
+        self.step_targets = [
+            of_all[steps] for of_all, steps in zip(targets, self.steps, strict=True)
         ]
-        labels = np.array([self.classes.index(every[place].label) for place in chosen])
-        targets = np.eye(len(self.classes), dtype=np.float32)[labels]
-        return _Examples(np.concatenate(features), targets, owners[chosen], still, EVENT_SHARPNESS)
+        self.events = _choose_events(recordings, rng)
+        one_hot = np.eye(len(self.classes), dtype=np.float32)
+        self.event_targets = [
+            one_hot[[self.classes.index(event.label) for event in events]] for events in self.events
+        ]
+
+    def finding_shares(self, held_out: Sequence[_HeldOut]) -> list[float]:
+        """How much each view counts when it is decided whether something happens."""
+
+        def as_searched(scores: FloatArray) -> FloatArray:
+            return np.hstack([finder.with_any(scores[:, tier]) for tier in self.tiers])
+
+        numbers = [*held_out[0].moments]
+        scores = [[as_searched(one.moments[n][self.steps[n]]) for n in numbers] for one in held_out]
+        targets = [self.step_targets[number] for number in numbers]
+        order = [*chain(*self.tiers)]
+        searched = [
+            np.where(np.isnan(one[:, order]), np.nan, as_searched(np.nan_to_num(one)))
+            for one in targets
+        ]
+        return best_shares(scores, searched)
+
+    def naming_shares(self, held_out: Sequence[_HeldOut]) -> list[float]:
+        """How much each view counts in an event's name, for which only differences matter."""
+        if len(self.classes) == 1:
+            return self.finding_shares(held_out)
+
+        def centred(scores: FloatArray) -> FloatArray:
+            return scores - scores.mean(axis=1, keepdims=True)
+
+        numbers = [*held_out[0].events]
+        scores = [[centred(one.events[number]) for number in numbers] for one in held_out]
+        return best_shares(scores, [centred(self.event_targets[number]) for number in numbers])
 
     def learn_names(self, seed: int) -> SimilarityClassifier | None:
-        """What names events by a closer look; None where none was taken at two classes.
-
-        Then only finding events is left to learn, so all classes of a tier count as one.
-        """
+        """What names events by a closer look; None where none was taken at two classes."""
         seen = [
             (look, self.classes.index(event.label), one.group)
-            for one in self._recordings
+            for one in self.recordings
             for event, look in zip(one.events, one.looks, strict=False)
             if look is not None
         ]
         if len({label for _, label, _ in seen}) < 2:
             return None
         looks, labels, groups = zip(*seen, strict=True)
-        tier_of = {place: number for number, tier in enumerate(self.tiers) for place in tier}
-        self._called = [f"tier {tier_of[place]}" for place in range(len(self.classes))]
-        called = dict(zip(self.classes, self._called, strict=True))
-        self._recordings = [
-            one._replace(events=[each._replace(label=called[each.label]) for each in one.events])
-            for one in self._recordings
-        ]
         return SimilarityClassifier.fit(
             TrainingVideos(np.stack(looks), np.array(labels), groups, len(self.classes), seed)
         )
 
-    def best_smoothings(self, is_mirrored: bool) -> tuple[list[finder.Smoothing], float]:
-        """The best one of each tier for held-out recordings, and how good their events are then."""
+    def best_smoothings(
+        self, scores: dict[int, FloatArray], ignores_names: bool = False
+    ) -> tuple[list[finder.Smoothing], float]:
+        """The best one of each tier for the scores of held-out recordings, and their quality."""
         gaps = [int(np.ceil(NEARER * self._apart[tier[0]] / STEP_SECONDS)) for tier in self.tiers]
         # Moments have one threshold, and events that last another.
-        kinds: dict[bool, list[list[measures.Tally]]] = {gap > 0: [] for gap in gaps}
-        tiers = [*zip(self.tiers, gaps, strict=True)]
-        for held in self._folds:
-            regression = self.moments.fit(is_mirrored, held)
-            for one in held:
-                scores = regression.scores(self._places[one])
-                for is_point, tallies in kinds.items():
-                    alike = [each for each in tiers if (each[1] > 0) == is_point]
-                    tallies.append(_smoothed(self._recordings[one], scores, self._called, alike))
-        best = {is_point: best_smoothing(tallies) for is_point, tallies in kinds.items()}
+        counts: dict[bool, list[DoubleArray]] = {gap > 0: [] for gap in gaps}
+        for number, of_steps in scores.items():
+            truth = smoothing.Truth(self.recordings[number].events, self.recordings[number].marked)
+            for tier, gap in zip(self.tiers, gaps, strict=True) if truth.marked else ():
+                names = [self.classes[place] for place in tier]
+                counts[gap > 0].append(
+                    smoothing.count_agreement(of_steps[:, tier], names, gap, truth, ignores_names)
+                )
+        best = {is_point: smoothing.best_smoothing(counts[is_point]) for is_point in counts}
         quality = sum(quality for _, quality in best.values())
         return [best[gap > 0][0]._replace(gap=gap) for gap in gaps], quality
 
 
-def _taken(values: Iterable[FloatArray], chosen: Iterable[IntArray]) -> FloatArray:
-    return np.concatenate([one[places] for one, places in zip(values, chosen, strict=True)])
+def best_shares(
+    scores: Sequence[Sequence[FloatArray]], targets: Sequence[FloatArray]
+) -> list[float]:
+    """Shares of the views whose sum of scores comes nearest to the targets (stacking).
+
+    `scores` are those of each view, motion first, in parts as the targets are. Least squares vary
+    much less among few recordings than the best of several combinations would.
+    """
+    prior = np.array([MOTION_PRIOR, *[1.0] * (len(scores) - 1)])
+    shares = prior = prior / prior.sum()
+    wanted = np.concatenate([[], *(part.ravel() for part in targets)])
+    is_known = ~np.isnan(wanted)
+    if is_known.any():
+        given = np.stack([np.concatenate(parts).ravel()[is_known] for parts in scores], axis=1)
+        pull = np.sqrt(PRIOR_STRENGTH * np.square(given @ prior - wanted[is_known]).sum())
+        rows = np.vstack([given, pull * np.eye(len(prior))])
+        fitted, _ = nnls(rows, np.concatenate([wanted[is_known], pull * prior]))
+        shares = np.where(fitted < LEAST_SHARE * fitted.sum(), 0, fitted) if fitted.any() else prior
+    return (shares / shares.sum()).tolist()
+
+
+class _Examples:
+    """The features of moments or of events in one view, with their targets and recordings."""
+
+    def __init__(
+        self,
+        view: View,
+        features: FloatArray,
+        targets: Sequence[FloatArray],  # of each recording
+        sharpness: float,
+        still: FloatArray | None,  # targets (K,) of complete stillness, for motion
+    ) -> None:
+        self._view, self._features, self._sharpness = view, features, sharpness
+        self._targets, self._owners = np.concatenate(targets), _owners(targets)
+        self._space = None
+        if still is not None:
+            # Film may be quite still where the marked recordings flicker a little.
+            features = np.pad(features, ((0, 1), (0, 0)))
+            self._targets = np.concatenate([self._targets, still[None]])
+            self._owners = np.append(self._owners, -1)
+            self._space = Space.of_motion(features, sharpness)
+            both = features, features[:, mirrored(features.shape[1])]
+            self._features = np.stack([*map(self._space.place, both)])
+
+    def can_spare(self, recordings: Sequence[int]) -> bool:
+        return not np.isin(self._owners, [-1, *recordings]).all()
+
+    def fit(self, is_mirrored: bool, without: Sequence[int]) -> Regression:
+        """Learn from all examples but those of some recordings."""
+        used = ~np.isin(self._owners, without)
+        if self._space:
+            known = self._features[: 1 + is_mirrored, used]
+            return Regression.fit(self._space, known, self._targets[used])
+        # Axes that knew the held-out scene would make it look stranger than a new one does.
+        space = Space.of(self._features[used], self._sharpness, self._view.is_standardised)
+        return Regression.fit(space, space.place(self._features[used])[None], self._targets[used])
+
+
+class _Lesson:
+    """What one view can learn from the recordings."""
+
+    def __init__(self, view: View, training: _Training) -> None:
+        self.view, self._training = view, training
+        summaries = [one.summary for one in training.recordings]
+        moments = np.concatenate([*chain(*map(view.of_moments, summaries, training.steps))])
+        wholes = [
+            view.of_events(summary, [event[:2] for event in events])
+            for summary, events in zip(summaries, training.events, strict=True)
+            if events
+        ]
+        still = _still(moments, np.concatenate(training.step_targets)) if view is MOTION else None
+        self._examples = (
+            _Examples(view, moments, training.step_targets, view.moment_sharpness, still),
+            _Examples(
+                view, np.concatenate(wholes), training.event_targets, view.event_sharpness, still
+            ),
+        )
+
+    def fit(self, is_mirrored: bool, without: Sequence[int] = ()) -> tuple[Regression, Regression]:
+        """The regressions of moments and of whole events; only motion has mirror images."""
+        moments, wholes = (examples.fit(is_mirrored, without) for examples in self._examples)
+        return moments, wholes
+
+    def held_out(self, is_mirrored: bool = False) -> _HeldOut:
+        training, scores = self._training, _HeldOut({}, {})
+        for held in training.folds:
+            if not all(examples.can_spare(held) for examples in self._examples):
+                continue
+            scorer = finder.Scorer(self.view, *self.fit(is_mirrored, held))
+            for number in held:
+                summary = training.recordings[number].summary
+                of_steps = scorer.moment_scores(summary, np.arange(len(summary)))
+                scores.moments[number] = of_steps
+                if runs := [_in_steps(event, len(summary)) for event in training.events[number]]:
+                    scores.events[number] = scorer.event_scores(summary, of_steps, runs)
+        return scores
+
+
+def _still(motion: FloatArray, targets: FloatArray) -> FloatArray:
+    """The mean targets (K,) of the moments with the least motion."""
+    amounts = np.linalg.norm(motion, axis=1)
+    stillest = targets[amounts <= np.quantile(amounts, STILL_SHARE)]
+    return np.nansum(stillest, axis=0) / np.maximum(
+        1, (~np.isnan(stillest)).sum(axis=0, dtype="f4")
+    )
+
+
+def _in_steps(event: Event, num_steps: int) -> Run:
+    first = min(max(0, round(event.start / STEP_SECONDS)), num_steps - 1)
+    return Run(first, max(first + 1, round(min(event.end / STEP_SECONDS, num_steps))), 0)
 
 
 def _owners(parts: Sequence[Sized]) -> IntArray:
@@ -255,15 +363,15 @@ def exclusive_tiers(events: Sequence[Sequence[Event]], classes: Sequence[str]) -
     """Places of the classes in as few tiers as may be; those of one tier never happen at once."""
     total: defaultdict[str, float] = defaultdict(float)
     both: defaultdict[tuple[str, str], float] = defaultdict(float)
-    points = {event.label for own in events for event in own if event.end == event.start}
-    for own in events:
-        lasting = with_length(own)
+    points = {event.label for event in chain(*events) if event.end == event.start}
+    for of_recording in events:
+        lasting = with_length(of_recording)
         spans = {
             name: measures.merged(event for event in lasting if event.label == name)
             for name in classes
         }
-        for name, found in spans.items():
-            total[name] += measures.seconds(found)
+        for name in classes:
+            total[name] += measures.seconds(spans[name])
         for one, other in combinations(classes, 2):
             both[one, other] += measures.seconds(measures.shared(spans[one], spans[other]))
 
@@ -294,7 +402,7 @@ def seconds_apart(recordings: Sequence[Marked], labels: Container[str]) -> float
     ]
     if not any(times):
         return 0.0
-    apart = np.concatenate([np.diff(sorted(own)) for own in times])
+    apart = np.concatenate([np.diff(sorted(starts)) for starts in times])
     nearest = [float(np.quantile(apart[apart > 0], 0.1))] if apart.any() else []
     return min([MOST_APART_SECONDS, *nearest])
 
@@ -306,78 +414,66 @@ def moment_targets(recording: Marked, classes: Sequence[str], apart: DoubleArray
     """
     num = len(recording.summary)
     times = (np.arange(num) + 0.5) * STEP_SECONDS
-    found = np.full((num, len(classes)), np.nan, np.float32)
-    for start, end in (*recording.marked, *(event[:2] for event in with_length(recording.events))):
-        found[(times >= start) & (times < end)] = 0
+    targets = np.full((num, len(classes)), np.nan, np.float32)
+
+    def between(start: float, end: float) -> slice:
+        return slice(*np.searchsorted(times, [start, end]))
+
+    targets[smoothing.steps_in([*recording.marked, *with_length(recording.events)], num)] = 0
+    for start, end, label, _ in recording.denied:
+        if label in classes:
+            targets[between(start, end), classes.index(label)] = 0
     borders = set()
     for start, end, label, _ in recording.events:
         place = classes.index(label)
         if start == end:
-            near = 1 - 2 * np.abs(times - start) / min(apart[place], measures.POINT_SECONDS)
-            found[near > 0, place] = np.maximum(found[:, place], near)[near > 0]
+            reach = min(apart[place], measures.POINT_SECONDS) / 2
+            near = between(start - reach, start + reach)
+            falling = 1 - np.abs(times[near] - start) / reach
+            targets[near, place] = np.maximum(targets[near, place], falling)
         else:
-            found[(times >= start) & (times < end), place] = 1
+            targets[between(start, end), place] = 1
             borders |= {start, end}
-    for border in borders:
-        found[np.abs(times - border) < BORDER * STEP_SECONDS] = np.nan
-    return found
+    margin = BORDER * STEP_SECONDS
+    is_unclear = smoothing.steps_in(((time - margin, time + margin) for time in borders), num)
+    # A short event must not vanish between its borders.
+    for start, end, *_ in recording.events:
+        if start < end < start + 2 * margin + STEP_SECONDS:
+            is_unclear[between(start, end)] = False
+    targets[is_unclear | absent_steps(recording.summary)] = np.nan
+    return targets
 
 
 def _choose_moments(targets: Sequence[FloatArray], rng: np.random.Generator) -> list[IntArray]:
-    """Steps to learn from in each recording: some of every class in turn, as far as there are."""
+    """Steps to learn from in each recording: some of every class in turn, as far as there are.
+
+    Nothing is such a class, and so are the stretches that were denied.
+    """
     owners = _owners(targets)
     steps = np.concatenate([np.arange(len(one)) for one in targets])
-    classes = np.concatenate(targets)
-    known = np.flatnonzero(~np.isnan(classes).any(axis=1))
-    kinds = np.where(classes[known].any(axis=1), classes[known].argmax(axis=1), -1)
-    chosen = of_every_class(known, kinds, MAX_MOMENTS, rng)
-    return [steps[chosen[owners[chosen] == owner]] for owner in range(len(targets))]
+    of_all = np.concatenate(targets)
+    known = np.flatnonzero(~np.isnan(of_all).all(axis=1))
+    if not len(known):
+        raise DatasetError(
+            "expected marks in the time of the recordings, and of the tracks if there are any; "
+            "found none there"
+        )
+    kinds = np.where((of_all[known] > 0).any(axis=1), of_all[known].argmax(axis=1), -1)
+    kinds[np.isnan(of_all[known]).any(axis=1)] = -2
+    used = of_every_class(known, kinds, MAX_MOMENTS, rng)
+    return [steps[used[owners[used] == owner]] for owner in range(len(targets))]
 
 
-def _smoothed(
-    recording: Marked,
-    scores: FloatArray,
-    classes: Sequence[str],
-    tiers: Sequence[tuple[Sequence[int], int]],  # with the gap of each, see `Smoothing`
-) -> list[measures.Tally]:
-    """How true the events are that each setting makes of the scores of a held-out recording."""
-    settings = [values.ravel().astype(np.float32) for values in np.meshgrid(THRESHOLDS, COSTS)]
-    found: list[list[Event]] = [[] for _ in settings[0]]
-    for tier, gap in tiers:
-        of_tier = finder.with_any(scores[:, tier])
-        if gap:
-            for step in finder.peaks(of_tier.max(axis=1), gap):
-                time, place = (step + 0.5) * STEP_SECONDS, int(of_tier[step].argmax())
-                for events, threshold in zip(found, settings[0], strict=True):
-                    if of_tier[step, place] >= threshold:
-                        events.append(Event(time, time, classes[tier[place]]))
-            continue
-        for events, path in zip(found, best_paths(of_tier, *settings), strict=True):
-            events += [
-                Event(run.first * STEP_SECONDS, run.end * STEP_SECONDS, classes[tier[run.label]])
-                for run in runs(path)
-            ]
-    names = {classes[place] for tier, _ in tiers for place in tier}
-    true = [event for event in recording.events if event.label in names]
-    return [measures.tally(true, events, sorted(names), recording.marked) for events in found]
-
-
-def best_smoothing(tallies: Sequence[Sequence[measures.Tally]]) -> tuple[finder.Smoothing, float]:
-    """The setting that gives the truest events; `tallies` are those of recordings, by setting.
-
-    Each percent of the time of nothing that is given a class weighs as much as one of F1.
-    """
-    if not tallies:
-        return USUAL_SMOOTHING, 0.0
-    found = [measures.agreement(of_setting) for of_setting in zip(*tallies, strict=True)]
-    qualities = np.array(
-        [(one.time_f1.value + one.event_f1.value) / 2 - one.nothing_named.value for one in found]
-    )
-    # The best of few recordings may be so by chance, but not with its neighbours.
-    table = np.pad(qualities.reshape(len(COSTS), len(THRESHOLDS)), 1, "edge")
-    around = sliding_window_view(table, (3, 3)).mean(axis=(2, 3))
-    cost, threshold = np.unravel_index(int(around.argmax()), around.shape)
-    return finder.Smoothing(THRESHOLDS[threshold], COSTS[cost]), float(around.max())
+def _choose_events(recordings: Sequence[Marked], rng: np.random.Generator) -> list[list[Event]]:
+    """Events to learn from in each recording, as `_choose_moments` takes steps."""
+    events = [(n, event) for n, one in enumerate(recordings) for event in with_length(one.events)]
+    _, labels = np.unique([event.label for _, event in events], return_inverse=True)
+    by_recording: list[list[Event]] = [[] for _ in recordings]
+    for place in of_every_class(np.arange(len(events)), labels, MAX_EVENTS, rng):
+        number, event = events[place]
+        seconds = len(recordings[number].summary) * STEP_SECONDS
+        by_recording[number].append(event._replace(end=min(event.end, seconds + STEP_SECONDS)))
+    return by_recording
 
 
 def fit_sureness(
@@ -390,14 +486,17 @@ def fit_sureness(
     """
     scores = np.linspace(0, 1, NUM_USUAL)
     usual = np.array([finder.USUAL_SURENESS(score) for score in scores])
-    known = [*zip(scores, [True] * NUM_USUAL, usual, strict=True)]
-    known += zip(scores, [False] * NUM_USUAL, 1 - usual, strict=True)
-    for one, events in zip(with_stretches(recordings), found, strict=True):
-        named = [Event(*event[:3]) for event in events]
+    examples = [*zip(scores, [True] * NUM_USUAL, usual, strict=True)]
+    examples += zip(scores, [False] * NUM_USUAL, 1 - usual, strict=True)
+    for recording, events in zip(recordings, found, strict=True):
+        (one,) = with_stretches([recording]) or [recording]
+        named = [event.event for event in events]
         right = {place for _, place in measures.matches(one.events, named)}
         for place, event in enumerate(events):
-            if place in right or measures.shared([event[:2]], one.marked):
-                known.append((finder.USUAL_SURENESS.score(event.probability), place in right, 1.0))
-    scores, is_right, weights = (np.array(each) for each in zip(*known, strict=True))
+            if place in right or measures.within([event.event], one.marked):
+                examples.append(
+                    (finder.USUAL_SURENESS.score(event.probability), place in right, 1.0)
+                )
+    scores, is_right, weights = (np.array(column) for column in zip(*examples, strict=True))
     model = LogisticRegression(C=100.0).fit(scores[:, None], is_right, weights)
     return finder.Sureness(float(model.coef_[0, 0]), float(model.intercept_[0]))

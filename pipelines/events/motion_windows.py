@@ -7,9 +7,10 @@ motion in longer and shorter windows around it, an event by that in equal parts 
 T steps, S columns of a step's summary, W windows, F features.
 """
 
+import math
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from pathlib import Path
+from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -19,14 +20,13 @@ from pipelines.classifiers.motion_volume import (
     EDGES,
     MIRRORED,
     MOTION,
-    frame_size,
     motion_between,
-    open_motion,
     usual_fps,
 )
 from pipelines.io.arrays import DoubleArray, FloatArray
-from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.decoding import FrameArray, TimedFrame
+
+Step = TypeVar("Step")
 
 STEP_SECONDS = 0.2
 # So much of a recording is summed up at a time.
@@ -56,30 +56,6 @@ NUM_SUMMARY = sum(SIZES)
 CONTEXT = STEADY_STEPS + max(round((abs(at) + size / 2) / STEP_SECONDS) for at, size in WINDOWS) + 1
 
 
-def read_blocks(
-    path: Path, num_threads: int = 1, reached: Callable[[float], object] = float
-) -> Iterator[FloatArray]:
-    """Summarise the motion of a recording: blocks (T, S) of some minutes each.
-
-    `reached` is called with the time in the recording, in seconds, as reading goes on.
-    """
-    with open_motion(path, frame_size(MOTION_HEIGHT), STEP_SECONDS) as reader:
-
-        def motion() -> Iterator[tuple[float, FloatArray]]:
-            for seconds, cells in timed_motion(reader.timed(), reader.fps, num_threads):
-                reached(seconds)
-                yield seconds, cells
-
-        yield from summary_blocks(in_steps(motion()), BLOCK_STEPS)
-
-
-def summary_of(frames: Iterable[FrameArray], fps: float) -> FloatArray:
-    """Summary (T, S) of evenly spaced frames, RGB, (60, 80, 3)."""
-    motion = motion_between(frames, usual_fps(fps))
-    timed = ((number / fps, cells) for number, cells in enumerate(motion, 1))
-    return np.concatenate([*summary_blocks(in_steps(timed), BLOCK_STEPS)])
-
-
 def timed_motion(
     shown: Iterable[TimedFrame], fps: float, num_threads: int = 1
 ) -> Iterator[tuple[float, FloatArray]]:
@@ -96,26 +72,9 @@ def timed_motion(
         yield times[0], motion
 
 
-def in_steps(motion: Iterable[tuple[float, FloatArray]]) -> Iterator[FloatArray]:
-    """Mean motion of each step, (12, 16, 16), of that which leads to each frame, with its time.
-
-    Where frames are further apart than a step, the motion to the next one fills those between.
-    """
-    waiting: list[FloatArray] = []
-    step = 0
-    for seconds, cells in motion:
-        # A frame at the border of two steps shows what moved in the first.
-        own = max(0, int(np.ceil(seconds / STEP_SECONDS - 1e-6)) - 1)
-        if own > step and waiting:
-            yield np.mean(waiting, axis=0, dtype=np.float32)
-            waiting.clear()
-            step += 1
-        for _ in range(step, own):
-            yield cells
-        step = max(step, own)
-        waiting.append(cells)
-    if waiting:
-        yield np.mean(waiting, axis=0, dtype=np.float32)
+def step_of(seconds: float) -> int:
+    """The step of a frame; one at the border of two steps shows what moved in the first."""
+    return max(0, math.ceil(seconds / STEP_SECONDS - 1e-6) - 1)
 
 
 def summaries(steps: FloatArray) -> FloatArray:
@@ -138,20 +97,25 @@ def summaries(steps: FloatArray) -> FloatArray:
     return np.concatenate(flat, axis=1, dtype=np.float32)
 
 
-def summary_blocks(steps: Iterable[FloatArray], size: int) -> Iterator[FloatArray]:
-    """As `summaries`, of a long recording, some steps at a time."""
-    waiting: list[FloatArray] = []
+def summary_blocks(
+    steps: Iterable[Step], size: int, summarise: Callable[[Sequence[Step]], FloatArray]
+) -> Iterator[FloatArray]:
+    """Summaries (..., T, S) of a long recording, `size` steps at a time.
+
+    `summarise` gets the steps around them too, which `summaries` needs.
+    """
+    waiting: list[Step] = []
     # Steps of those waiting that have been summed up.
     done = 0
     for step in steps:
         waiting.append(step)
         if len(waiting) == done + size + STEADY_STEPS:
-            yield summaries(np.stack(waiting))[done : done + size]
+            yield summarise(waiting)[..., done : done + size, :]
             kept = min(done + size, STEADY_STEPS)
             del waiting[: done + size - kept]
             done = kept
     if len(waiting) > done:
-        yield summaries(np.stack(waiting))[done:]
+        yield summarise(waiting)[..., done:, :]
 
 
 def _steady(values: DoubleArray) -> DoubleArray:
@@ -177,25 +141,10 @@ def _shares(num_cells: int, centre: DoubleArray, num_places: int, size: float) -
     return np.asarray((1 - np.abs(at[:, :, None] - np.arange(num_places))).clip(0), np.float32)
 
 
-def describe_moments(summary: FloatArray) -> FloatArray:
-    """The motion around each step of summaries (T, S), (T, F)."""
-    middle = np.arange(len(summary)) + 0.5
-    around = np.array(WINDOWS) / STEP_SECONDS
-    starts, ends = (middle[:, None] + around[:, 0] + side * around[:, 1] / 2 for side in (-1, 1))
-    return _means(summary, starts, ends)
-
-
-def describe_events(summary: FloatArray, spans: Sequence[tuple[float, float]]) -> FloatArray:
-    """The motion in the parts of some events of a recording, from and to seconds, (E, F)."""
-    starts, ends = np.array(spans, np.float64).reshape(-1, 2).T / STEP_SECONDS
-    borders = np.linspace(starts, ends, NUM_PARTS + 1, axis=1)
-    return _means(summary, borders[:, :-1], borders[:, 1:])
-
-
-def _means(summary: FloatArray, starts: DoubleArray, ends: DoubleArray) -> FloatArray:
-    """Roots of the mean motion between steps (N, W), in the order of `parts_of`."""
-    num = len(summary)
-    total = np.concatenate([np.zeros((1, summary.shape[1])), np.cumsum(summary, 0, np.float64)])
+def window_means(columns: FloatArray, starts: DoubleArray, ends: DoubleArray) -> FloatArray:
+    """Means (N, W, C) of columns (T, C) from and to steps (N, W), which need not be whole."""
+    num = len(columns)
+    total = np.concatenate([np.zeros((1, columns.shape[1])), np.cumsum(columns, 0, np.float64)])
     # At least the step in which a window begins, or the last one.
     starts = starts.clip(0, num - 1)
     ends = ends.clip(np.minimum(starts + 1, num), num)
@@ -205,11 +154,13 @@ def _means(summary: FloatArray, starts: DoubleArray, ends: DoubleArray) -> Float
         part = (places - whole)[..., None]
         return np.asarray(total[whole] * (1 - part) + total[whole + 1] * part, np.float64)
 
-    means = (up_to(ends) - up_to(starts)) / (ends - starts)[..., None]
-    parts = np.split(np.sqrt(means.clip(0)).astype(np.float32), np.cumsum(SIZES)[:-1], axis=2)
-    # Without events, -1 would have no size.
-    flat = [part.reshape(len(starts), int(np.prod(part.shape[1:]))) for part in parts]
-    return np.concatenate(flat, axis=1)
+    return np.asarray((up_to(ends) - up_to(starts)) / (ends - starts)[..., None], np.float32)
+
+
+def motion_features(means: FloatArray) -> FloatArray:
+    """Roots (N, F) of the mean motion in some windows, (N, W, S), in the order of `parts_of`."""
+    parts = np.split(np.sqrt(means.clip(0)), np.cumsum(SIZES)[:-1], axis=2)
+    return np.concatenate([part.reshape(len(means), -1) for part in parts], axis=1)
 
 
 def parts_of(features: FloatArray) -> list[FloatArray]:

@@ -25,16 +25,19 @@ class ExportFinder(Arguments):
 
 def main(args: ExportFinder) -> None:
     with safetensors.safe_open(args.finder, "numpy") as weights:
-        classes = msgspec.json.decode(weights.metadata()["classes"], type=tuple[str, ...])
+        about = weights.metadata()
+    classes = msgspec.json.decode(about["classes"], type=tuple[str, ...])
+    settings = {name: about[name] for name in ("cutting", "encoder", "num_heads") if name in about}
+    member = msgspec.convert(settings, EventsConfig, strict=False)
     tested = read_tested(args.tested)
     arrays = safetensors.numpy.load(args.finder.read_bytes())
     lengths = [event.end - event.start for one in tested for event in one.true]
-    config = ModelConfig((*classes, NOTHING), max(1.0, median(lengths)), (EventsConfig(),))
-    card = _card(args.model.name, tested)
-    write_model(args.model, config, {f"0.{name}": each for name, each in arrays.items()}, card)
+    config = ModelConfig((*classes, NOTHING), max(1.0, median(lengths)), (member,))
+    card = _card(args.model.name, tested, member, about.get("licence", ""))
+    write_model(args.model, config, {f"0.{name}": array for name, array in arrays.items()}, card)
 
 
-def _card(name: str, tested: Sequence[Tested]) -> str:
+def _card(name: str, tested: Sequence[Tested], member: EventsConfig, licence: str) -> str:
     counts = Counter(event.label for one in tested for event in one.true)
     taught = ", ".join(f"{label} {count}" for label, count in sorted(counts.items()))
     minutes = sum(one.seconds for one in tested) / 60
@@ -44,6 +47,12 @@ def _card(name: str, tested: Sequence[Tested]) -> str:
         wrong = f"""\
 Of those that it reports, {right.value:.0f} % are right;
   {named.value:.1f} % of the time in which nothing happens is given a class."""
+    needs = ""
+    if member.cutting != "whole":
+        needs += "- **Needs** a file of tracks beside each recording, as in its training.\n"
+    if member.encoder:
+        terms = f"licence {licence}" if licence else "look up its licence before you pass this on"
+        needs += f"- **Contains** the weights of {member.encoder} ({terms}).\n"
     return f"""\
 # {name}
 
@@ -52,7 +61,7 @@ Says what happens when in recordings: {", ".join(sorted(counts))}.
 - **Tested** on marked recordings that it had not learned from: {found:.0f} % of the events are
   found (95 % interval: {low:.0f} to {high:.0f} %). {wrong}
 - **Taught by:** {minutes:.1f} minutes in {len(tested)} recordings: {taught}
-
+{needs}
 ## Use it
 
 ```sh

@@ -128,6 +128,14 @@ class VideoReader:
         """The frame that was read last, without colours, at another height and width."""
         return self._converter.picture(self._last, size, is_grey=True)
 
+    def colour(self, size: tuple[int, int]) -> FrameArray:
+        """The frame that was read last, at another height and width."""
+        return self._converter.picture(self._last, size)
+
+    def stored_size(self) -> tuple[int, int]:
+        """Height and width of that frame as trackers count them: upright, but not stretched."""
+        return self._converter.stored_size(self._last)
+
     def _picture(self, frame: av.VideoFrame) -> FrameArray:
         self._last = frame
         try:

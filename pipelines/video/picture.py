@@ -93,6 +93,10 @@ class Converter:
         turn = self._orientation(frame)
         return displayed_size(turn, frame.height, frame.width, self._pixel_aspect)
 
+    def stored_size(self, frame: av.VideoFrame) -> tuple[int, int]:
+        """Height and width of an upright frame in its own pixels, which need not be square."""
+        return displayed_size(self._orientation(frame), frame.height, frame.width, 1.0)
+
     def picture(
         self,
         frame: av.VideoFrame,

@@ -70,9 +70,9 @@ def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> l
         )
     elif len({one.group for one in tested}) == len(tested):
         said.append(
-            "If a person or an animal is in several recordings, expect less on others: the model "
-            "was tested on some that it had learned from. Name them in column group of the table "
-            "of events, to test without that."
+            "If a person, an animal or a camera is in several recordings, these numbers hold for "
+            "them, and you should expect less with new ones. To learn and test for new ones, name "
+            "them in column group of the table of events."
         )
     counts = {name: sum(e.label == name for one in tested for e in one.true) for name in classes}
     few = [f"{name} ({count})" for name, count in counts.items() if count < FEW_EVENTS]

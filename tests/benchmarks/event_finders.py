@@ -1,148 +1,94 @@
-"""Command: how well events are found in marked recordings, by each of three methods.
+"""Command: how well events are found in marked recordings, by the finder and by simple rivals.
 
-    python -m tests.benchmarks.event_finders FOLDER [--recording REGEX]
+    python -m tests.benchmarks.event_finders FOLDER [--recording REGEX] [--looks ENCODER]
 
 FOLDER has an events.csv in which all that happens is marked. Recordings that --recording gives the
-same name stay together; each is looked through by models that have not learned from its group. The
-classifier of clips has learned from the events alone, as `motion find` with a model of clips.
+same name stay together; each is looked through by models that have not learned from its group.
+Summaries are kept in scratch/events.
 """
 
 import argparse
 import sys
-from collections.abc import Callable, Iterator, Sequence
-from functools import partial
-from itertools import pairwise
+from collections.abc import Callable, Sequence
+from contextlib import closing
 from pathlib import Path
-from statistics import median
-from typing import NamedTuple
-
-import numpy as np
-from numpy.typing import NDArray
-from sklearn.model_selection import GroupKFold
 
 from pipelines.annotations.timed_events import Event
-from pipelines.classifiers.feature_classifier import TrainingVideos
-from pipelines.classifiers.methods import fit
-from pipelines.classifiers.motion_volume import frame_size, open_motion, volume_of
+from pipelines.classifiers import fetch_encoder
+from pipelines.classifiers.looks import PictureEncoder, read_encoder
 from pipelines.data.annotations import marked_recordings
-from pipelines.events.close_look import look_closely, with_looks
-from pipelines.events.find_events import PART_SECONDS, joined_parts
-from pipelines.events.finder import Found
-from pipelines.events.learning import Marked, learn
-from pipelines.events.measures import agreement, by_group, tally
-from pipelines.events.motion_windows import (
-    BLOCK_STEPS,
-    STEP_SECONDS,
-    in_steps,
-    summary_blocks,
-    timed_motion,
-)
+from pipelines.events.close_look import with_looks
+from pipelines.events.kept_summaries import KEPT, KeptSummaries
+from pipelines.events.learn_events import MAX_TESTS
+from pipelines.events.learning import Marked, held_out_folds, learn
+from pipelines.events.marked_recordings import read_marked_recordings
+from pipelines.events.measures import Agreement, agreement, by_group, tally
+from pipelines.events.summaries import LOOKS, MOTION
+from pipelines.models.encoder_files import folder_name
 from pipelines.settings.datasets import CsvOptions
-from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.video.container import VideoContainer
+from tests.benchmarks.simple_finders import RIVALS
 
-MAX_TESTS = 10
-
-
-class Recording(NamedTuple):
-    """A marked recording and the motion between its frames."""
-
-    path: Path
-    marked: Marked
-    times: NDArray[np.float64]
-    motion: NDArray[np.float32]
-
-    def volume(self, start: float, end: float) -> NDArray[np.float32]:
-        """What a classifier of clips is shown of a part."""
-        first, last = np.searchsorted(self.times, [start, end])
-        last = min(max(last, first + 1), len(self.times))
-        return volume_of(self.motion[min(first, last - 1) : last])
+ENCODER = "facebook/dinov2-small"
+# Learns from some recordings, and then finds the events of another.
+Method = Callable[[Sequence[Marked]], Callable[[Marked], Sequence[Event]]]
 
 
-Finder = Callable[[Recording], Sequence[Event]]
+def fetched_encoder(name: str = ENCODER) -> PictureEncoder:
+    path = KEPT.with_name(f"{folder_name(name)}.safetensors")
+    if not path.exists():
+        fetch_encoder.main(fetch_encoder.FetchEncoder(name, path))
+    return read_encoder(path)
 
 
-def read(root: Path, pattern: str) -> list[Recording]:
+def read(root: Path, pattern: str, encoder: str = ENCODER) -> list[Marked]:
     options = CsvOptions(
         root=str(root), annotations="events.csv", recording=pattern, fully_marked=True
     )
-    found = []
-    for one in marked_recordings(options):
-        with open_motion(root / one.path, frame_size(MOTION_HEIGHT), STEP_SECONDS) as reader:
-            times, motion = zip(*timed_motion(reader.timed(), reader.fps), strict=True)
-        timed = in_steps(zip(times, motion, strict=True))
-        summary = np.concatenate([*summary_blocks(timed, BLOCK_STEPS)])
-        summary = summary.astype(np.float16).astype(np.float32)  # As it is stored.
-        spans = [(0.0, len(summary) * STEP_SECONDS)]
-        look = partial(look_closely, root / one.path)
-        marked = Marked(summary, one.group, one.events, spans, look)
-        found.append(Recording(root / one.path, marked, np.array(times), np.stack(motion)))
-    seen = with_looks([one.marked for one in found], seed=0)
-    return [one._replace(marked=marked) for one, marked in zip(found, seen, strict=True)]
+    recordings, timing = [one for one in marked_recordings(options) if one.teaches], {}
+    for recording in recordings:
+        with closing(VideoContainer(root / recording.path)) as video:
+            timing[recording.path] = video.seconds, video.fps
+    summaries = KeptSummaries(fetched_encoder(encoder) if encoder else None)
+    cuts = read_marked_recordings(root, recordings, timing, summaries)
+    return with_looks([one for _, by_subject in cuts for one in by_subject.values()], seed=0)
 
 
-def event_finder(known: Sequence[Recording]) -> Finder:
-    finder = learn([one.marked for one in known])
+def finder_with(num_columns: int | None) -> Method:
+    """The finder, given the first columns of summaries."""
 
-    def find(one: Recording) -> Sequence[Event]:
-        found = finder.find(one.marked.summary, one.marked.look)
-        return [Event(*event[:3]) for event in found]
+    def method(marked: Sequence[Marked]) -> Callable[[Marked], Sequence[Event]]:
+        finder = learn([one._replace(summary=one.summary[:, :num_columns]) for one in marked])
+        return lambda one: [found.event for found in finder.find(one.summary, one.look)]
 
-    return find
-
-
-def clip_classifier(known: Sequence[Recording]) -> Finder:
-    """Judges parts of half a second by what is around them, with a fixed threshold."""
-    events = [(one, event) for one in known for event in one.marked.events]
-    classes = sorted({event.label for _, event in events})
-    videos = TrainingVideos(
-        np.stack([one.volume(event.start, event.end) for one, event in events]),
-        np.array([classes.index(event.label) for _, event in events]),
-        [one.marked.group for one, _ in events],
-        len(classes),
-        seed=0,
-    )
-    classifier = fit("motion_similarity", videos)
-    around = median(event.end - event.start for _, event in events) / 2
-
-    def parts(one: Recording) -> Iterator[Found]:
-        borders = np.arange(0, one.times[-1] + PART_SECONDS, PART_SECONDS).tolist()
-        for start, end in pairwise(borders):
-            middle = (start + end) / 2
-            found = classifier.score(one.volume(middle - around, middle + around)).probabilities
-            yield Found(start, end, classes[int(found.argmax())], float(found.max()))
-
-    return lambda one: [Event(*event[:3]) for event in joined_parts(parts(one))]
-
-
-def always_nothing(known: Sequence[Recording]) -> Finder:
-    del known
-    return lambda one: []
+    return method
 
 
 METHODS = {
-    "finder": event_finder,
-    "classifier of clips": clip_classifier,
-    "always nothing": always_nothing,
+    "finder": finder_with(None),
+    "finder without looks": finder_with(LOOKS.start),
+    "finder by motion alone": finder_with(MOTION.stop),
+    **RIVALS,
 }
 
 
+def cross_validated(method: Method, recordings: Sequence[Marked]) -> Agreement:
+    classes = sorted({event.label for one in recordings for event in one.events})
+    tallies, groups = [], []
+    for held in held_out_folds(recordings, MAX_TESTS):
+        find = method([one for place, one in enumerate(recordings) if place not in held])
+        for one in (recordings[place] for place in held):
+            tallies.append(tally(one.events, find(one), classes, one.marked))
+            groups.append(one.group)
+    return agreement(by_group(tallies, groups))
+
+
 def main(args: argparse.Namespace) -> None:
-    recordings = read(args.folder, args.recording)
-    groups = [one.marked.group for one in recordings]
-    classes = sorted({event.label for one in recordings for event in one.marked.events})
-    folds = [*GroupKFold(min(MAX_TESTS, len({*groups}))).split(groups, groups=groups)]
-    for name, method in METHODS.items():
-        tallies, tested = [], []
-        for train, test in folds:
-            find = method([recordings[place] for place in train])
-            tested += [groups[place] for place in test]
-            tallies += [
-                tally(one.marked.events, find(one), classes, one.marked.marked)
-                for one in (recordings[place] for place in test)
-            ]
+    recordings = read(args.folder, args.recording, args.looks)
+    for name in args.methods:
         numbers = (
             f"{field.replace('_', ' ')} {one.value:.1f} ({one.low:.1f} to {one.high:.1f})"
-            for field, one in agreement(by_group(tallies, tested))._asdict().items()
+            for field, one in cross_validated(METHODS[name], recordings)._asdict().items()
         )
         sys.stdout.write(f"{name}: {', '.join(numbers)}\n")
         sys.stdout.flush()
@@ -152,4 +98,6 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--recording", default="", help="regular expression")
+    parser.add_argument("--looks", default=ENCODER, help="a DINOv2, by its folder or name")
+    parser.add_argument("--methods", nargs="+", choices=METHODS, default=["finder", *RIVALS])
     main(parser.parse_args())

@@ -30,7 +30,7 @@ def compared(recordings: Sequence[Marked], found: Sequence[Sequence[Found]]) -> 
 
 
 def main(args: argparse.Namespace) -> None:
-    recordings = [one.marked for one in read(args.folder, args.recording)]
+    recordings = read(args.folder, args.recording)
     groups = sorted({one.group for one in recordings})
     rng = np.random.default_rng(0)
     sure, right, covered = [], [], []

@@ -48,6 +48,10 @@ def test_marked_recordings_teach_what_happens_when(workspace):
     assert event["label"] == "jump"
     assert float(event["start"]) == pytest.approx(6, abs=0.8)
     assert float(event["end"]) == pytest.approx(11, abs=0.8)
+    with (work.folder / "found_budget.csv").open() as table:
+        (budget,) = csv.DictReader(table)
+    assert float(budget["percent"]) == pytest.approx(100 * 5 / SECONDS, abs=8)
+    assert "Ethogram" in (work.folder / "found_budget.html").read_text()
 
     # A corrected mark looks through no recording again.
     rows[1] = rows[1].replace(",3,", ",3.2,")

@@ -6,7 +6,7 @@ import pytest
 import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.finder import USUAL_SURENESS, EventFinder, Found
+from pipelines.events.finder import USUAL_SURENESS, EventFinder, Found, Search
 from pipelines.events.learn_events import learn_and_test
 from pipelines.events.learning import Marked, exclusive_tiers, fit_sureness, learn, moment_targets
 from pipelines.events.measures import agreement, overlap, tally
@@ -117,7 +117,8 @@ def test_found_moments_can_be_stored(counter):
 def test_a_recording_in_blocks_has_the_same_events(request, name, day, size):
     finder = request.getfixturevalue(name)
     blocks = np.split(day.summary, range(size, NUM_STEPS, size))
-    found = sorted(finder.stream(blocks))
+    search = Search(finder)
+    found = sorted(event for block in blocks for event in search.add(block, block is blocks[-1]))
     assert [event[:3] for event in found] == [event[:3] for event in finder.find(day.summary)]
 
 

@@ -1,4 +1,4 @@
-"""The whole command on made-up recordings, of which no file is there."""
+"""The whole command on made-up recordings, each of which can be read once."""
 
 from pathlib import Path
 
@@ -9,7 +9,6 @@ import pytest
 from pipelines.classifiers.motion_volume import SHAPE
 from pipelines.data.recordings import Recording
 from pipelines.events.learn_events import LearnEvents, main, read_tested, tallies_of
-from pipelines.io.features_store import VideoFeatures, write_features
 from pipelines.video.probed_files import ProbedFile, write_probed
 from tests.unit.events.test_finder import marked
 
@@ -19,7 +18,7 @@ def asked(monkeypatch):
     """Closer looks that were taken: at the recording and from when to when."""
     found = []
 
-    def look(path, start, end):
+    def look(path, start, end, cut):
         found.append((Path(path).name, start, end))
         volume = np.random.default_rng(0).random(SHAPE).astype(np.float32)
         volume[..., 0 if end - start < 4 else 2] += 20
@@ -32,19 +31,21 @@ def asked(monkeypatch):
 def test_events_are_learned_tested_and_looked_at_once(tmp_path, monkeypatch, asked):
     monkeypatch.chdir(tmp_path)
     days = {f"{seed}.mp4": marked(seed) for seed in range(4)}
-    files, features = [], []
-    for name, day in days.items():
-        video_id, steps = f"days/{name[0]}", np.arange(len(day.summary))
+    files = []
+    monkeypatch.setattr(
+        "pipelines.events.kept_summaries.read_summaries",
+        lambda path, *_: [days.pop(path.name).summary[None]],
+    )
+    for name in days:
+        video_id = f"days/{name[0]}"
+        Path(name).write_text(name)
         files.append(ProbedFile(video_id, name, 0, 30.0, 25.0, 60, 80, 750, 1, name[0] * 64))
-        features.append(VideoFeatures(video_id, steps, steps, day.summary))
     write_probed(Path("probed.parquet"), files, {})
-    write_features(Path("features.h5"), features, None, {})
     args = LearnEvents(
         dataset="days",
         root=tmp_path,
         videos=(Path("probed.parquet"),),
         recordings=Path("marked.json"),
-        features=(Path("features.h5"),),
         seed=0,
         tested=Path("tested.parquet"),
         model=Path("model.safetensors"),

@@ -1,0 +1,106 @@
+"""From recordings with marks, answers and tracks to what a finder learns from."""
+
+import logging
+from collections.abc import Mapping, Sequence
+from functools import partial
+from itertools import accumulate
+from pathlib import Path
+
+from pipelines.annotations.timed_events import Event
+from pipelines.data.recordings import Recording, in_seconds
+from pipelines.events.close_look import look_once
+from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, warn_of_lost
+from pipelines.events.kept_summaries import KeptSummaries, kept_folder
+from pipelines.events.learning import Marked
+from pipelines.events.measures import merged, within
+from pipelines.events.motion_windows import STEP_SECONDS
+from pipelines.io.arrays import FloatArray
+from pipelines.io.errors import UnreadableVideoError
+from pipelines.io.progress import Progress
+
+log = logging.getLogger(__name__)
+
+
+def cutting_of(recording: Recording) -> Cutting:
+    """What is looked at in a recording that teaches; it is the same in all of a dataset."""
+    return "whole" if not recording.tracks else "each" if recording.tracks.subjects else "together"
+
+
+def read_marked_recordings(
+    root: Path,
+    recordings: Sequence[Recording],
+    timing: Mapping[str, tuple[float, float]],
+    summaries: KeptSummaries,
+) -> list[tuple[Recording, dict[str, Marked]]]:
+    """The recordings that can be read, each with its cuts by subject; "" is that of all.
+
+    `timing` has the length in seconds and the frame rate of each. Times and tracks of all are
+    checked before the first is read, which may take hours.
+    """
+    recordings = [in_seconds(one, *timing[one.path]) for one in recordings]
+    cuts = [_cuts(root, one, timing[one.path][0]) for one in recordings]
+    read, lengths = [], [timing[one.path][0] for one in recordings]
+    with Progress("read recordings", round(sum(lengths)), "seconds") as bar:
+
+        def reached(before: float, seconds: float) -> None:
+            bar.reach(before + seconds)
+
+        for recording, its_cuts, before in zip(
+            recordings, cuts, accumulate([0.0, *lengths]), strict=False
+        ):
+            video = root / recording.path
+            try:
+                of_cuts = summaries.of(video, its_cuts, partial(reached, before))
+            except UnreadableVideoError as error:
+                log.warning("skipped, %s", error)
+                continue
+            pairs = zip(by_subject(its_cuts).items(), of_cuts, strict=True)
+            marked = {
+                name: _marked(video, recording, summary, cut) for (name, cut), summary in pairs
+            }
+            read.append((recording, marked))
+        bar.reach(bar.total)
+    return read
+
+
+def _cuts(root: Path, recording: Recording, seconds: float) -> list[Cut]:
+    if not recording.tracks:
+        return []
+    video, subjects = root / recording.path, recording.tracks.subjects or None
+    cuts = read_cuts(root / recording.tracks.path, video, cutting_of(recording), subjects)
+    warn_of_lost(video, seconds, cuts)
+    return cuts
+
+
+def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | None) -> Marked:
+    """A yes becomes an event, and a no a stretch that is not of its class."""
+
+    def is_shown(event: Event) -> bool:
+        return cutting_of(recording) != "each" or (cut is not None and event.subject == cut.subject)
+
+    events = [*filter(is_shown, recording.events)]
+    answers = [answer for answer in recording.answers if is_shown(answer.event)]
+    seconds = len(summary) * STEP_SECONDS
+    return Marked(
+        summary,
+        recording.group,
+        with_confirmed(events, [answer.event for answer in answers if answer.is_yes]),
+        [(start, seconds if end is None else end) for start, end in recording.marked],
+        partial(look_once, kept_folder(video, [cut] if cut else []), video, cut=cut),
+        denied=[answer.event for answer in answers if not answer.is_yes],
+        is_sampled=not (recording.events or recording.marked),
+        path=recording.path,
+    )
+
+
+def with_confirmed(events: Sequence[Event], confirmed: Sequence[Event]) -> list[Event]:
+    """Marked events and confirmed stretches; those that touch are one, and marks go first."""
+    added = []
+    for label, subject in sorted({(event.label, event.subject) for event in confirmed}):
+        spans = merged(
+            event for event in confirmed if (event.label, event.subject) == (label, subject)
+        )
+        taken = merged(event for event in events if event.label == label)
+        stretches = (Event(*span, label, subject) for span in spans)
+        added += [event for event in stretches if not within([event], taken)]
+    return sorted([*events, *added])

@@ -1,0 +1,149 @@
+"""Chooses how scores become events: the threshold and the cost of a change, see `best_path`.
+
+Each setting is tried on held-out recordings, in whole steps and in compiled loops, because there
+are a hundred settings and there may be days of film.
+
+T steps, K classes of a tier, G settings, E events.
+"""
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+from numpy.typing import NDArray
+
+from pipelines.annotations.timed_events import Event
+from pipelines.events import measures
+from pipelines.events.best_path import Path, best_paths
+from pipelines.events.finder import Smoothing, peaks, with_any
+from pipelines.events.motion_windows import STEP_SECONDS
+from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
+from pipelines.io.compiling import compiled
+
+THRESHOLDS = (0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.7)
+# The higher the cost, the longer an event must last: at 15 some ten seconds.
+COSTS = (0.1, 0.2, 0.35, 0.6, 1.0, 1.7, 3.0, 5.0, 9.0, 15.0)
+USUAL = Smoothing(0.5, 0.35)
+# What is counted for each setting: true, found and right steps, the same of events, steps of
+# nothing, and those of them that get a class.
+NUM_COUNTS = 8
+
+
+class Truth(NamedTuple):
+    """What is marked in a held-out recording."""
+
+    events: Sequence[Event]
+    marked: Sequence[measures.Span]
+
+
+def steps_in(spans: Iterable[measures.Span | Event], num_steps: int) -> NDArray[np.bool_]:
+    """Whether the middle of each step lies in one of some spans of seconds."""
+    times = (np.arange(num_steps) + 0.5) * STEP_SECONDS
+    is_inside = np.zeros(num_steps, bool)
+    for span in spans:
+        is_inside[slice(*np.searchsorted(times, span[:2]))] = True
+    return is_inside
+
+
+def count_agreement(
+    scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_names: bool
+) -> DoubleArray:
+    """The counts (G, 8) of each setting, for the scores (T, K) of the classes of one tier.
+
+    `gap` is that of `Smoothing`. Where events are named afterwards, any name of the tier is right.
+    """
+    true = measures.within([event for event in truth.events if event.label in names], truth.marked)
+    if gap:
+        return _count_moments(
+            with_any(scores), names, gap, Truth(true, truth.marked), ignores_names
+        )
+    thresholds, costs = (values.ravel() for values in np.meshgrid(THRESHOLDS, COSTS))
+    paths = best_paths(with_any(scores), thresholds.astype("f4"), costs.astype("f4"))
+    is_judged = steps_in(truth.marked, len(scores))
+    paths[:, ~is_judged] = -1
+    true_path = np.full(len(scores), -1, np.int8)
+    spans = np.zeros((len(true), 3), np.int64)
+    for number, event in enumerate(sorted(true)):
+        first, end = (round(time / STEP_SECONDS) for time in event[:2])
+        spans[number] = first, max(end, first + 1), names.index(event.label)
+        true_path[first:end] = spans[number, 2]
+    counts = np.zeros((len(paths), NUM_COUNTS))
+    counts[:, 0], counts[:, 3] = (true_path >= 0).sum(), len(true)
+    # Time that has a class of another tier is no time of nothing.
+    is_nothing = is_judged & ~steps_in(measures.with_length(truth.events), len(scores))
+    counts[:, 6] = is_nothing.sum()
+    _count_paths(paths, true_path, is_nothing, spans, ignores_names, counts)
+    return counts
+
+
+@compiled()
+def _count_paths(
+    paths: Path,
+    true_path: Path,
+    is_nothing: NDArray[np.bool_],
+    spans: IntArray,  # first step, end and class of each true event, in order
+    ignores_names: bool,
+    counts: DoubleArray,
+) -> None:
+    for setting in range(len(paths)):
+        path, first, waiting = paths[setting], 0, 0
+        for step in range(len(path)):
+            label = path[step]
+            if label < 0:
+                first = step + 1
+                continue
+            counts[setting, 1] += 1
+            counts[setting, 2] += true_path[step] == label or (
+                ignores_names & (true_path[step] >= 0)
+            )
+            counts[setting, 7] += is_nothing[step]
+            end = step + 1
+            if end < len(path) and path[end] == label:
+                continue
+            counts[setting, 4] += 1
+            # An event that shares half the time with this run has the run's middle in it.
+            while waiting < len(spans) and 2 * spans[waiting, 1] < first + end:
+                waiting += 1
+            if waiting < len(spans) and (ignores_names or spans[waiting, 2] == label):
+                true_first, true_end = spans[waiting, 0], spans[waiting, 1]
+                both = min(end, true_end) - max(first, true_first)
+                counts[setting, 5] += 2 * both >= max(end, true_end) - min(first, true_first)
+            first = end
+
+
+def _count_moments(
+    scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_names: bool
+) -> DoubleArray:
+    labels = [""] * len(names) if ignores_names else names
+    true = [event._replace(label=labels[names.index(event.label)]) for event in truth.events]
+    best, rows = scores.max(axis=1), []
+    steps = peaks(best, gap)
+    for threshold in THRESHOLDS:
+        times = ((step, (step + 0.5) * STEP_SECONDS) for step in steps[best[steps] >= threshold])
+        found = [Event(time, time, labels[scores[step].argmax()]) for step, time in times]
+        tally = measures.tally(true, found, sorted({*labels}), truth.marked)
+        rows.append([np.sum(part) for part in tally])
+    in_steps = np.array(rows) / np.where([1, 1, 1, 0, 0, 0, 1, 1], STEP_SECONDS, 1)
+    return np.tile(in_steps, (len(COSTS), 1))
+
+
+def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
+    """The setting that gives the truest events, by the counts of held-out recordings; its quality.
+
+    That is the mean of both F1 less the share of the time of nothing that is given a class.
+    """
+    if not counts:
+        return USUAL, 0.0
+    true, found, right, true_events, found_events, right_events, nothing, named = np.sum(
+        counts, axis=0
+    ).T
+    f1 = right / np.maximum(true + found, 1) + right_events / np.maximum(
+        true_events + found_events, 1
+    )
+    qualities = 100 * (f1 - named / np.maximum(nothing, 1))
+    # The best of few recordings may be so by chance, but not with its neighbours.
+    table = np.pad(qualities.reshape(len(COSTS), len(THRESHOLDS)), 1, "edge")
+    around = sliding_window_view(table, (3, 3)).mean(axis=(2, 3))
+    cost, threshold = np.unravel_index(int(around.argmax()), around.shape)
+    return Smoothing(THRESHOLDS[threshold], COSTS[cost]), float(around.max())

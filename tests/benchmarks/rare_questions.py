@@ -1,0 +1,121 @@
+"""Command: whether answering questions helps a rare class more than marking at random does.
+
+    python -m tests.benchmarks.rare_questions FOLDER [--recording REGEX] [--seconds 60]
+
+FOLDER is as for `event_finders`. Nobody answers or marks here: both are simulated from the true
+events, without mistakes. Each class in turn is the only one, so all others count as nothing. A
+third of the groups test, two recordings with the class are marked at first, and the rest is the
+film in which somebody then spends the seconds. An answer takes as long as its stretch and a second
+more. Marking takes as long as the film, in stretches of ten seconds.
+"""
+
+import argparse
+import sys
+from collections import defaultdict
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+
+from pipelines.annotations.timed_events import Event
+from pipelines.events import measures
+from pipelines.events.finder import EventFinder
+from pipelines.events.learning import Marked, held_out_folds, learn
+from pipelines.events.marked_recordings import with_confirmed
+from pipelines.events.motion_windows import STEP_SECONDS
+from pipelines.events.questions import Questions, question_seconds
+from tests.benchmarks.event_finders import ENCODER, read
+
+NUM_FOLDS, NUM_MARKED = 3, 2
+KEY_SECONDS, STRETCH_SECONDS = 1.0, 10.0
+
+
+def answered(
+    finder: EventFinder, marked: Sequence[Marked], film: Sequence[Marked], seconds: float
+) -> list[Marked]:
+    """All recordings after some seconds of answers."""
+    (label,), recordings = finder.classes, [*marked, *film]
+    length = question_seconds(event for one in marked for event in one.events)
+    questions = Questions(finder, label, length)
+    for number, one in enumerate(recordings):
+        questions.add(str(number), "", one.summary, one.events if number < len(marked) else ())
+    answers = defaultdict(list)
+    for _ in range(int(seconds / (max(length, measures.POINT_SECONDS) + KEY_SECONDS))):
+        for question in questions.likeliest(1):
+            true = measures.merged(measures.with_length(recordings[int(question.video)].events))
+            (asked,) = measures.merged(measures.with_length([question.event]))
+            is_yes = 2 * measures.seconds(measures.shared([asked], true)) >= asked[1] - asked[0]
+            questions.answers[question] = is_yes
+            answers[int(question.video), is_yes].append(question.event)
+    unmarked = [one._replace(events=[], marked=[], is_sampled=True) for one in film]
+    return [
+        one._replace(events=with_confirmed(one.events, answers[n, True]), denied=answers[n, False])
+        for n, one in enumerate([*marked, *unmarked])
+    ]
+
+
+def marked_at_random(
+    film: Sequence[Marked], seconds: float, rng: np.random.Generator
+) -> list[Marked]:
+    stretches = [
+        (number, start, min(start + STRETCH_SECONDS, len(one.summary) * STEP_SECONDS))
+        for number, one in enumerate(film)
+        for start in np.arange(0, len(one.summary) * STEP_SECONDS, STRETCH_SECONDS).tolist()
+    ]
+    watched = defaultdict(list)
+    for place in rng.permutation(len(stretches)):
+        number, start, end = stretches[place]
+        if seconds > 0:
+            watched[number].append(Event(start, min(end, start + seconds), ""))
+        seconds -= end - start
+    spans = {number: measures.merged(parts) for number, parts in watched.items()}
+    return [
+        film[number]._replace(events=measures.within(film[number].events, marked), marked=marked)
+        for number, marked in spans.items()
+    ]
+
+
+def main(args: argparse.Namespace) -> None:
+    recordings = [
+        one._replace(look=None, looks=()) for one in read(args.folder, args.recording, args.looks)
+    ]
+    rng, tallies, num_events = np.random.default_rng(0), defaultdict(list), defaultdict(list)
+    for label in sorted({event.label for one in recordings for event in one.events}):
+        alone = [
+            one._replace(events=[e for e in one.events if e.label == label]) for one in recordings
+        ]
+        for held in held_out_folds(recordings, NUM_FOLDS) * args.draws:
+            rest = [place for place in rng.permutation(len(alone)) if place not in held]
+            first = [place for place in rest if alone[place].events][:NUM_MARKED]
+            marked = [alone[place] for place in first]
+            film = [alone[place] for place in rest if place not in first]
+            if len(first) < NUM_MARKED or not film:
+                continue
+            finder = learn(marked)
+            after = {
+                "at first": marked,
+                "marked at random": [*marked, *marked_at_random(film, args.seconds, rng)],
+                "answered": answered(finder, marked, film, args.seconds),
+            }
+            for name, training in after.items():
+                find = (finder if training is marked else learn(training)).find
+                num_events[name].append(sum(len(one.events) for one in training))
+                for one in (alone[place] for place in held):
+                    found = [event.event for event in find(one.summary)]
+                    tallies[name].append(measures.tally(one.events, found, [label], one.marked))
+    for name, of_way in tallies.items():
+        time_f1, event_f1, *_ = measures.agreement(of_way)
+        sys.stdout.write(
+            f"{name}: F1 of events {event_f1.value:.1f}, of time {time_f1.value:.1f}; "
+            f"{np.mean(num_events[name]):.1f} events learned from; {len(num_events[name])} trials\n"
+        )
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("--recording", default="", help="regular expression")
+    parser.add_argument("--looks", default=ENCODER, help="a DINOv2; an empty name for none")
+    parser.add_argument("--seconds", type=float, default=60.0, help="of somebody's time")
+    parser.add_argument("--draws", type=int, default=1, help="of the marked recordings, per fold")
+    main(parser.parse_args())

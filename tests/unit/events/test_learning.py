@@ -1,0 +1,152 @@
+"""Made-up summaries in which one view alone tells the classes."""
+
+import numpy as np
+import pytest
+import safetensors.numpy
+
+from pipelines.annotations.timed_events import Event
+from pipelines.events import measures, smoothing, summaries
+from pipelines.events.best_path import best_paths, runs
+from pipelines.events.finder import EventFinder, Search, with_any
+from pipelines.events.learning import Marked, held_out_folds, learn, moment_targets
+from pipelines.events.marked_recordings import with_confirmed
+from pipelines.events.motion_windows import STEP_SECONDS
+from pipelines.events.questions import Questions
+
+NUM_STEPS = 150
+FEED, OTHER = Event(4.0, 10.0, "feed"), Event(18.0, 24.0, "other")
+
+
+def steps_of(event):
+    return slice(round(event.start / STEP_SECONDS), round(event.end / STEP_SECONDS))
+
+
+def recording(seed, columns, other_columns=None, events=(FEED,)):
+    """The same motion in FEED and in OTHER, and high values in some columns in either."""
+    rng = np.random.default_rng(seed)
+    summary = rng.random((NUM_STEPS, summaries.LOOKS.start + 8)).astype(np.float32)
+    summary[:, summaries.ABSENT] = 0
+    for event, high in ((FEED, columns), (OTHER, other_columns)):
+        summary[steps_of(event), :100] += 5
+        summary[steps_of(event), high or []] += 8
+    return Marked(summary, f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)])
+
+
+def at_feeder(seed, feeder=0):
+    places = [*range(summaries.PLACES.start, summaries.PLACES.stop)]
+    return recording(seed, places[4 * feeder :][:4], places[4 * feeder - 4 :][:4] or places[-4:])
+
+
+def shares(finder, kind):
+    return {scorer.view.name: getattr(scorer, kind) for scorer in finder.scorers}
+
+
+@pytest.fixture(scope="module")
+def fixed_camera():
+    return learn([at_feeder(seed) for seed in range(3)])
+
+
+def test_with_a_fixed_camera_the_place_counts(fixed_camera):
+    (found,) = fixed_camera.find(at_feeder(9).summary)
+    assert measures.overlap(found.event, FEED) > 0.8
+    assert shares(fixed_camera, "finding")["places"] > 0.5
+
+
+def test_with_other_cameras_it_does_not():
+    finder = learn([at_feeder(seed, feeder=seed + 1) for seed in range(3)])
+    assert shares(finder, "finding").get("places", 0) < 0.1
+
+
+def test_looks_name_what_moves_alike_and_survive_the_file():
+    first = summaries.LOOKS.start
+    days = [recording(seed, [first], [first + 1], (FEED, OTHER)) for seed in range(4)]
+    finder = learn(days[:3])
+    arrays = safetensors.numpy.load(safetensors.numpy.save(finder.arrays()))
+
+    found = EventFinder.restore(arrays, finder.classes).find(days[3].summary)
+
+    assert [event.label for event in found] == ["feed", "other"]
+    assert found == finder.find(days[3].summary)
+    assert shares(finder, "naming")["looks"] > 0.5
+
+
+def test_a_lost_animal_does_nothing(fixed_camera):
+    summary = at_feeder(9).summary
+    summary[steps_of(FEED), summaries.ABSENT] = 1
+    assert fixed_camera.find(summary) == []
+
+
+def test_sensitivity_trades_misses_for_inventions(fixed_camera):
+    def seconds(factor):
+        found = fixed_camera.with_sensitivity(factor).find(at_feeder(9).summary)
+        return sum(event.end - event.start for event in found)
+
+    assert seconds(0.2) < seconds(1) < seconds(20)
+
+
+@pytest.mark.parametrize(("steps", "num_events"), [(slice(120, 150), 0), (slice(30, 40), 1)])
+def test_neither_a_long_pause_nor_a_long_event_stays_in_memory(fixed_camera, steps, num_events):
+    block = np.tile(at_feeder(9).summary[steps][-10:], (50, 1))
+    search, found = Search(fixed_camera), []
+    for number in range(12):
+        found += search.add(block, is_last=number == 11)
+        assert len(search._summary) < 2100
+    assert [event[:2] for event in found] == [(0, 1200)] * num_events
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_smoothing_counts_as_the_measures_do(seed):
+    rng = np.random.default_rng(seed)
+    borders = np.sort(rng.choice(300, 16, replace=False)).reshape(-1, 2) * STEP_SECONDS
+    true = [Event(start, end, str(rng.choice([*"ab"]))) for start, end in borders.tolist()]
+    scores = np.stack([smoothing.steps_in([e for e in true if e.label == n], 300) for n in "ab"], 1)
+    scores = (0.6 * scores + rng.normal(0, 0.3, scores.shape)).astype(np.float32)
+    marked = [(0.0, 24.0), (30.0, 60.0)]
+
+    counts = smoothing.count_agreement(scores, "ab", 0, smoothing.Truth(true, marked), False)
+
+    setting = np.float32([smoothing.THRESHOLDS[4]]), np.float32([smoothing.COSTS[2]])
+    (path,) = best_paths(with_any(scores), *setting)
+    found = [Event(a * STEP_SECONDS, b * STEP_SECONDS, "ab"[n]) for a, b, n in runs(path)]
+    tally = np.array([np.sum(part) for part in measures.tally(true, found, "ab", marked)])
+    units = np.where([1, 1, 1, 0, 0, 0, 1, 1], STEP_SECONDS, 1)
+    assert counts[2 * len(smoothing.THRESHOLDS) + 4] * units == pytest.approx(tally)
+
+
+def test_a_no_says_nothing_about_other_classes_or_other_times():
+    sampled = Marked(np.zeros((10, 1)), "", [], [], denied=[Event(0.4, 1, "a")], is_sampled=True)
+    targets = moment_targets(sampled, "ab", np.zeros(2))
+    assert np.argwhere(~np.isnan(targets)).tolist() == [[2, 0], [3, 0], [4, 0]]
+    assert not np.nansum(targets)
+
+
+def test_recordings_with_answers_alone_never_test_but_stay_with_their_group():
+    days = [recording(seed, []) for seed in range(4)]
+    days[2:] = [days[2]._replace(is_sampled=True), days[0]._replace(is_sampled=True)]
+    assert sorted(held_out_folds(days, 5)) == [[0, 3], [1]]
+
+
+def test_confirmed_stretches_join_each_other_but_no_mark():
+    confirmed = [Event(12, 14, "feed"), Event(14, 16, "feed"), Event(9, 11, "feed")]
+    assert with_confirmed([FEED], confirmed) == [FEED, Event(12, 16, "feed")]
+
+
+def test_a_no_cures_a_false_alarm():
+    """No marked recording has the look-alike in it."""
+    place = summaries.PLACES.start
+    marked = [recording(seed, [place]) for seed in range(3)]
+    for day in marked:
+        day.summary[steps_of(OTHER), :100] -= 5
+    days = [recording(seed, [place], [place, place + 9, *range(8)]) for seed in (7, 8)]
+    finder = learn(marked)
+    assert len(finder.find(days[1].summary)) == 2
+
+    questions = Questions(finder, "feed", 2.0)
+    questions.add("day", "", days[0].summary, settled=[FEED])
+    (question,) = questions.likeliest(1)
+    questions.answers[question] = False
+    answered = days[0]._replace(events=[], marked=[], denied=[question.event], is_sampled=True)
+
+    assert OTHER.start <= question.event.start < question.event.end <= OTHER.end
+    assert question not in questions.likeliest(100)
+    assert len(learn([*marked, answered]).find(days[1].summary)) == 1

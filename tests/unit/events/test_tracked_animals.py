@@ -1,0 +1,55 @@
+"""From drawn flies with tracks and marks to a model, and to the events of each fly."""
+
+import csv
+import shutil
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from pipelines.data.annotations import marked_recordings
+from pipelines.events import learn_events
+from pipelines.events.compare_observers import compare, read_pairs
+from pipelines.inference import export_finder
+from pipelines.inference.cli import build_parser, main
+from pipelines.io.errors import DatasetError
+from pipelines.settings.datasets import CsvOptions
+from pipelines.video.probed_files import ProbedFile, write_probed
+from pipelines.web_pages import build_recording_page
+from tests.benchmarks.drawn_recordings import FPS, draw_dish
+
+SECONDS = 24
+
+
+def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("pipelines.events.close_look.MOST_MARKED", 4)
+    root, new = Path("flies"), Path("new")
+    draw_dish(Path("untracked"), root, num_recordings=3, seconds=SECONDS)
+    new.mkdir()
+    for name in ("pair2.mp4", "pair2_boxes.csv"):
+        shutil.move(root / name, new)
+    recordings = marked_recordings(CsvOptions(root=str(root), fully_marked=True))
+    Path("marked.json").write_bytes(msgspec.json.encode(recordings))
+    files = [ProbedFile(r.path, r.path, 0, SECONDS, FPS, 240, 320, 0, 1, "") for r in recordings]
+    write_probed(Path("probed.parquet"), files, {})
+    tested, finder, page = Path("tested.parquet"), Path("finder.safetensors"), Path("page.html")
+    inputs = {"videos": (Path("probed.parquet"),), "recordings": Path("marked.json")}
+
+    learn_events.main(
+        learn_events.LearnEvents(
+            dataset="flies", root=root, **inputs, seed=0, tested=tested, model=finder
+        )
+    )
+    export_finder.main(export_finder.ExportFinder(finder, tested, Path("model")))
+    build_recording_page.main(build_recording_page.BuildRecordingPage("flies", root, tested, page))
+    main(build_parser().parse_args(["find", "model", "new", "-o", "found.csv"]))
+
+    assert "female: found" in page.read_text()
+    pairs = read_pairs(root / "events.csv", Path("found.csv"), [], 24)
+    assert len(pairs) == 2
+    assert compare(pairs)[-1].kappa > 0.7
+    budget = csv.DictReader(Path("found_budget.csv").read_text().splitlines())
+    assert [row["subject"] for row in budget] == ["male", "male", "female", "female"]
+    with pytest.raises(DatasetError, match="tracks"):
+        main(build_parser().parse_args(["find", "model", "untracked"]))

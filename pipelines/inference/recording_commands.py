@@ -1,7 +1,6 @@
 """The commands of `motion` for recordings with events."""
 
 import argparse
-import importlib.util
 import json
 import logging
 import math
@@ -44,6 +43,24 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         metavar="TIME",
         help="length of the time bins of the budget (default: %(default)s)",
     )
+    find.add_argument(
+        "--sensitivity",
+        type=_positive,
+        default=1.0,
+        metavar="FACTOR",
+        help="above 1, such as 1.3, misses fewer events; below 1, such as 0.8, invents fewer",
+    )
+
+    ask = commands.add_parser(
+        "ask", help="answer yes or no to the likeliest moments of a rare class"
+    )
+    ask.set_defaults(command=_ask)
+    ask.add_argument("model", metavar="MODEL", help="model folder")
+    ask.add_argument(
+        "root", type=Path, metavar="RECORDINGS", help="the folder that it has learned from"
+    )
+    ask.add_argument("label", nargs="?", default="", metavar="CLASS", help="the rarest by default")
+    ask.add_argument("--table", default="", help="`annotations` of the settings, if they have it")
 
     compare = commands.add_parser("compare", help="how well two files of events agree")
     compare.set_defaults(command=_compare)
@@ -86,8 +103,16 @@ def _find(args: argparse.Namespace) -> None:
     if args.out:
         find_events.check_free(args.out, args.videos)
     model = load_model(args.model, "cpu")
-    finder = next((each.finder for each in model.members if isinstance(each, Events)), None)
-    if finder is None and NOTHING not in model.classes:
+    member = next((member for member in model.members if isinstance(member, Events)), None)
+    searcher, about = None, {"model": model.config.weights_sha256}
+    if member:
+        finder = member.finder.with_sensitivity(args.sensitivity)
+        searcher = find_events.Searcher(finder, member.encoder, member.cutting, args.videos)
+        files = searcher.tracks.values()
+        about["search"] = str([args.sensitivity, *(path.stat().st_mtime_ns for path in files)])
+    elif args.sensitivity != 1:
+        raise ConfigError(f"--sensitivity needs a model of recordings; {args.model} is of clips")
+    elif NOTHING not in model.classes:
         log.warning(
             f"{args.model} has learned from clips, none of them of class {NOTHING}: expect events "
             "where nothing happens. Clips of such a class teach it, or recordings with a table of "
@@ -99,9 +124,7 @@ def _find(args: argparse.Namespace) -> None:
             yield Found(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
 
     classes = [name for name in model.classes if name != NOTHING]
-    searched = find_events.find_events(
-        args.videos, args.out, finder or judge, classes, model=model.config.weights_sha256
-    )
+    searched = find_events.find_events(args.videos, args.out, searcher or judge, classes, **about)
     if args.out:
         page = args.out.with_name(short_name(f"{args.out.stem}_budget.html"))
         find_events.write_budget(page.with_suffix(".csv"), searched, classes, args.bin)
@@ -113,9 +136,6 @@ def _write_page(page: Path, searched: Sequence["Searched"], classes: Sequence[st
     """Run the command that builds the page: pages are a layer above this one."""
     import msgspec
 
-    if importlib.util.find_spec("jinja2") is None:
-        log.warning("no page: %s", workflow.missing_packages(ModuleNotFoundError(name="jinja2")))
-        return
     with TemporaryDirectory() as folder:
         events, job = Path(folder, "searched.json"), Path(folder, "job.json")
         events.write_text(json.dumps(msgspec.to_builtins(searched)))
@@ -124,6 +144,15 @@ def _write_page(page: Path, searched: Sequence["Searched"], classes: Sequence[st
         if subprocess.run(command, env=workflow.environment(), check=False).returncode:
             raise PipelineError(f"the events are written, but not {page}; the reason stands above")
     print_line(str(page))
+
+
+def _ask(args: argparse.Namespace) -> None:
+    if not args.root.is_dir():
+        found = "a file" if args.root.exists() else "nothing there"
+        raise ConfigError(f"{args.root}: expected a folder of recordings, found {found}")
+    options = [f"--model={args.model}", f"--root={args.root}", f"--label={args.label}"]
+    table = [f"--annotations={args.table}"] if args.table else []
+    workflow.run_module("pipelines.web_pages.ask_about_recordings", *options, *table)
 
 
 def _compare(args: argparse.Namespace) -> None:

@@ -28,19 +28,19 @@ class ClassifyVideos(Arguments):
     manifest: Path
     split: str
     role: ScoredRole
-    method: str  # a row of the comparison
+    method: str  # It names a row of the comparison.
     validation: ValidationConfig
     labels: LabelsConfig
-    encoder: str  # "" for motion volumes
+    encoder: str  # It is "" for motion volumes.
     seed: int
     out: Output
     model: Output
-    source: Path | None = None  # to learn from without labels
+    source: Path | None = None  # Its videos are learned from without labels.
     source_features: Files = ()
-    motion_height: int = RELEASED_MOTION_HEIGHT  # see `DescribeMotion`; a model sees the same
-    looks: Files = ()  # of the labelled videos, for a method that sees motion and looks
-    looks_encoder: Path | None = None  # that has seen them; it is a part of the model
-    matches: Path | None = None  # of the motion, see `compare_motion`
+    motion_height: int = RELEASED_MOTION_HEIGHT  # It is that of `DescribeMotion`.
+    looks: Files = ()  # A method that sees motion and looks gets those of the labelled videos.
+    looks_encoder: Path | None = None  # It has made the looks, and becomes a part of the model.
+    matches: Path | None = None  # They come from `compare_motion`.
 
 
 def main(args: ClassifyVideos) -> None:
@@ -63,15 +63,15 @@ def main(args: ClassifyVideos) -> None:
     )
     unlabelled: dict[str, NDArray[np.float32]] = {}
     if args.source:
-        others = set(read_source(args.source)) - set(groups)
+        pool = set(read_source(args.source)) - set(groups)
         # A clip that was labelled may still lie among the unlabelled ones.
-        own = {digest_of(volume.tobytes()) for volume in volumes.values()}
+        labelled = {digest_of(volume.tobytes()) for volume in volumes.values()}
         unlabelled = {
             video.video_id: video.features.reshape(-1, *SHAPE)
             for video in read_features(*args.source_features)
-            if video.video_id in others and digest_of(video.features.tobytes()) not in own
+            if video.video_id in pool and digest_of(video.features.tobytes()) not in labelled
         }
-    known = TrainingVideos(
+    training = TrainingVideos(
         np.stack([volumes[key] for key in videos.train]),
         np.array([videos.label[key] for key in videos.train]),
         [groups[key] for key in videos.train],
@@ -80,16 +80,16 @@ def main(args: ClassifyVideos) -> None:
         [*unlabelled.values()],
         np.stack([looks[key] for key in videos.train]) if looks else None,
         _read_matches(args.matches, [*videos.train, *unlabelled]) if args.matches else None,
-        # Release f3d9ed1 compared short waves, too.
+        # Release 0.1 compared short waves, too.
         has_short_waves=args.motion_height == RELEASED_MOTION_HEIGHT,
     )
-    classifier = fit(args.method, known)
+    classifier = fit(args.method, training)
     predictions = []
     for key in scored_videos(videos, args.role, args.manifest, args.split):
         seen = Seen(volumes[key], looks[key]) if looks else volumes[key]
-        found = classifier.score(seen).probabilities
-        label, predicted = videos.classes[videos.label[key]], videos.classes[int(found.argmax())]
-        predictions.append(Prediction(key, label, predicted, found.tolist()))
+        shares = classifier.score(seen).probabilities
+        label, predicted = videos.classes[videos.label[key]], videos.classes[int(shares.argmax())]
+        predictions.append(Prediction(key, label, predicted, shares.tolist()))
     if args.labels.test_clips:
         log.info("taught with the test videos, too: nothing is left to test it on")
     else:
@@ -103,10 +103,10 @@ def main(args: ClassifyVideos) -> None:
 
 def _read_matches(path: Path, wanted: Sequence[str]) -> NDArray[np.float32]:
     """Those of the wanted videos among themselves, see `TrainingVideos`."""
-    found = {video.video_id: video.features for video in read_features(path)}
-    columns = {key: column for column, key in enumerate(found)}
+    by_video = {video.video_id: video.features for video in read_features(path)}
+    columns = {key: column for column, key in enumerate(by_video)}
     places = [columns[key] for key in wanted]
-    rows = np.stack([found[key][:, places] for key in wanted], axis=1)
+    rows = np.stack([by_video[key][:, places] for key in wanted], axis=1)
     return rows.reshape(-1, 2, 2 * len(COMPARISONS), *rows.shape[1:])
 
 

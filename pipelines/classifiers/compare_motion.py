@@ -34,7 +34,7 @@ def main(args: CompareMotion) -> None:
     key = digest_of("".join(digests[name] for name in names).encode())
     kept = kept_arrays(
         KEPT / marks["code"] / f"{key}.npz",
-        lambda: {"matches": _matches([volumes[name] for name in names])},
+        lambda: {"matches": all_matches([volumes[name] for name in names])},
     )
     matches = kept["matches"].astype(np.float32)
     rows = np.arange(len(matches))
@@ -42,7 +42,7 @@ def main(args: CompareMotion) -> None:
     write_features(args.out, columns, len(names), marks)
 
 
-def _matches(videos: Sequence[FloatArray]) -> FloatArray:
+def all_matches(videos: Sequence[FloatArray]) -> FloatArray:
     """All comparisons without mirror images, then with them, (2 (C - 1), V, V).
 
     Of videos whose moving part is described, too, those of the whole picture come first.

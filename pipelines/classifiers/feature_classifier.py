@@ -14,12 +14,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.classifiers.motion_grid import MOTION
-from pipelines.io.arrays import Arrays, FloatArray, IntArray
+from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray
 
 if TYPE_CHECKING:
     from sklearn.base import ClassifierMixin
 
-# Number of folds in cross-validation where videos are not grouped by recording.
+# Cross-validation has so many folds where videos are not grouped by recording.
 NUM_PARTS = 3
 # How often answers are right is counted on held-out videos and these five more, of which four are
 # right, as is usual on new recordings. So a few videos make no classifier certain or hopeless.
@@ -29,30 +29,31 @@ USUAL_VIDEOS, USUALLY_RIGHT = 5, 4
 class Score(NamedTuple):
     """What a classifier makes of one video."""
 
-    probabilities: FloatArray  # shape (K,), sum 1
-    embedding: FloatArray  # of length 1; similar videos have a large product
+    probabilities: FloatArray  # They are (K,) and sum to 1.
+    embedding: FloatArray  # It has length 1, and similar videos have a large product.
+    familiarity: DoubleArray | None = None  # It is (K,), see `pipelines.classifiers.familiarity`.
 
 
 class Seen(NamedTuple):
     """One video's features, for a classifier that sees both."""
 
-    motion: FloatArray  # see `pipelines.classifiers.motion_volume`
-    looks: NDArray[np.floating]  # (P, D), see `pipelines.classifiers.looks`
+    motion: FloatArray  # It comes from `pipelines.classifiers.motion_volume`.
+    looks: NDArray[np.floating]  # They are (P, D), see `pipelines.classifiers.looks`.
 
 
 class TrainingVideos(NamedTuple):
     """What a classifier learns from."""
 
-    features: NDArray[np.floating]  # of one video after the other
-    labels: IntArray  # their classes in [0, K), two or more
-    groups: Sequence[str]  # their recordings; a name of its own where it is not known
+    features: NDArray[np.floating]  # The first axis is that of the videos.
+    labels: IntArray  # They lie in [0, K), and at least two differ.
+    groups: Sequence[str]  # They name the recordings. A video without one has its own name.
     num_classes: int
     seed: int
-    unlabelled: Sequence[FloatArray] = ()  # features of videos without a label
-    looks: NDArray[np.floating] | None = None  # of those with one, (V, P, D), see `Seen`
-    # Of all videos in this order, see `motion_match.Compared`.
+    unlabelled: Sequence[FloatArray] = ()  # These are features of videos without a label.
+    looks: NDArray[np.floating] | None = None  # The labelled videos have them, (V, P, D).
+    # They cover the labelled videos, then the others, see `motion_match.Compared`.
     matches: FloatArray | None = None
-    has_short_waves: bool = False  # see `motion_match`
+    has_short_waves: bool = False  # Release 0.1 compared them, see `motion_match`.
 
 
 class TrainedClassifier(Protocol):
@@ -81,11 +82,11 @@ def class_margins(
     svm: "ClassifierMixin", features: NDArray[np.floating], num_classes: int
 ) -> NDArray[np.float64]:
     """Decision values (V, K); minus infinity for a class without a training video."""
-    known = np.asarray(svm.decision_function(features))
-    if known.ndim == 1:  # Of two classes there is one value, which is the second's.
-        known = np.stack([-known, known], axis=1)
+    values = np.asarray(svm.decision_function(features))
+    if values.ndim == 1:  # For two classes there is one value, which is that of the second.
+        values = np.stack([-values, values], axis=1)
     margins = np.full((len(features), num_classes), -np.inf)
-    margins[:, svm.classes_] = known
+    margins[:, svm.classes_] = values
     return margins
 
 
@@ -122,7 +123,9 @@ def _folds(
     from sklearn.model_selection import StratifiedGroupKFold
 
     folds = StratifiedGroupKFold(num, shuffle=True, random_state=0)
-    with warnings.catch_warnings(action="ignore"):  # of classes with fewer videos than folds
+    with warnings.catch_warnings(
+        action="ignore"
+    ):  # It warns of classes with fewer videos than folds.
         return [*folds.split(labels, labels, groups)]
 
 
@@ -135,7 +138,7 @@ def calibrated(
     """
     right = int((answers(choices[0]).argmax(axis=1) == labels).sum())
     expected = (right + USUALLY_RIGHT) / (len(labels) + USUAL_VIDEOS)
-    return min(choices, key=lambda each: abs(answers(each).max(axis=1).mean() - expected))
+    return min(choices, key=lambda choice: abs(answers(choice).max(axis=1).mean() - expected))
 
 
 def as_probabilities(margins: NDArray[np.float64]) -> FloatArray:
@@ -148,8 +151,8 @@ def raised(probabilities: NDArray[np.floating], power: float) -> FloatArray:
     """Surer of the same classes with a power above 1, less sure below; they still sum to 1."""
     if power == 1:
         return np.asarray(probabilities, np.float32)
-    found = probabilities**power
-    return np.asarray(found / found.sum(axis=-1, keepdims=True), np.float32)
+    powers = probabilities**power
+    return np.asarray(powers / powers.sum(axis=-1, keepdims=True), np.float32)
 
 
 def unit(vector: FloatArray) -> FloatArray:
@@ -166,14 +169,14 @@ class SureOfMotionAlone:
         self._inner, self._shares = inner, class_shares
 
     def score(self, volume: FloatArray) -> Score:
-        found = self._inner.score(volume)
+        score = self._inner.score(volume)
         if self._shares is None or volume[..., MOTION].any():
-            return found
-        return found._replace(probabilities=self._shares)
+            return score
+        return score._replace(probabilities=self._shares)
 
     def arrays(self) -> dict[str, np.ndarray]:
-        own = {} if self._shares is None else {"class_shares": self._shares}
-        return {**self._inner.arrays(), **own}
+        shares = {} if self._shares is None else {"class_shares": self._shares}
+        return {**self._inner.arrays(), **shares}
 
 
 def class_shares(videos: TrainingVideos) -> FloatArray:

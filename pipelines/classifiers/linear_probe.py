@@ -4,7 +4,7 @@ V videos, K classes; of each video P places in time and picture with D numbers e
 `pipelines.classifiers.encoder_probes`.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,54 +14,67 @@ from pipelines.io.arrays import Arrays, FloatArray, IntArray
 
 Features = NDArray[np.floating]
 
-# Of vectors of length 1.
+# This is scikit-learn's C, for vectors of length 1.
 LINEAR_COST = 100.0
 
 
 @dataclass(frozen=True)
 class LinearProbe:
-    """Logistic regression on the mean of a video's features."""
+    """Logistic regression on the mean of a video's features, and on how they vary between frames.
 
-    mean: FloatArray  # of the training videos' features (D,)
-    weights: FloatArray  # of each class (K, D)
-    bias: FloatArray  # of each class (K,); minus infinity for those without a training video
+    With `num_frames` 0 it sees the mean alone, S = D numbers; otherwise S = 2 D.
+    """
+
+    mean: FloatArray  # This is the mean summary of the training videos, (S,).
+    weights: FloatArray  # They are (K, S).
+    bias: FloatArray  # It is (K,), and minus infinity for a class without a training video.
+    num_frames: int = 0  # The P places are those of so many frames.
 
     @classmethod
-    def fit(cls, videos: TrainingVideos) -> "LinearProbe":
+    def fit(cls, videos: TrainingVideos, num_frames: int = 0) -> "LinearProbe":
         from sklearn.linear_model import LogisticRegression
 
-        mean, vectors = _vectors(videos.features)
+        mean, vectors = _vectors(videos.features, num_frames)
         model = LogisticRegression(C=LINEAR_COST, max_iter=1000).fit(vectors, videos.labels)
-        found, bias = model.coef_, model.intercept_
-        if len(found) == 1:  # Of two classes there is one solution, which is the second's.
-            found, bias = np.concatenate([0 * found, found]), np.concatenate([0 * bias, bias])
+        # For two classes there is one solution, which is that of the second.
+        solved = model.classes_[-len(model.coef_) :]
         weights = np.zeros((videos.num_classes, len(mean)), np.float32)
-        weights[model.classes_] = found
-        biases = np.full(videos.num_classes, -np.inf, np.float32)
-        biases[model.classes_] = bias
-        return cls(mean, weights, biases)
+        bias = np.full(videos.num_classes, -np.inf, np.float32)
+        bias[model.classes_] = 0
+        weights[solved], bias[solved] = model.coef_, model.intercept_
+        if len(solved) == 1:
+            # Familiarity needs logits around 0. The softmax does not change.
+            weights[model.classes_] -= model.coef_ / 2
+            bias[model.classes_] -= model.intercept_ / 2
+        return cls(mean, weights, bias, num_frames)
 
     def score(self, features: Features) -> Score:
-        return Score(as_probabilities(self.scores(features)[None])[0], _vector(features, self.mean))
+        logits = self.logits(features)
+        vector = _vector(_summary(features, self.num_frames), self.mean)
+        return Score(as_probabilities(logits[None])[0], vector, logits)
 
-    def scores(self, features: Features) -> NDArray[np.float64]:
-        """Of the classes (K,); their softmax are the probabilities."""
-        return (self.weights @ _vector(features, self.mean) + self.bias).astype(np.float64)
+    def logits(self, features: Features) -> NDArray[np.float64]:
+        """The scores of the classes, (K,), whose softmax are the probabilities."""
+        vector = _vector(_summary(features, self.num_frames), self.mean)
+        return (self.weights @ vector + self.bias).astype(np.float64)
 
     def sharpened(self, factor: float) -> "LinearProbe":
-        """One that is surer of the same classes: what its scores are multiplied by."""
-        bias = np.where(np.isinf(self.bias), self.bias, factor * self.bias)
-        return LinearProbe(self.mean, factor * self.weights, bias.astype(np.float32))
+        """A classifier whose logits are multiplied by a factor above 0."""
+        return replace(self, weights=factor * self.weights, bias=factor * self.bias)
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
-        return dict(vars(self))
+        frames = {"num_frames": np.array([self.num_frames])} if self.num_frames else {}
+        return {"mean": self.mean, "weights": self.weights, "bias": self.bias, **frames}
 
     @classmethod
     def restore(cls, arrays: Arrays, num_classes: int) -> "LinearProbe":
-        return cls(*(arrays[name].astype(np.float32) for name in ("mean", "weights", "bias")))
+        mean, weights, bias = (arrays[x].astype(np.float32) for x in ("mean", "weights", "bias"))
+        return cls(
+            mean, weights, bias, int(arrays["num_frames"][0]) if "num_frames" in arrays else 0
+        )
 
 
-# Neighbours that vote, and how much less one counts whose cosine is less.
+# So many neighbours vote. The temperature says how much less a more distant one counts.
 NUM_NEIGHBOURS = 20
 TEMPERATURE = 0.07
 
@@ -70,22 +83,22 @@ TEMPERATURE = 0.07
 class NeighbourProbe:
     """The classes of the most similar training videos; nothing is learned."""
 
-    mean: FloatArray  # of the training videos' features (D,)
-    vectors: FloatArray  # of the training videos (V, D), of length 1
-    labels: IntArray  # their classes in [0, K)
-    num_classes: int  # K
+    mean: FloatArray  # This is the mean of the training videos' features, (D,).
+    vectors: FloatArray  # Those of the training videos are (V, D), of length 1.
+    labels: IntArray  # Their classes lie in [0, K).
+    num_classes: int
 
     @classmethod
     def fit(cls, videos: TrainingVideos) -> "NeighbourProbe":
         return cls(*_vectors(videos.features), videos.labels, videos.num_classes)
 
     def score(self, features: Features) -> Score:
-        vector = _vector(features, self.mean)
+        vector = _vector(_summary(features), self.mean)
         similarity = self.vectors @ vector
         nearest = np.argsort(-similarity, kind="stable")[:NUM_NEIGHBOURS]
         votes = np.exp((similarity[nearest] - similarity[nearest[0]]) / TEMPERATURE)
-        found = np.bincount(self.labels[nearest], votes, self.num_classes) / votes.sum()
-        return Score(found.astype(np.float32), vector)
+        shares = np.bincount(self.labels[nearest], votes, self.num_classes) / votes.sum()
+        return Score(shares.astype(np.float32), vector)
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         return {"mean": self.mean, "vectors": self.vectors, "labels": self.labels}
@@ -96,12 +109,22 @@ class NeighbourProbe:
         return cls(mean, vectors, arrays["labels"].astype(np.int64), num_classes)
 
 
-def _vectors(features: Features) -> tuple[FloatArray, FloatArray]:
-    """Mean of all videos (D,), and each video's difference from it (V, D) with length 1."""
-    means = features.mean(axis=1, dtype=np.float32)
-    mean = means.mean(axis=0)
-    return mean, np.stack([unit(vector - mean) for vector in means])
+def _summary(features: Features, num_frames: int = 0) -> FloatArray:
+    """A video's mean features and, if its frames are counted, their deviation: (1 or 2, D)."""
+    rows = [features.mean(axis=0, dtype=np.float32)]
+    if num_frames:
+        frames = features.reshape(num_frames, -1, features.shape[1]).mean(axis=1, dtype=np.float32)
+        rows.append(frames.std(axis=0))
+    return np.stack(rows)
 
 
-def _vector(features: Features, mean: FloatArray) -> FloatArray:
-    return unit(features.mean(axis=0, dtype=np.float32) - mean)
+def _vectors(features: Features, num_frames: int = 0) -> tuple[FloatArray, FloatArray]:
+    """The mean summary of all videos, (S,), and the `_vector` of every video, (V, S)."""
+    summaries = np.stack([_summary(video, num_frames) for video in features])
+    mean = summaries.mean(axis=0).ravel()
+    return mean, np.stack([_vector(summary, mean) for summary in summaries])
+
+
+def _vector(summary: FloatArray, mean: FloatArray) -> FloatArray:
+    """How a summary differs from the mean, (S,) of length 1. Its rows count equally."""
+    return unit(np.concatenate([*map(unit, summary - mean.reshape(summary.shape))]))

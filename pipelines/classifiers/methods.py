@@ -46,9 +46,9 @@ class HistogramSvm:
         return cls(histograms, videos.labels, videos.num_classes)
 
     def score(self, volume: FloatArray) -> Score:
-        found = histogram(volume)
-        margins = class_margins(self._svm, found[None], self._num_classes)
-        return Score(as_probabilities(margins)[0], unit(found))
+        directions = histogram(volume)
+        margins = class_margins(self._svm, directions[None], self._num_classes)
+        return Score(as_probabilities(margins)[0], unit(directions))
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         """The training data: fitting takes milliseconds and has no randomness."""
@@ -60,18 +60,18 @@ class HistogramSvm:
         return cls(histograms.astype(np.float32), labels.astype(np.int64), num_classes)
 
 
-# Parts of time, and of each side of the picture, that get a histogram of their own.
+# A grid cuts time, and each side of the picture, into so many parts with a histogram each.
 GRIDS = ((1, 1), (4, 1), (6, 1), (4, 2))
 
 
 def histogram(volume: FloatArray) -> FloatArray:
     """Roots of each direction's share of the motion, in all parts of all grids."""
-    whole, found = volume.reshape(-1, *SHAPE)[0], []
+    whole, histograms = volume.reshape(-1, *SHAPE)[0], []
     for times, sides in GRIDS:
         shape = times, NUM_TIMES // times, sides, NUM_ROWS // sides, sides, NUM_COLUMNS // sides, -1
         parts = whole[..., MOTION].reshape(shape).sum(axis=(1, 3, 5))
-        found.append(np.sqrt(parts / (parts.sum() + 1e-6)).ravel())
-    return np.concatenate(found).astype(np.float32)
+        histograms.append(np.sqrt(parts / (parts.sum() + 1e-6)).ravel())
+    return np.concatenate(histograms).astype(np.float32)
 
 
 MOTION_CLASSIFIERS: Mapping[str, type[FeatureClassifier]] = {
@@ -81,7 +81,7 @@ MOTION_CLASSIFIERS: Mapping[str, type[FeatureClassifier]] = {
 
 
 def _probe(method: str) -> type[FeatureClassifier]:
-    """The classifier of an encoder's features. It imports torch, which takes time."""
+    """The classifier of an encoder's features."""
     from pipelines.classifiers.encoder_probes import PROBES
 
     return PROBES[method]
@@ -89,10 +89,10 @@ def _probe(method: str) -> type[FeatureClassifier]:
 
 def fit(method: str, videos: TrainingVideos) -> TrainedClassifier:
     """Train the classifier of a row, on motion (`motion_similarity`) or an encoder's features."""
-    if (found := len(set(videos.labels.tolist()))) < 2:
+    if (num_classes := len(set(videos.labels.tolist()))) < 2:
         raise DatasetError(
             "expected training videos of two or more classes, found "
-            f"{len(videos.labels)} of {found}"
+            f"{len(videos.labels)} of {num_classes}"
         )
     if videos.looks is not None:
         return MotionAndLooks.fit(videos, videos.looks)

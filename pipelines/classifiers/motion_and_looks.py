@@ -1,18 +1,20 @@
 """Classes of videos by how alike their motion is, and by how they look.
 
-Two classifiers learn for themselves: one of motion, see `motion_similarity`, and one of what an
-encoder sees in a few frames, see `looks`. An answer is a weighted mean of their probabilities.
-Training videos that are held out from each say how much it knows, and how sure both may be.
+Two classifiers learn separately: one of motion, see `motion_similarity`, and one of what an encoder
+sees in a few frames, see `looks`. An answer is the mean of their probabilities. Held-out training
+videos say how sure each may be, so the one that knows less changes few answers.
 
 V videos, K classes.
 """
 
 import logging
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.classifiers.familiarity import HeldOut, class_folds, least_familiarity
 from pipelines.classifiers.feature_classifier import (
     Score,
     Seen,
@@ -26,112 +28,110 @@ from pipelines.classifiers.feature_classifier import (
     unit,
 )
 from pipelines.classifiers.linear_probe import LinearProbe
+from pipelines.classifiers.looks import NUM_FRAMES
 from pipelines.classifiers.motion_similarity import NUM_FOLDS, SimilarityClassifier
-from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
+from pipelines.io.arrays import DoubleArray, IntArray
 
 log = logging.getLogger(__name__)
 
-# What scores of looks are multiplied by: the larger, the surer. 0 says nothing.
-SHARPNESS = (0.0, 0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0, 1.5, 2.0)
-# Where no recording can be held out.
-USUAL_SHARPNESS = 0.5
-# Both count alike until held-out videos say otherwise, and so many of them say half of it: with few
-# labels a choice is mostly chance.
-USUAL_WEIGHT = 20.0
-# A smaller share changes no answer, so the encoder stays out of the model.
-LEAST_SHARE = 0.05
+# A classifier's logits are multiplied by one of these factors: the larger, the surer it is.
+FACTORS = (0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1.0, 1.4, 2.0)
+# Looks get this factor where no recording can be held out.
+USUAL_FACTOR = 0.5
 # Looks count only if they are right more often than by chance, by this many standard deviations.
 LEAST_DEVIATIONS = 1.0
-# Exponents of the mean: it is less sure than what it is the mean of.
+# The mean is raised to one of these powers, because it is less sure than its parts.
 POWERS = (0.1, 0.25, 0.5, 0.7, 1.0, 1.4, 2.0, 2.8, 4.0, 5.6)
 
 
+@dataclass(frozen=True)
 class MotionAndLooks:
-    """Two classifiers; `share` is that of looks in an answer, and the rest is that of motion.
+    """Two classifiers whose probabilities are averaged and raised to a power."""
 
-    The mean of their probabilities is raised to `power`.
-    """
-
-    def __init__(
-        self, motion: SureOfMotionAlone, looks: LinearProbe, share: float, power: float
-    ) -> None:
-        self._motion, self._looks, self._share, self._power = motion, looks, share, power
+    motion: SureOfMotionAlone
+    looks: LinearProbe
+    power: float = 1.0
+    threshold: float | None = None  # It is their `least_familiarity`.
+    uses_looks: bool = True  # If not, motion decides alone, and the model needs no encoder.
 
     @classmethod
     def fit(cls, videos: TrainingVideos, looks: NDArray[np.floating]) -> "MotionAndLooks":
         """Train both; `looks` are features (V, P, D) of the videos with a label."""
         similarity, by_motion = SimilarityClassifier.fit_and_hold_out(videos)
-        seen = videos._replace(features=looks)
-        scores = _held_out(seen)
-        share, sharpness, power = 0.5, USUAL_SHARPNESS, 1.0
-        if by_motion is not None and scores is not None:
-            known = np.isfinite(by_motion[:, 0]) & np.isfinite(scores[:, 0])
-            by_motion, scores, labels = by_motion[known], scores[known], videos.labels[known]
-            share, sharpness = weighed(by_motion, scores, labels)
-            both = (1 - share) * by_motion + share * as_probabilities(sharpness * scores)
-            power = calibrated(lambda each: raised(both, each), POWERS, labels)
-        log.info("looks count %.2f, motion %.2f", share, 1 - share)
-        motion = SureOfMotionAlone(similarity, class_shares(videos))
-        return cls(motion, LinearProbe.fit(seen).sharpened(sharpness), share, power)
+        shares, seen = class_shares(videos), videos._replace(features=looks)
+        probe, by_looks = LinearProbe.fit(seen, NUM_FRAMES), _held_out(seen)
+        if by_motion is None or by_looks is None:
+            return cls(SureOfMotionAlone(similarity, shares), probe.sharpened(USUAL_FACTOR))
+        is_tested = ~np.isnan(by_motion.logits + by_looks.logits)[:, 0]
+        labels = videos.labels[is_tested]
+        if are_guesses(by_looks.logits[is_tested], labels):
+            log.info("looks do no better than chance, so motion decides alone")
+            motion = SureOfMotionAlone(similarity, shares)
+            return cls(motion, probe, threshold=similarity.threshold, uses_looks=False)
+        factors = [best_factor(one.logits[is_tested], labels) for one in (by_motion, by_looks)]
+        members = by_motion.sharpened(factors[0]), by_looks.sharpened(factors[1])
+        mean = np.mean([as_probabilities(one.logits[is_tested]) for one in members], axis=0)
+        return cls(
+            SureOfMotionAlone(similarity.sharpened(factors[0]), shares),
+            probe.sharpened(factors[1]),
+            calibrated(lambda power: raised(mean, power), POWERS, labels),
+            least_familiarity(*members),
+        )
 
     def score(self, features: Seen) -> Score:
-        pairs = (
-            (np.float32(1 - self._share), self._motion.score(features.motion)),
-            (np.float32(self._share), self._looks.score(features.looks)),
-        )
-        mean = np.sum([share * found.probabilities for share, found in pairs], axis=0)
-        parts = [np.sqrt(share) * found.embedding for share, found in pairs]
-        return Score(raised(mean, self._power), unit(np.concatenate(parts)))
+        scores = [self.motion.score(features.motion)]
+        if self.uses_looks:
+            scores.append(self.looks.score(features.looks))
+        mean = np.mean([score.probabilities for score in scores], axis=0)
+        embedding = unit(np.concatenate([score.embedding for score in scores]))
+        return Score(raised(mean, self.power), embedding)
 
     def arrays(self) -> dict[str, NDArray[Any]]:
-        """Those of both, which are members of their own in a model."""
-        return {
-            **{f"motion.{name}": array for name, array in self._motion.arrays().items()},
-            **{f"looks.{name}": array for name, array in self._looks.arrays().items()},
-            "looks_share": np.array([self._share]),
-            "power": np.array([self._power]),
-        }
+        """The arrays of both classifiers; a saved model lists them as separate members."""
+        arrays = {f"motion.{name}": array for name, array in self.motion.arrays().items()}
+        arrays |= {f"looks.{name}": array for name, array in self.looks.arrays().items()}
+        if self.threshold is not None:
+            arrays["least_familiarity"] = np.array([self.threshold])
+        share = 0.5 if self.uses_looks else 0.0
+        return arrays | {"looks_share": np.array([share]), "power": np.array([self.power])}
 
 
-def weighed(by_motion: DoubleArray, scores: DoubleArray, labels: IntArray) -> tuple[float, float]:
-    """The share of looks, and their sharpness, by which held-out videos' classes are likely.
+def best_factor(logits: DoubleArray, labels: IntArray) -> float:
+    """The factor for held-out logits (V, K) that makes the true classes most likely."""
 
-    `by_motion` are probabilities (V, K), `scores` those of looks before their softmax.
-    """
-    own, classes = (np.arange(len(labels)), labels), np.eye(scores.shape[1])
-    if _are_guesses(classes[scores.argmax(axis=1)], classes[labels]):
-        return 0.0, USUAL_SHARPNESS
+    def likelihood(factor: float) -> float:
+        of_truth = as_probabilities(factor * logits)[np.arange(len(labels)), labels]
+        return float(np.log(of_truth + 1e-6).sum())
 
-    def of_looks(sharpness: float) -> FloatArray:
-        return as_probabilities(sharpness * scores)[own]
-
-    sharpness = max(SHARPNESS, key=lambda each: float(np.log(of_looks(each) + 1e-6).sum()))
-    motion, looks, share = by_motion[own] + 1e-6, of_looks(sharpness) + 1e-6, 0.5
-    # Expectation and maximisation: which of the two has said it, then how often it was looks.
-    for _ in range(100):
-        said = share * looks / (share * looks + (1 - share) * motion)
-        share = float((said.sum() + USUAL_WEIGHT / 2) / (len(labels) + USUAL_WEIGHT))
-    return (share if share >= LEAST_SHARE else 0.0), sharpness
+    return max(FACTORS, key=likelihood)
 
 
-def _are_guesses(answers: DoubleArray, truth: DoubleArray) -> bool:
-    """Whether answers in another order would be right about as often; both are 0 or 1, (V, K)."""
-    chance = float(answers.mean(axis=0) @ truth.mean(axis=0))
-    deviation = np.sqrt(chance * (1 - chance) / len(truth))
-    return float((answers * truth).sum(axis=1).mean()) <= chance + LEAST_DEVIATIONS * deviation
+def are_guesses(logits: DoubleArray, labels: IntArray) -> bool:
+    """Whether the answers of logits (V, K) would be right about as often in another order."""
+    if not len(labels):
+        return True
+    answers = logits.argmax(axis=1)
+    chance = float(np.bincount(answers, minlength=logits.shape[1])[labels].mean()) / len(labels)
+    deviation = np.sqrt(chance * (1 - chance) / len(labels))
+    return float((answers == labels).mean()) <= chance + LEAST_DEVIATIONS * deviation + 1e-9
 
 
-def _held_out(videos: TrainingVideos) -> DoubleArray | None:
-    """Scores (V, K) that classifiers of looks have for videos held out from them."""
+def _held_out(videos: TrainingVideos) -> HeldOut | None:
+    """What classifiers of looks say about videos held out from them; None if none can be."""
     labels = videos.labels
+
+    def logits(folds: list[tuple[IntArray, IntArray]]) -> DoubleArray:
+        rows = np.full((len(labels), videos.num_classes), np.nan)
+        for train, test in folds:
+            if len({*labels[train]}) > 1:
+                part = videos._replace(features=videos.features[train], labels=labels[train])
+                probe = LinearProbe.fit(part, NUM_FRAMES)
+                # A class without a training video is unlikely, not impossible.
+                rows[test] = [np.maximum(probe.logits(x), -1e3) for x in videos.features[test]]
+        return rows
+
     folds = held_out_folds(labels.tolist(), videos.groups, NUM_FOLDS)
     if not folds:
         return None
-    found = np.full((len(labels), videos.num_classes), np.nan)
-    for train, test in folds:
-        if len({*labels[train]}) > 1:
-            some = videos._replace(features=videos.features[train], labels=labels[train])
-            probe = LinearProbe.fit(some)
-            # A class that none of the others has is unlikely.
-            found[test] = [np.maximum(probe.scores(x), -1e3) for x in videos.features[test]]
-    return found
+    by_recording = logits(folds)
+    return HeldOut(by_recording, by_recording, logits(class_folds(labels)))

@@ -4,18 +4,21 @@ Videos are compared as in `pipelines.classifiers.motion_match`; their mirror ima
 where those are no other class. A regression on the similarities tells the classes apart. What it
 says of videos without a label then teaches it, too.
 
-V videos, N known ones, C similarities, K classes. A video is a volume (24, 12, 16, 16) of its
-motion, or P = 2 with that of the part where most of it is, see `pipelines.classifiers.moving_part`.
+V videos, N references, C similarities, K classes. The references are the training videos that a new
+one is compared with. A video is a volume (24, 12, 16, 16) of its motion, or P = 2 with that of the
+part where most of it is, see `pipelines.classifiers.moving_part`.
 """
 
-import itertools
 import logging
-from functools import partial
-from typing import NamedTuple
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.classifiers.familiarity import HeldOut, class_folds, least_familiarity
 from pipelines.classifiers.feature_classifier import (
     Score,
     TrainingVideos,
@@ -28,84 +31,117 @@ from pipelines.classifiers.motion_match import (
     MOTION_MOVED,
     NUM_PARTS,
     Compared,
+    References,
     in_parts,
     mixture,
     references_of,
     similarities,
 )
-from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray
+from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray, below
 
 log = logging.getLogger(__name__)
 
-# The regression: chosen for each training by held-out videos.
+# Held-out videos choose one of these ridges for each training.
 RIDGES = (0.01, 0.05, 0.2)
 NUM_FOLDS = 5
-# From scores to probabilities: the larger, the surer.
+# Scores are multiplied by one of these before their softmax: the larger, the surer.
 SHARPNESS = (1.0, 2.0, 3.0, 5.0, 8.0, 12.0, 20.0)
-# Where no video can be held out, and in models of earlier versions.
+# This one is used where no video can be held out, and in models of earlier versions.
 USUAL_SHARPNESS = 5.0
-# Times that videos without a label are given classes and teach.
+# Videos without a label are given classes and learned from so many times.
 NUM_ROUNDS = 3
-# Of more videos with a label, and of more without one, a random part teaches.
+# If more videos have a label, a random part of them is learned from.
 MAX_VIDEOS = 1000
-# So many of them are known later: an answer takes no longer, however many have taught.
-MAX_KNOWN = 512
-
-
-class Labelled(NamedTuple):
-    """Labelled videos, of which some are known."""
-
-    kernels: DoubleArray  # of all to the known ones, without and with mirroring, (2, C, V, N)
-    known: IntArray  # places of those
-    truth: DoubleArray  # 1 for the class of a video, (V, K)
-    groups: NDArray[np.str_]  # their recordings
-
-    def part(self, places: IntArray) -> "Labelled":
-        """Some of them; `places` are sorted."""
-        own = np.isin(self.known, places)
-        return Labelled(
-            self.kernels[:, :, places][..., own],
-            np.searchsorted(places, self.known[own]),
-            self.truth[places],
-            self.groups[places],
-        )
-
-    def folds(self) -> list[tuple[IntArray, IntArray]]:
-        """See `held_out_folds`."""
-        return held_out_folds(self.truth.argmax(axis=1).tolist(), self.groups.tolist(), NUM_FOLDS)
+# The references are limited, so that an answer takes no longer after a large training.
+MAX_REFERENCES = 512
+# In a video's familiarity, its similarity to the nearest reference of a class has this weight
+# beside the score of the class.
+NEAREST_WEIGHT = 2.0
+# A video is taken for a reference itself if their volumes differ by less than this share.
+SAME_VIDEO = 0.05
 
 
 class Choice(NamedTuple):
     """A way to compare."""
 
-    shares: DoubleArray  # of the similarities, (C,)
+    shares: DoubleArray  # They weigh the similarities, (C,).
     ridge: float = RIDGES[0]
     is_mirrored: bool = False
-    error: float = float("inf")  # mean squared, of held-out videos
+    error: float = float("inf")  # It is that of held-out videos.
 
 
+class Regression(NamedTuple):
+    """A regression that has learned from labels alone, and so has no opinion of other videos."""
+
+    weights: DoubleArray  # They are (C, N, K), for the references with a label.
+    shares: DoubleArray  # They are those of its `Choice`.
+    labels: IntArray  # These are the classes of the references.
+
+    def scores(self, kernels: DoubleArray) -> DoubleArray:
+        """Scores (V, K) by kernels (C, V, N)."""
+        return _scores(kernels, self.weights)
+
+    def familiarity(self, kernels: DoubleArray) -> DoubleArray:
+        """How well videos fit each class, (V, K), in the unit of scores."""
+        similarity = np.tensordot(self.shares, np.log(kernels[..., : len(self.labels)]) / 2 + 1, 1)
+        classes = range(self.weights.shape[2])
+        nearest = [similarity[:, self.labels == label].max(axis=1, initial=-1) for label in classes]
+        return self.scores(kernels) + NEAREST_WEIGHT * np.stack(nearest, axis=1)
+
+
+class Labelled(NamedTuple):
+    """Labelled videos, of which some are references."""
+
+    kernels: DoubleArray  # They are (2, C, V, N), without and with mirroring.
+    references: IntArray  # These are their places among the videos.
+    truth: DoubleArray  # It is (V, K), with 1 for the class of a video.
+    groups: NDArray[np.str_]  # They name the recordings.
+
+    def part(self, places: IntArray) -> "Labelled":
+        """Some of them; `places` are sorted."""
+        return Labelled(
+            self.between(places, places),
+            np.searchsorted(places, self.references[np.isin(self.references, places)]),
+            self.truth[places],
+            self.groups[places],
+        )
+
+    def between(self, asked: IntArray, train: IntArray) -> DoubleArray:
+        """The kernels of some videos to the references among some others."""
+        return self.kernels[:, :, asked[:, None], np.flatnonzero(np.isin(self.references, train))]
+
+    def folds(self) -> list[tuple[IntArray, IntArray]]:
+        """See `held_out_folds`."""
+        return held_out_folds(self.truth.argmax(axis=1).tolist(), self.groups.tolist(), NUM_FOLDS)
+
+    def regression(self, choice: Choice) -> Regression:
+        kernels = self.kernels[int(choice.is_mirrored)]
+        weights = _solve(kernels, self.truth, np.ones(len(self.truth)), choice)
+        return Regression(weights, choice.shares, self.truth[self.references].argmax(axis=1))
+
+
+@dataclass(frozen=True)
 class SimilarityClassifier:
-    """Ridge regression of the classes on a video's similarity to each known one.
+    """Ridge regression of the classes on a video's similarity to each reference."""
 
-    `volumes` are the known ones as `in_parts` gives them, (N, P, 8, 12, 16, 16), with their
-    mixtures (N, P, 4), and `weights` those of each for each class, by similarity, (P C, N, K).
-    """
+    volumes: NDArray[np.float16]  # `in_parts` gives those of the references, (N, P, 8, 12, 16, 16).
+    mixtures: FloatArray  # They are (N, P, 4).
+    weights: FloatArray  # They are (P C, N, K).
+    is_mirrored: bool
+    sharpness: float
+    has_short_waves: bool = False
+    # Models of earlier versions have none of the following.
+    supervised: Regression | None = None  # It judges familiarity.
+    threshold: float | None = None  # It is the `least_familiarity` of this classifier alone.
+    # The last references have no label. They would confirm the class that was guessed for them, so
+    # they get these scores, (U, K), of classifiers that have not learned from them.
+    unlabelled_scores: FloatArray | None = None
 
-    def __init__(
-        self,
-        volumes: FloatArray,
-        mixtures: FloatArray,
-        weights: FloatArray,
-        is_mirrored: bool,
-        sharpness: float,
-        has_short_waves: bool = False,
-    ) -> None:
-        self._volumes, self._mixtures = volumes.astype(np.float16), mixtures
-        self._weights, self._is_mirrored, self._sharpness = weights, is_mirrored, sharpness
-        self._has_short_waves = has_short_waves
-        self._known = [
-            references_of(self._volumes[:, view].astype(np.float32), own, has_short_waves)
-            for view, own in enumerate(mixtures.swapaxes(0, 1))
+    @cached_property
+    def _references(self) -> list[References]:
+        return [
+            references_of(self.volumes[:, view].astype(np.float32), mixtures, self.has_short_waves)
+            for view, mixtures in enumerate(self.mixtures.swapaxes(0, 1))
         ]
 
     @classmethod
@@ -115,11 +151,10 @@ class SimilarityClassifier:
     @classmethod
     def fit_and_hold_out(
         cls, videos: TrainingVideos
-    ) -> tuple["SimilarityClassifier", DoubleArray | None]:
-        """The classifier, and what others of its kind say of labelled videos held out from them.
+    ) -> tuple["SimilarityClassifier", HeldOut | None]:
+        """The classifier, and what others of its kind say about held-out videos with a label.
 
-        Those are probabilities (V, K), with rows of NaN for videos that none was asked of. Videos
-        without a label that resemble no labelled one are left out.
+        Videos without a label are left out if they resemble no labelled one.
         """
         rng = np.random.default_rng(videos.seed)
         compared = Compared(
@@ -128,117 +163,168 @@ class SimilarityClassifier:
         labelled = of_every_class(np.arange(len(videos.labels)), videos.labels, MAX_VIDEOS, rng)
         labels, recordings = videos.labels[labelled], np.array(videos.groups)[labelled]
         num, truth = len(labelled), np.eye(videos.num_classes)[labels]
-        known = of_every_class(np.arange(num), labels, MAX_KNOWN, rng)
-        # First those with a label.
-        used = np.r_[labelled, len(videos.labels) + np.arange(len(videos.unlabelled))]
-        near = _relevant(compared(used, labelled[known])[1, MOTION_MOVED], recordings, known)
-        if len(near) - num > MAX_VIDEOS:
-            near = np.r_[near[:num], rng.choice(near[num:], MAX_VIDEOS, replace=False)]
-        used = used[near]
-        others = rng.permutation(np.arange(num, len(used)))[: MAX_KNOWN - len(known)]
-        known = np.r_[known, np.sort(others)]
-        # As they are, and with mirror images.
-        both = _kernel(compared(used, used[known]))
-        own = known < num
-        taught = Labelled(both[:, :, :num, own], known[own], truth, recordings)
-        shares, ridge, is_mirrored, _ = best_choice(taught)
-        scores, sharpness = held_out_scores(taught), USUAL_SHARPNESS
-        if scores is not None:
-            sharpness = calibrated(partial(_softmax, scores), SHARPNESS, labels)
-        kernels = both[int(is_mirrored)]
+        references = of_every_class(np.arange(num), labels, MAX_REFERENCES, rng)
+        pool = len(videos.labels) + np.arange(len(videos.unlabelled))
+        if len(pool):
+            similarity = compared(np.r_[labelled, pool], labelled[references])[1, MOTION_MOVED]
+            pool = pool[_are_relevant(similarity, recordings, references)]
+            pool = np.sort(rng.permutation(pool)[: MAX_REFERENCES - len(references)])
+        kept = np.r_[labelled[references], pool]
+        both = _kernel(compared(np.r_[labelled, pool], kept))
+        training = Labelled(both[:, :, :num, : len(references)], references, truth, recordings)
+        choice = best_choice(training)
+        held_out, sharpness = hold_out(training, choice), USUAL_SHARPNESS
+        if held_out:
+            sharpness = calibrated(partial(_softmax, held_out.logits), SHARPNESS, labels)
+            held_out = held_out.sharpened(sharpness)
         log.info(
-            f"{len(used) - num} of {len(videos.unlabelled)} unlabelled videos resemble labelled "
-            f"ones; similarities count {np.round(shares, 2).tolist()}; videos and their mirror "
-            f"images are {'alike' if is_mirrored else 'different'}"
+            f"{len(pool)} of {len(videos.unlabelled)} unlabelled videos are learned from; "
+            f"similarities count {np.round(choice.shares, 2).tolist()}; videos and their mirror "
+            f"images are {'alike' if choice.is_mirrored else 'different'}"
         )
-        weights = _solve(kernels[:, :num, own], truth, np.ones(num), ridge, shares)
-        for _ in range(NUM_ROUNDS if len(used) > num else 0):
-            guessed = np.einsum("cvn,cnk->vk", kernels[:, num:, : weights.shape[1]], weights)
-            classes = _softmax(guessed, sharpness)
-            sure = np.concatenate([np.ones(num), classes.max(axis=1)])
-            weights = _solve(kernels, np.concatenate([truth, classes]), sure, ridge, shares)
-        volumes = compared.volumes(used[known])
+        supervised = training.regression(choice)
+        kernels = both[int(choice.is_mirrored)]
+        weights, pool_scores = _learn_unlabelled(kernels, truth, supervised, choice, sharpness, rng)
+        volumes = compared.volumes(kept)
         classifier = cls(
-            np.stack([in_parts(np.stack(view))[0] for view in volumes], axis=1),
+            np.stack([in_parts(np.stack(view))[0] for view in volumes], axis=1).astype(np.float16),
             np.stack([mixture(view) for view in volumes], axis=1),
             weights.astype(np.float32),
-            is_mirrored,
+            choice.is_mirrored,
             sharpness,
             videos.has_short_waves,
+            supervised,
+            least_familiarity(held_out) if held_out else None,
+            pool_scores.astype(np.float32) if len(pool) else None,
         )
-        if scores is None:
+        if held_out is None:
             return classifier, None
-        held_out = np.full((len(videos.labels), videos.num_classes), np.nan)
-        held_out[labelled] = _softmax(scores, sharpness)
-        return classifier, held_out
+        of_all = np.full((len(held_out), len(videos.labels), videos.num_classes), np.nan)
+        of_all[:, labelled] = held_out
+        return classifier, HeldOut(*of_all)
+
+    def sharpened(self, factor: float) -> "SimilarityClassifier":
+        """A member for a larger model, with logits that are multiplied by a factor."""
+        return replace(self, sharpness=factor * self.sharpness, threshold=None)
 
     def score(self, volume: FloatArray) -> Score:
         """See `FeatureClassifier`; the embedding is the motion in a few parts of time and place."""
         views = volume.reshape(-1, *SHAPE)
         # The moving part may be described and not compared.
         similar = [
-            similarities([view], known, self._is_mirrored)
-            for view, known in zip(views, self._known, strict=False)
+            similarities([view], references, self.is_mirrored)
+            for view, references in zip(views, self._references, strict=False)
         ]
         # Models of earlier versions have no weights for mixtures.
-        kernels = _kernel(np.concatenate(similar))[: len(self._weights)]
-        scores = np.einsum("cvn,cnk->vk", kernels, self._weights)
-        parts = in_parts(views[:1])[0, 0, ..., MOTION]
-        coarse = parts.reshape(4, 2, 4, 3, 4, 4, -1).sum(axis=(1, 3, 5))
+        kernels = _kernel(np.concatenate(similar))[: len(self.weights)]
+        scores, parts = _scores(kernels, self.weights), in_parts(views[:1])[0, 0]
+        if self.unlabelled_scores is not None:
+            first = len(self.volumes) - len(self.unlabelled_scores)
+            # The comparison without a move finds the only candidate.
+            nearest = int(kernels[0, 0, first:].argmax())
+            difference = np.linalg.norm(parts - self.volumes[first + nearest, 0])
+            if difference <= SAME_VIDEO * np.linalg.norm(parts):
+                scores = self.unlabelled_scores[nearest, None].astype(np.float64)
+        coarse = parts[..., MOTION].reshape(4, 2, 4, 3, 4, 4, -1).sum(axis=(1, 3, 5))
         return Score(
-            _softmax(scores, self._sharpness)[0].astype(np.float32), unit(np.sqrt(coarse).ravel())
+            _softmax(scores, self.sharpness)[0].astype(np.float32),
+            unit(np.sqrt(coarse).ravel()),
+            self.sharpness * self.supervised.familiarity(kernels)[0] if self.supervised else None,
         )
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
-        found: dict[str, NDArray[np.generic]] = {
-            "known": self._volumes,
-            "mixture": self._mixtures,
-            "weights": self._weights,
-            "is_mirrored": np.array([self._is_mirrored]),
-            "sharpness": np.array([self._sharpness]),
+        supervised = self.supervised._asdict() if self.supervised else {}
+        arrays = {
+            "known": self.volumes,
+            "mixture": self.mixtures,
+            "weights": self.weights,
+            "is_mirrored": [self.is_mirrored],
+            "sharpness": [self.sharpness],
+            "long_waves": None if self.has_short_waves else [True],
+            "least_familiarity": None if self.threshold is None else [self.threshold],
+            "unlabelled_scores": self.unlabelled_scores,
+            **{f"supervised.{name}": array for name, array in supervised.items()},
         }
-        if not self._has_short_waves:
-            found["long_waves"] = np.array([True])
-        return found
+        return {name: np.asarray(array) for name, array in arrays.items() if array is not None}
 
     @classmethod
-    def restore(cls, arrays: Arrays, num_classes: int) -> "SimilarityClassifier":
-        known, weights = (arrays[name].astype(np.float32) for name in ("known", "weights"))
-        # Those of earlier versions have the whole picture alone.
-        known = known.reshape(len(known), -1, NUM_PARTS, *SHAPE[1:])
-        mixtures = np.asarray(arrays.get("mixture", np.zeros((len(known), 4))), np.float32)
-        mixtures = mixtures.reshape(*known.shape[:2], -1)
-        sharpness = float(arrays.get("sharpness", np.array([USUAL_SHARPNESS]))[0])
-        is_mirrored = bool(arrays["is_mirrored"][0])
-        return cls(known, mixtures, weights, is_mirrored, sharpness, "long_waves" not in arrays)
+    def restore(
+        cls, arrays: Mapping[str, NDArray[Any]], num_classes: int
+    ) -> "SimilarityClassifier":
+        # Models of earlier versions have the whole picture alone.
+        volumes = arrays["known"].reshape(len(arrays["known"]), -1, NUM_PARTS, *SHAPE[1:])
+        mixtures = np.asarray(arrays.get("mixture", np.zeros((len(volumes), 4))), np.float32)
+        supervised = below("supervised.", arrays)
+        return cls(
+            np.asarray(volumes, np.float16),
+            mixtures.reshape(*volumes.shape[:2], -1),
+            arrays["weights"].astype(np.float32),
+            bool(arrays["is_mirrored"][0]),
+            float(arrays.get("sharpness", [USUAL_SHARPNESS])[0]),
+            "long_waves" not in arrays,
+            Regression(**supervised) if supervised else None,
+            arrays["least_familiarity"].item() if "least_familiarity" in arrays else None,
+            arrays.get("unlabelled_scores"),
+        )
 
 
 def of_every_class(
     places: IntArray, labels: IntArray, most: int, rng: np.random.Generator
 ) -> IntArray:
     """At most so many places: the first of every class, then the second ... in random order."""
-    import pandas as pd
-
     mixed = rng.permutation(len(places))
-    turns = pd.Series(labels[mixed]).groupby(labels[mixed]).cumcount()
+    by_class = np.argsort(labels[mixed], kind="stable")
+    sorted_labels, turns = labels[mixed][by_class], np.empty(len(mixed), np.int64)
+    turns[by_class] = np.arange(len(mixed)) - np.searchsorted(sorted_labels, sorted_labels)
     return places[np.sort(mixed[np.argsort(turns, kind="stable")[:most]])]
 
 
-def _relevant(similarity: FloatArray, groups: NDArray[np.str_], known: IntArray) -> IntArray:
-    """Places of the labelled videos and of the others that are as near to a labelled one.
+def _are_relevant(
+    similarity: FloatArray, groups: NDArray[np.str_], references: IntArray
+) -> BoolArray:
+    """Which unlabelled videos are as near to a reference as 95 % of the labelled ones.
 
-    Nearly all labelled videos (95 %) are that near to one of another recording.
-
-    `similarity` is that of all videos, the labelled ones first, to the known ones of them, (V, N).
+    For a labelled video only references of other recordings count. `similarity` is that of all
+    videos, the labelled ones first, to the references with a label, (V, N).
     """
     num = len(groups)
     least = 0.0
     if len(set(groups.tolist())) > 1:
-        apart = np.where(groups[:, None] == groups[known], 0, similarity[:num])
+        apart = np.where(groups[:, None] == groups[references], 0, similarity[:num])
         least = float(np.quantile(apart.max(axis=1), 0.05))
-    near = similarity.max(axis=1) >= least
-    near[:num] = True
-    return np.flatnonzero(near)
+    return np.asarray(similarity[num:].max(axis=1) >= least)
+
+
+def _learn_unlabelled(
+    kernels: DoubleArray,
+    truth: DoubleArray,
+    start: Regression,
+    choice: Choice,
+    sharpness: float,
+    rng: np.random.Generator,
+) -> tuple[DoubleArray, DoubleArray]:
+    """Weights that have also learned from guessed classes, and held-out scores for those videos.
+
+    In both video axes of `kernels` (C, V, N) the videos without a label come last.
+    """
+    num, num_references = len(truth), len(start.labels)
+
+    def self_trained(pool: IntArray) -> tuple[DoubleArray, IntArray]:
+        """The weights after learning from some of the unlabelled videos, and their references."""
+        columns = np.r_[:num_references, num_references + pool]
+        part, weights = kernels[:, np.r_[:num, num + pool][:, None], columns], start.weights
+        for _ in range(NUM_ROUNDS if len(pool) else 0):
+            guesses = _softmax(_scores(part[:, num:], weights), sharpness)
+            sure = np.concatenate([np.ones(num), guesses.max(axis=1)])
+            weights = _solve(part, np.concatenate([truth, guesses]), sure, choice)
+        return weights, columns
+
+    pool = np.arange(kernels.shape[1] - num)
+    scores = np.empty((len(pool), truth.shape[1]))
+    for test in filter(len, np.array_split(rng.permutation(pool), NUM_FOLDS)):
+        weights, columns = self_trained(np.setdiff1d(pool, test))
+        scores[test] = _scores(kernels[:, num + test[:, None], columns], weights)
+    return self_trained(pool)[0], scores
 
 
 def best_choice(videos: Labelled) -> Choice:
@@ -249,58 +335,66 @@ def best_choice(videos: Labelled) -> Choice:
         return Choice(equal)
     from scipy.optimize import nnls
 
-    found = []
-    for (mirror, kernels), ridge in itertools.product(enumerate(videos.kernels), RIDGES):
-        table, wanted = np.empty((*videos.truth.shape, num)), np.empty(videos.truth.shape)
-        for train, test in folds:
-            own, truth = np.isin(videos.known, train), videos.truth[train]
-            weights = _solve(
-                kernels[:, train][:, :, own], truth, np.ones(len(train)), ridge, np.ones(num)
-            )
-            table[test] = np.einsum("cvn,cnk->vkc", kernels[:, test][:, :, own], weights)
-            wanted[test] = videos.truth[test] - truth.mean(axis=0)
+    ways = [Choice(np.ones(num), ridge, flag) for flag in (False, True) for ridge in RIDGES]
+    tables, wanted = np.empty((len(ways), *videos.truth.shape, num)), np.empty(videos.truth.shape)
+    for train, test in folds:
+        training, kernels = videos.part(train), videos.between(test, train)
+        wanted[test] = videos.truth[test] - training.truth.mean(axis=0)
+        for table, way in zip(tables, ways, strict=True):
+            by_similarity = kernels[int(way.is_mirrored)] @ training.regression(way).weights
+            table[test] = np.moveaxis(by_similarity, 0, 2)
+    choices = []
+    for table, way in zip(tables, ways, strict=True):
         shares, error = nnls(table.reshape(-1, num), wanted.ravel())
         shares = shares / shares.sum() if shares.any() else equal
-        found.append(Choice(shares, ridge, bool(mirror), float(error)))
-    return min(found, key=lambda choice: choice.error)
+        choices.append(way._replace(shares=shares, error=float(error)))
+    return min(choices, key=lambda choice: choice.error)
 
 
-def held_out_scores(videos: Labelled) -> DoubleArray | None:
-    """Scores (V, K) by classifiers that know nothing of a video; None where none can be held out.
+def hold_out(videos: Labelled, choice: Choice) -> HeldOut | None:
+    """Scores by classifiers that know nothing of a video; None where none can be held out.
 
-    Without it the way to compare is chosen, too: the best of several is right more often about the
-    videos that chose it than about others.
+    For the logits each fold makes its choice anew: the best of several is right more often about
+    the videos that chose it than about others. Familiarity has the scale of the given choice.
     """
     folds = videos.folds()
     if not folds:
         return None
-    found = np.empty(videos.truth.shape)
+
+    def familiarity(train: IntArray, test: IntArray) -> DoubleArray:
+        kernels = videos.between(test, train)[int(choice.is_mirrored)]
+        return videos.part(train).regression(choice).familiarity(kernels)
+
+    answers = HeldOut(*np.full((3, *videos.truth.shape), np.nan))
     for train, test in folds:
-        taught, own = videos.part(train), np.isin(videos.known, train)
-        choice = best_choice(taught)
-        mirror = int(choice.is_mirrored)
-        weights = _solve(
-            taught.kernels[mirror], taught.truth, np.ones(len(train)), choice.ridge, choice.shares
-        )
-        found[test] = np.einsum("cvn,cnk->vk", videos.kernels[mirror][:, test][:, :, own], weights)
-    return found
+        training = videos.part(train)
+        best = best_choice(training)
+        kernels = videos.between(test, train)[int(best.is_mirrored)]
+        answers.logits[test] = training.regression(best).scores(kernels)
+        answers.familiarity[test] = familiarity(train, test)
+    for train, test in class_folds(videos.truth.argmax(axis=1)):
+        answers.foreign_familiarity[test] = familiarity(train, test)
+    return answers
 
 
 def _solve(
-    kernels: DoubleArray, targets: DoubleArray, sure: DoubleArray, ridge: float, shares: DoubleArray
+    kernels: DoubleArray, targets: DoubleArray, sure: DoubleArray, choice: Choice
 ) -> DoubleArray:
     """Weights (C, N, K) that give the targets (V, K) by kernels (C, V, N), each one for itself.
 
-    The best match of two videos is no proper kernel, so the known videos' similarities are taken
-    as features: that is well-posed for all numbers.
+    The best match of two videos is no proper kernel, so the similarities to the references are
+    taken as features: that is well-posed for all numbers.
     """
     centred = targets - np.average(targets, axis=0, weights=sure)
-    found = []
-    for kernel, share in zip(kernels, shares, strict=True):
-        weighted = kernel.T * sure
-        square = weighted @ kernel + ridge * np.eye(len(weighted))
-        found.append(share * np.linalg.solve(square, weighted @ centred))
-    return np.stack(found)
+    kernels = np.ascontiguousarray(kernels)
+    weighted = kernels.swapaxes(1, 2) * sure
+    squares = weighted @ kernels + choice.ridge * np.eye(kernels.shape[2])
+    return np.asarray(choice.shares[:, None, None] * np.linalg.solve(squares, weighted @ centred))
+
+
+def _scores(kernels: DoubleArray, weights: NDArray[np.floating]) -> DoubleArray:
+    """Scores (V, K) by kernels (C, V, N) and the weights for the first of the references."""
+    return np.einsum("cvn,cnk->vk", kernels[..., : weights.shape[1]], weights)
 
 
 def _softmax(scores: DoubleArray, sharpness: float) -> DoubleArray:

@@ -176,9 +176,10 @@ def _predict(args: argparse.Namespace) -> None:
 
     with _all_results(args) as (_, found):
         write_class_table(args.out, class_table(found))
-        for name, count in Counter(each.predicted for each in found).most_common():
+        for name, count in Counter(row.answer or f"({row.remark})" for row in found).most_common():
             print_line(f"{count:6} {name}")
-        for remark, count in Counter(each.remark for each in found if each.remark).items():
+        remarks = Counter(row.remark for row in found if row.remark and row.answer)
+        for remark, count in remarks.items():
             print_line(f"Of these, {count} without a real answer: {remark}")
         print_line(f"{args.out} has all probabilities")
 
@@ -306,15 +307,20 @@ def _results(
             if unfinished:
                 unfinished.add(result)
             if is_printing:
-                place = "" if result.start is None else f"{result.start:8.1f} {result.end:8.1f}  "
-                percent = f"{100 * result.probability:3.0f} %"
-                remark = f"  ({result.remark})" if result.remark else ""
-                print_line(f"{result.video:{width}}  {place}{percent}  {result.predicted}{remark}")
+                print_line(f"{result.video:{width}}  {_answer_line(result)}")
     for problem in problems:
         log.warning("skipped, %s", problem.error)
     if not any(found.values()):
         raise PipelineError(f"none of {len(videos)} videos can be used")
     return [result for results in found.values() for result in results]
+
+
+def _answer_line(result: "Prediction") -> str:
+    place = "" if result.start is None else f"{result.start:8.1f} {result.end:8.1f}  "
+    if result.is_unfamiliar:
+        return f"{place}{'':7}({result.remark}; closest to {result.predicted})"
+    remark = f"  ({result.remark})" if result.remark else ""
+    return f"{place}{100 * result.probability:3.0f} %  {result.predicted}{remark}"
 
 
 def motion() -> None:

@@ -23,6 +23,7 @@ from numpy.typing import NDArray
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
 from pipelines.classifiers.feature_classifier import Score, raised
+from pipelines.inference.command_line import video_paths
 from pipelines.inference.event_member import Events, EventsConfig
 
 # Those that are named twice are here for users' programs.
@@ -65,6 +66,8 @@ class ModelConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     members: tuple[MemberConfig, ...]  # whose probabilities are averaged
     weights_sha256: str = ""  # checksum of `model.safetensors`
     power: float = 1.0  # to which the mean is raised: more than 1 makes answers surer
+    # Below this a video is unlike anything that was learned, see `classifiers.familiarity`.
+    least_familiarity: float | None = None
 
 
 @dataclass(frozen=True)
@@ -79,11 +82,21 @@ class Prediction:
     # Seconds from the begin of a recording to that of the part; None for whole videos.
     start: float | None = None
     end: float | None = None  # likewise
+    # If set, the video is unlike anything that was learned, and `predicted` only the closest class.
+    is_unfamiliar: bool = False
 
     @property
     def remark(self) -> str:
-        """Why the answer says nothing, if so: a model that sees motion alone has seen none."""
+        """Why the answer means little, if it does."""
+        if self.is_unfamiliar:
+            return "unlike anything I learned"
+        # Only a model that sees motion alone gives an empty embedding.
         return "" if self.embedding.any() else "nothing moves"
+
+    @property
+    def answer(self) -> str:
+        """The class as tables show it: "" for an unfamiliar video."""
+        return "" if self.is_unfamiliar else self.predicted
 
     @property
     def probability(self) -> float:
@@ -135,9 +148,9 @@ class Model:
 
     def only_network(self) -> "Network":
         """The one member, which must be a network."""
-        if [type(each) for each in self.config.members] == [NetworkConfig]:
+        if [type(member) for member in self.config.members] == [NetworkConfig]:
             return cast("Network", self.members[0])
-        kinds = ", ".join(type(each).__name__.lower() for each in self.members)
+        kinds = ", ".join(type(member).__name__.lower() for member in self.members)
         raise ConfigError(
             f"expected a model that is one network, found {kinds}, as `motion train` makes it by "
             "default. `compare: [motionfit]` in the target of its settings trains a network"
@@ -149,14 +162,20 @@ class Model:
     @overload
     def predict(self, videos: Iterable[str | Path]) -> list[Prediction]: ...
     def predict(self, videos: str | Path | Iterable[str | Path]) -> Prediction | list[Prediction]:
-        """Classify one video, or several.
+        """Classify one video, or several; the videos in a folder give a list, too.
 
         Raises:
             UnreadableVideoError: If one cannot be read; `results` goes on with the next.
         """
         if isinstance(videos, str | Path):
-            return self.predict([videos])[0]
-        return [usable(result) for result in self.results(videos)]
+            predictions = self.predict([videos])
+            return predictions if Path(videos).is_dir() else predictions[0]
+        paths = [
+            path
+            for given in videos
+            for path in (video_paths([str(given)]) if Path(given).is_dir() else [given])
+        ]
+        return [usable(result) for result in self.results(paths)]
 
     def of_features(self, video: str | Path, *features: NDArray[np.floating]) -> Prediction:
         """Classify a video whose features are known.
@@ -170,10 +189,10 @@ class Model:
         if not self.takes_features or len(features) != len(members):
             raise ConfigError(
                 f"expected a model with {len(features)} classifiers of features alone, found "
-                f"{', '.join(type(each).__name__.lower() for each in self.members)}"
+                f"{', '.join(type(member).__name__.lower() for member in self.members)}"
             )
         pairs = zip(members, features, strict=True)
-        return self._combined(video, [member.score_features(each) for member, each in pairs])
+        return self._combined(video, [member.score_features(array) for member, array in pairs])
 
     @property
     def takes_features(self) -> bool:
@@ -197,10 +216,11 @@ class Model:
         return [usable(result) for result in self.results([video], every, shown)]
 
     def embed(self, videos: str | Path | Iterable[str | Path]) -> FloatArray:
-        """Embeddings of length 1, shape (V, E), or (E,) of a single path."""
-        if isinstance(videos, str | Path):
-            return self.predict(videos).embedding
-        return np.stack([prediction.embedding for prediction in self.predict(videos)])
+        """Embeddings of length 1, shape (V, E), or (E,) of a single file."""
+        answers: Prediction | list[Prediction] = self.predict(videos)
+        if isinstance(answers, Prediction):
+            return answers.embedding
+        return np.stack([prediction.embedding for prediction in answers])
 
     def results(
         self,
@@ -266,14 +286,21 @@ class Model:
         pairs = list(zip(weights / weights.sum(), scores, strict=True))
         total = np.sum([weight * score.probabilities for weight, score in pairs], axis=0)
         total = raised(total, self.config.power)
+        embedding = np.concatenate([np.sqrt(weight) * score.embedding for weight, score in pairs])
         return Prediction(
             video=str(video),
             predicted=self.classes[int(total.argmax())],
             probabilities=dict(zip(self.classes, total.tolist(), strict=True)),
-            embedding=np.concatenate([np.sqrt(weight) * each.embedding for weight, each in pairs]),
+            embedding=embedding,
             start=window.start if window else None,
             end=window.end if window else None,
+            is_unfamiliar=bool(embedding.any()) and self._is_unfamiliar(scores),
         )
+
+    def _is_unfamiliar(self, scores: Sequence[Score]) -> bool:
+        parts = [score.familiarity for score in scores if score.familiarity is not None]
+        least = self.config.least_familiarity
+        return least is not None and bool(parts) and float(np.sum(parts, axis=0).max()) < least
 
 
 def split_recording(seconds: float, every: float, shown: float) -> Iterator[Window]:

@@ -73,6 +73,7 @@ def joined(runs: "Sequence[TrainedRun]") -> tuple[ModelConfig, dict[str, NDArray
         clip_seconds=first.clip_seconds,
         members=tuple(member.config for member in members),
         power=first.power if len(runs) == 1 else 1.0,
+        least_familiarity=first.least_familiarity if len(runs) == 1 else None,
         weights_sha256=digest_of(packed(arrays)),
     )
     return config, arrays

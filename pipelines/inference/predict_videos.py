@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from itertools import count
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 
 from pipelines.inference.model import Model, Prediction, Unusable
@@ -41,7 +42,7 @@ def write_results(
     """Write all that a model said; `video_ids` where the videos are a dataset's."""
     videos = [_as_text(row.video) for row in results]
     rows = [
-        (*names, row.start, row.end, row.predicted, [*row.probabilities.values()], row.embedding)
+        (*names, row.start, row.end, row.answer, [*row.probabilities.values()], row.embedding)
         for *names, row in zip(video_ids or videos, videos, results, strict=True)
     ]
     marks = {
@@ -92,11 +93,12 @@ def _read_file(path: Path, model: Model | None) -> list[Prediction]:
     return [
         Prediction(
             video=_from_here(Path(marks["folder"]), row["video"]),
-            predicted=row["predicted"],
+            predicted=row["predicted"] or classes[int(row["probabilities"].argmax())],
             probabilities=dict(zip(classes, row["probabilities"].tolist(), strict=True)),
             embedding=row["embedding"],
             start=row["start"],
             end=row["end"],
+            is_unfamiliar=not row["predicted"],
         )
         for row in frame.to_dict("records")
     ]
@@ -118,11 +120,17 @@ def _from_here(folder: Path, video: str) -> str:
 def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
     """Video, its class and a column per class; start and end for parts of recordings.
 
-    Where some answers say nothing, a remark stands at the end.
+    If some answers mean little, a remark stands at the end. An unfamiliar video has neither a class
+    nor a probability of it.
     """
     fixed = ["video", "start", "end", "predicted", "probability"]
     rows = [
-        [*(getattr(row, name) for name in fixed), *row.probabilities.values(), row.remark]
+        [
+            *(row.video, row.start, row.end, row.answer),
+            np.nan if row.is_unfamiliar else row.probability,
+            *row.probabilities.values(),
+            row.remark,
+        ]
         for row in results
     ]
     classes = results[0].probabilities if results else ()
@@ -144,8 +152,9 @@ def write_class_table(path: Path, table: pd.DataFrame) -> None:
     with atomic_path(path) as partial:
         if path.suffix == ".csv":
             columns = [as_cell(str(name)) for name in table]
-            texts = table.assign(video=table["video"].map(path_cell)).astype(str).to_numpy()
-            rows = (dict(zip(columns, row, strict=True)) for row in texts)
+            texts = table.assign(video=table["video"].map(path_cell)).astype(str)
+            cells = texts.where(table.notna(), "").to_numpy()
+            rows = (dict(zip(columns, row, strict=True)) for row in cells)
             write_csv_rows(partial, columns, rows)
         else:
             table.to_parquet(partial, index=False)

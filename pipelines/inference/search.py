@@ -47,7 +47,7 @@ def nearest(query: Prediction, known: Sequence[Prediction], num: int) -> list[Ne
 def caption(video: Prediction) -> str:
     """Path, place in a recording, and class of a video."""
     place = "" if video.start is None else f", {video.start:g} to {video.end:g} s"
-    return f"{video.video}{place} ({video.predicted})"
+    return f"{video.video}{place} ({video.answer or video.remark})"
 
 
 def search_page(found: Iterable[tuple[Prediction, Sequence[Neighbour]]]) -> str:

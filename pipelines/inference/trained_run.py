@@ -21,6 +21,7 @@ import safetensors.numpy
 from msgspec.structs import replace
 
 from pipelines.annotations.timed_events import BACKGROUND
+from pipelines.classifiers.familiarity import MOST_LOST
 from pipelines.classifiers.looks import read_encoder
 from pipelines.classifiers.motion_volume import frame_size
 from pipelines.data.labelled_videos import read_labelled_videos
@@ -77,6 +78,7 @@ class TrainedRun:
     classes: tuple[str, ...]  # names in the order of the probabilities
     members: tuple[TrainedMember, ...]  # whose probabilities are averaged
     power: float  # to which their mean is raised
+    least_familiarity: float | None  # See `ModelConfig`.
     starting_weights: tuple[StartingWeights, ...]
     train: list[ProbedVideo]  # labelled training videos of the split
     taught: list[ProbedVideo]  # those of them whose labels it has learned
@@ -112,7 +114,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     inputs = [project / name for name in json.loads(told["inputs"])]
     networks = [file for file in inputs if file.suffix == ".pt"]
     arrays = tested.with_suffix(".safetensors")
-    power = 1.0
+    power, least_familiarity = 1.0, None
     if networks:
         from pipelines.models.weights import load_model
 
@@ -123,6 +125,8 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     elif arrays.is_file():
         weights = safetensors.numpy.load((retrained or arrays).read_bytes())
         power = weights["power"].item() if "power" in weights else power
+        if "least_familiarity" in weights:
+            least_familiarity = weights["least_familiarity"].item()
         looks = next((file for file in inputs if file.name == ENCODER_FILE), None)
         members, published = _of_features(folder.parts[-3], weights, told["config"], project, looks)
     else:
@@ -147,6 +151,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         classes=read_class_names(tested),
         members=tuple(members),
         power=power,
+        least_familiarity=least_familiarity,
         starting_weights=published,
         train=videos_in_role(videos, split, ["train"]),
         taught=[video for video in videos if video.video_id in set(learned)],
@@ -156,32 +161,39 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
 
 
 def _of_features(
-    method: str, weights: Arrays, told: str, project: Path, looks: Path | None
+    method: str, weights: Arrays, settings: str, project: Path, looks: Path | None
 ) -> tuple[list[TrainedMember], tuple[StartingWeights, ...]]:
     """Classifiers of features, and the encoder that they need, whose weights `looks` may hold."""
-    config = json.loads(told)
+    config = json.loads(settings)
     if encoder := config.get("encoder"):
-        # A folder is found from elsewhere, too.
-        known = str(project / encoder) if (project / encoder).is_dir() else encoder
-        found = TrainedMember(EncoderConfig(method, known), weights)
-        return [found], (StartingWeights(encoder, "", licence(encoder)),)
-    size = frame_size(config.get("motion_height", RELEASED_MOTION_HEIGHT))
+        # With its whole path a folder is found from elsewhere, too.
+        place = str(project / encoder) if (project / encoder).is_dir() else encoder
+        member = TrainedMember(EncoderConfig(method, place), weights)
+        return [member], (StartingWeights(encoder, "", licence(encoder)),)
+    height = config.get("motion_height", RELEASED_MOTION_HEIGHT)
+    return members_of_features(method, weights, height, looks)
+
+
+def members_of_features(
+    method: str, weights: Arrays, motion_height: int, looks: Path | None
+) -> tuple[list[TrainedMember], tuple[StartingWeights, ...]]:
+    """The members for a classifier of motion, and of looks if `looks` is an encoder."""
     arrays = weights if looks is None else below("motion.", weights)
     has_part = knows_moving_part(arrays)
-    seen_moving = MotionConfig(method, size, moving_part=has_part, shared_pictures=has_part)
-    if looks is None:
-        return [TrainedMember(seen_moving, weights)], ()
-    share = weights["looks_share"].item()
-    motion = TrainedMember(
-        replace(seen_moving, method="motion_similarity", weight=1 - share), arrays
+    motion = MotionConfig(
+        method, frame_size(motion_height), moving_part=has_part, shared_pictures=has_part
     )
+    if looks is None:
+        return [TrainedMember(motion, weights)], ()
+    share = weights["looks_share"].item()
+    members = [TrainedMember(replace(motion, method="motion_similarity", weight=1 - share), arrays)]
     if not share:
-        return [motion], ()
-    seen = read_encoder(looks)
-    own = {f"{ENCODER}{name}": array for name, array in seen.weights.items()}
-    config = LooksConfig(seen.name, seen.num_heads, weight=share)
-    found = TrainedMember(config, below("looks.", weights) | own)
-    return [motion, found], (StartingWeights(seen.name, "", seen.licence),)
+        return members, ()
+    encoder = read_encoder(looks)
+    encoder_weights = {f"{ENCODER}{name}": array for name, array in encoder.weights.items()}
+    config = LooksConfig(encoder.name, encoder.num_heads, weight=share)
+    members.append(TrainedMember(config, below("looks.", weights) | encoder_weights))
+    return members, (StartingWeights(encoder.name, "", encoder.licence),)
 
 
 def test_score(runs: Sequence[TrainedRun]) -> TestScore | None:
@@ -286,7 +298,7 @@ def model_card(
     lines = [
         f"# {as_text(name)}",
         "",
-        f"Tells {len(counts)} kinds of video clips apart.{_unknown(counts)}",
+        f"Tells {len(counts)} kinds of video clips apart.{_unknown(counts, runs)}",
         "",
         f"- **Accuracy:** {_accuracy(score, knows_test_clips)}",
         f"- **Taught by:** {len(taught)} labelled clips: "
@@ -306,8 +318,13 @@ def model_card(
     return "\n".join([*lines, "", USE.format(quoted=shlex.quote(name), text=json.dumps(name))])
 
 
-def _unknown(classes: Iterable[str]) -> str:
+def _unknown(classes: Iterable[str], runs: Sequence[TrainedRun]) -> str:
     """What it says of videos of no class that it knows."""
+    if len(runs) == 1 and runs[0].least_familiarity is not None:
+        return (
+            " A video that is unlike anything it has learned gets no class, and so do about "
+            f"{100 * MOST_LOST:.0f} % of the others. Some videos of other kinds still get one."
+        )
     if {*BACKGROUND} & {*map(str.casefold, classes)}:
         return ""
     return " Any other video is taken for one of them, too, unless you add a class *nothing*."

@@ -200,7 +200,11 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
         found.append(
             Group(
                 size,
-                [(str(name), round(100 * count / size)) for name, count in classes.head(2).items()],
+                [
+                    # The model gives an unfamiliar clip no class.
+                    (str(name) or "none of your classes", round(100 * count / size))
+                    for name, count in classes.head(2).items()
+                ],
                 embedded["video_id"].iloc[places].tolist(),
             )
         )

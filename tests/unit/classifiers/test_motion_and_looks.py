@@ -3,7 +3,7 @@ import pytest
 
 from pipelines.classifiers.feature_classifier import Seen, TrainingVideos
 from pipelines.classifiers.methods import fit
-from pipelines.classifiers.motion_and_looks import weighed
+from pipelines.classifiers.motion_and_looks import are_guesses, best_factor
 from pipelines.classifiers.motion_volume import SHAPE
 
 NUM_CLASSES = 3
@@ -37,33 +37,46 @@ def test_what_tells_the_classes_decides(moves, looks):
     assert [np.linalg.norm(s.embedding) for s in found] == pytest.approx([1] * len(found))
 
 
-def test_the_share_of_looks_follows_from_held_out_videos():
+def test_classes_that_differ_in_how_the_picture_changes_are_told_apart():
+    def flickering(per_class, seed):
+        volumes, features, labels, groups = seen(per_class, False, False, seed)
+        for video, label in zip(features, labels, strict=True):
+            video[:, label] += [4, -4, 4, -4]
+        return volumes, features, labels, groups
+
+    volumes, features, labels, groups = flickering(8, 0)
+    *asked, expected, _ = flickering(10, 1)
+
+    classifier = fit(
+        "motion_and_looks", TrainingVideos(volumes, labels, groups, 3, 0, looks=features)
+    )
+
+    answers = [
+        classifier.score(Seen(*one)).probabilities.argmax() for one in zip(*asked, strict=True)
+    ]
+    assert np.mean(answers == expected) > 0.9
+
+
+def test_a_classifier_that_is_often_wrong_may_be_less_sure():
     rng = np.random.default_rng(0)
     labels = rng.integers(NUM_CLASSES, size=300)
-    truth = np.eye(NUM_CLASSES)[labels]
-    knows, guesses = 0.1 + 0.7 * truth, np.full(truth.shape, 1 / 3)
+    truth, guesses = np.eye(NUM_CLASSES)[[labels, rng.permutation(labels)]]
+    half = np.where(rng.random((300, 1)) < 0.5, truth, guesses)
 
-    shares = [
-        weighed(by_motion, by_looks, labels)[0]
-        for by_motion, by_looks in [(knows, 0 * truth), (knows, 5 * truth), (guesses, 5 * truth)]
-    ]
+    factors = [best_factor(4 * logits, labels) for logits in (guesses, half, truth)]
 
-    assert shares[0] < 0.1 < shares[1] < shares[2]
-    # Few videos say little.
-    assert weighed(knows[:4], 5 * truth[:4], labels[:4])[0] == pytest.approx(0.5, abs=0.1)
+    assert factors[0] < factors[1] < 1 < factors[2]
 
 
 def test_looks_that_only_guess_stay_out():
     rng = np.random.default_rng(0)
     labels = np.arange(30) % NUM_CLASSES
-    truth = np.eye(NUM_CLASSES)[labels]
-    by_motion = np.full(truth.shape, 1 / 3)
-
     guesses = np.eye(NUM_CLASSES)[np.repeat(np.arange(NUM_CLASSES), 10)]
-    better = np.where(rng.random((30, 1)) < 0.4, truth, guesses)
+    better = np.where(rng.random((30, 1)) < 0.4, np.eye(NUM_CLASSES)[labels], guesses)
 
-    assert weighed(by_motion, guesses, labels)[0] == 0
-    assert weighed(by_motion, better, labels)[0] > 0.4
+    assert are_guesses(guesses, labels)
+    assert are_guesses(np.zeros((30, NUM_CLASSES)), labels)
+    assert not are_guesses(better, labels)
 
 
 def test_answers_are_as_sure_as_they_are_right():

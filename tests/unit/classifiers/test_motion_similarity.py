@@ -1,3 +1,5 @@
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
@@ -13,7 +15,13 @@ from pipelines.classifiers.motion_match import (
     references_of,
     similarities,
 )
-from pipelines.classifiers.motion_similarity import Labelled, SimilarityClassifier, held_out_scores
+from pipelines.classifiers.motion_similarity import (
+    Labelled,
+    SimilarityClassifier,
+    best_choice,
+    hold_out,
+    of_every_class,
+)
 
 RIGHT, DOWN, LEFT, UP_LEFT, UP = 0, 2, 4, 5, 6
 
@@ -136,7 +144,7 @@ def test_of_many_clips_some_of_every_class_are_compared(monkeypatch):
 
 
 def test_fewer_clips_are_known_than_have_taught(monkeypatch):
-    monkeypatch.setattr(motion_similarity, "MAX_KNOWN", 12)
+    monkeypatch.setattr(motion_similarity, "MAX_REFERENCES", 12)
     volumes, labels = clips([(RIGHT, UP), (LEFT, UP), (DOWN, DOWN)], 10)
 
     classifier = SimilarityClassifier.fit(TrainingVideos(volumes, labels, names(labels), 3, 0))
@@ -189,6 +197,46 @@ def test_unlabelled_clips_may_be_of_one_class_alone():
     assert accuracy(SimilarityClassifier.fit(known), rest, np.zeros(12)) > 0.5
 
 
+def test_unlabelled_clips_are_answered_no_surer_than_new_ones():
+    volumes, labels = hidden_clips(3, seed=0)
+    pool, new = hidden_clips(15, seed=1)[0], hidden_clips(15, seed=2)[0]
+    trained = SimilarityClassifier.fit(TrainingVideos(volumes, labels, names(labels), 3, 0, pool))
+    classifier = SimilarityClassifier.restore(trained.arrays(), 3)
+
+    def certainty(model, clips):
+        return np.mean([model.score(clip).probabilities.max() for clip in clips])
+
+    assert certainty(classifier, pool) == pytest.approx(certainty(classifier, new), abs=0.05)
+    self_confirming = replace(classifier, unlabelled_scores=None)
+    assert certainty(self_confirming, pool) > certainty(classifier, new) + 0.05
+
+
+def test_clips_of_another_class_are_unfamiliar_although_unlabelled_ones_show_it():
+    directions, foreign = [(RIGHT, UP), (DOWN, DOWN), (UP, LEFT)], [(RIGHT, DOWN)]
+    volumes, labels = clips(directions, 8)
+    pool = np.concatenate([clips(foreign, 6, seed=1)[0], clips(directions, 2, seed=1)[0]])
+
+    classifier = SimilarityClassifier.fit(
+        TrainingVideos(volumes, labels, names(labels), 3, 0, pool)
+    )
+
+    def unfamiliar(asked):
+        return np.mean(
+            [classifier.score(x).familiarity.max() < classifier.threshold for x in asked]
+        )
+
+    assert unfamiliar(clips(directions, 10, seed=2)[0]) <= 0.1
+    assert unfamiliar(clips(foreign, 10, seed=2)[0]) >= 0.8
+
+
+def test_the_first_clips_of_every_class_come_before_the_second_ones():
+    labels = np.array([2] * 9 + [-1] * 2 + [0] * 5)
+
+    places = of_every_class(np.arange(16), labels, 8, np.random.default_rng(0))
+
+    assert sorted(labels[places]) == [-1, -1, 0, 0, 0, 2, 2, 2]
+
+
 def test_held_out_clips_are_guessed_where_nothing_tells_classes():
     rng, right = np.random.default_rng(0), []
     truth, groups = np.eye(2)[np.arange(20) % 2], np.array(names(range(20)))
@@ -196,7 +244,8 @@ def test_held_out_clips_are_guessed_where_nothing_tells_classes():
         vectors = rng.normal(size=(2, 5, 20, 8))
         kernels = np.exp(vectors @ vectors.swapaxes(2, 3) / 8)
 
-        scores = held_out_scores(Labelled(kernels, np.arange(20), truth, groups))
+        videos = Labelled(kernels, np.arange(20), truth, groups)
+        scores = hold_out(videos, best_choice(videos)).logits
 
         right.append((scores.argmax(axis=1) == truth.argmax(axis=1)).mean())
     assert np.mean(right) < 0.55

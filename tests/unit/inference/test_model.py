@@ -1,6 +1,7 @@
 import math
 
 import av
+import msgspec
 import numpy as np
 import pytest
 import torch
@@ -282,3 +283,25 @@ def test_no_class_is_sure_where_nothing_moves(videos, make_video, tmp_path):
     assert found.remark
     assert list(found.probabilities.values()) == [0.5, 0.5, 0]
     assert not model.predict(videos / "0.avi").remark
+
+
+def test_a_video_below_the_threshold_is_unfamiliar_and_keeps_its_closest_class(videos):
+    model, trained, volumes = motion_model(videos, "motion_similarity")
+    familiarity = trained.score(volumes[0]).familiarity.max()
+    usual = model.predict(videos / "0.avi")
+
+    answers = []
+    for threshold in (familiarity - 0.1, familiarity + 0.1):
+        model.config = msgspec.structs.replace(model.config, least_familiarity=threshold)
+        answers.append(model.predict(videos / "0.avi"))
+
+    assert answers[0] == usual
+    assert (answers[1].answer, answers[1].predicted) == ("", usual.predicted)
+    assert answers[1].remark
+
+
+def test_a_folder_stands_for_its_videos(model, videos):
+    files = sorted(videos.iterdir())
+
+    assert model.predict(videos) == model.predict([videos]) == model.predict(files)
+    assert len(model.embed(videos)) == len(files)

@@ -36,6 +36,19 @@ def test_tables_have_a_column_per_class(tmp_path, name):
     assert table["probability"].tolist() == [row.probability for row in ROWS]
 
 
+def test_an_unfamiliar_video_has_a_remark_and_no_class(tmp_path, model):
+    rows = [ROWS[0], prediction("new.avi", 0.1, 0.8, 0.1, is_unfamiliar=True)]
+
+    write_class_table(tmp_path / "found.csv", class_table(rows))
+    write_results(tmp_path / "all.parquet", rows, model, {})
+
+    table = pd.read_csv(tmp_path / "found.csv", keep_default_na=False)
+    assert table["predicted"].tolist() == ["kick", ""]
+    assert table["probability"][1] == ""
+    assert table["remark"].tolist() == ["", rows[1].remark]
+    assert read_results(tmp_path / "all.parquet") == rows
+
+
 def test_a_table_with_corrections_is_kept(tmp_path):
     path, kept = tmp_path / "found.csv", tmp_path / "found.csv.bak"
     for _ in range(2):

@@ -1,0 +1,66 @@
+"""When a video is unlike anything that a classifier has learned.
+
+A classifier gives a video a familiarity for each class: a score before the softmax, which is low
+for all classes if the video fits none. Those of a model's members add up. A video is unfamiliar if
+its highest one lies below a threshold.
+
+V videos, K classes.
+"""
+
+from typing import NamedTuple
+
+import numpy as np
+
+from pipelines.io.arrays import DoubleArray, IntArray
+
+# At most this share of the videos of learned classes should count as unfamiliar.
+MOST_LOST = 0.05
+# If this share of the videos of held-out classes lies even lower, the threshold moves to the middle
+# of the gap, which loses fewer videos.
+ENOUGH_CAUGHT = 0.95
+# Fewer held-out videos give no threshold.
+FEWEST_VIDEOS = 10
+# So many classes are held out, one at a time.
+MOST_CLASSES = 10
+# Equal videos stay on one side of the threshold, whatever the last digits of a processor are.
+MARGIN = 1e-3
+
+
+class HeldOut(NamedTuple):
+    """What classifiers say about videos that they have not learned from.
+
+    All arrays are (V, K). The row of a video that was not held out is NaN.
+    """
+
+    logits: DoubleArray  # The video's recording was held out. Their softmax are probabilities.
+    familiarity: DoubleArray  # The video's recording was held out.
+    foreign_familiarity: DoubleArray  # The video's whole class was held out.
+
+    def sharpened(self, factor: float) -> "HeldOut":
+        """The answers of classifiers whose scores are multiplied by a factor."""
+        return HeldOut(*(factor * array for array in self))
+
+
+def class_folds(labels: IntArray) -> list[tuple[IntArray, IntArray]]:
+    """Places to learn from and to test, such that a whole class is tested and two or more train."""
+    classes = np.unique(labels)
+    held_out = classes[:: -(-len(classes) // MOST_CLASSES)] if len(classes) > 2 else ()
+    return [(np.flatnonzero(labels != c), np.flatnonzero(labels == c)) for c in held_out]
+
+
+def least_familiarity(*members: HeldOut) -> float | None:
+    """The threshold for a model of these members; None if too few videos were held out."""
+    familiar = _highest([member.familiarity for member in members])
+    foreign = _highest([member.foreign_familiarity for member in members])
+    if len(familiar) < FEWEST_VIDEOS:
+        return None
+    threshold = np.quantile(familiar, MOST_LOST)
+    if len(foreign) >= FEWEST_VIDEOS:
+        threshold = min(threshold, (threshold + np.quantile(foreign, ENOUGH_CAUGHT)) / 2)
+    return float(threshold) - MARGIN
+
+
+def _highest(familiarities: list[DoubleArray]) -> DoubleArray:
+    """The familiarity of the best class, for each video that all members were tested on."""
+    highest: DoubleArray = np.sum(familiarities, axis=0).max(axis=1)
+    return highest[~np.isnan(highest)]

@@ -1,0 +1,36 @@
+import numpy as np
+import pytest
+
+from pipelines.classifiers.familiarity import HeldOut, class_folds, least_familiarity
+
+
+def held_out(familiar, foreign):
+    """Answers whose first class has these familiarities."""
+    rows = [np.stack([values, values - 9], axis=1) for values in (familiar, foreign)]
+    return HeldOut(rows[0], *rows)
+
+
+@pytest.mark.parametrize(("distance", "lost"), [(1, 0.05), (6, 0)])
+def test_the_threshold_loses_few_videos_and_no_more_than_other_classes_need(distance, lost):
+    familiar, foreign, new = np.random.default_rng(0).normal(size=(3, 2000))
+
+    threshold = least_familiarity(held_out(familiar, foreign - distance))
+
+    assert (new < threshold).mean() == pytest.approx(lost, abs=0.015)
+
+
+def test_two_classes_give_a_threshold_and_few_videos_none():
+    values = np.arange(21.0)
+
+    assert class_folds(np.arange(21) % 2) == []
+    assert least_familiarity(held_out(values, np.nan * values)) == pytest.approx(1, abs=0.01)
+    assert least_familiarity(held_out(values[:9], values[:9])) is None
+
+
+def test_of_many_classes_some_are_held_out_whole():
+    labels = np.arange(300) % 100
+
+    folds = class_folds(labels)
+
+    assert len(folds) == 10
+    assert all(len(test) == 3 and not {*labels[test]} & {*labels[train]} for train, test in folds)

@@ -1,36 +1,70 @@
-use rule command_in_threads as describe_motion with:
+CACHED_FEATURES = "results/{features}/{dataset}/shard-{shard}.h5"
+LOOKS = "results/looks/{looks}/labelled/{dataset}/shard-{shard}.h5"
+LOOKS_ENCODER = "results/looks/{looks}/encoder.safetensors"
+
+
+rule describe_motion:
+    input:
+        settings=settings_of(classifiers.describe_motion),
+        videos=PROBED,
     output:
-        out="results/descriptors/{known}/{dataset}/shard-{shard}.h5",
-        skipped="results/descriptors/{known}/{dataset}/skipped/shard-{shard}.parquet",
+        out="results/descriptors/{labelled}/{dataset}/shard-{shard}.h5",
+        skipped="results/descriptors/{labelled}/{dataset}/skipped/shard-{shard}.parquet",
+    priority: 100
+    threads: 2
+    resources:
+        **SHARD,
+    shell:
+        "python -m pipelines.classifiers.describe_motion {input.settings} --videos {input.videos}"
+        " --out {output.out} --skipped {output.skipped} --threads {threads} &> {log:q}"
 
 
-use rule command as compare_motion with:
+rule compare_motion:
+    input:
+        settings=settings_of(classifiers.compare_motion),
+        # These are the outputs of describe_motion for the datasets.
+        features=files("{features}", classifiers.compare_motion),
     output:
         out="results/matches/{datasets}.h5",
+    priority: 100
     resources:
         **growing(mem_mb=4000, runtime=720),
+    shell:
+        "python -m pipelines.classifiers.compare_motion {input.settings}"
+        " --features {input.features} --out {output.out} &> {log:q}"
 
 
-use rule command as fetch_encoder with:
+rule fetch_encoder:
+    input:
+        settings=settings_of(classifiers.fetch_encoder),
     output:
         out="results/looks/{encoder}/encoder.safetensors",
+    shell:
+        "python -m pipelines.classifiers.fetch_encoder {input.settings} --out {output.out}"
+        " &> {log:q}"
 
 
-use rule command_in_threads as describe_looks with:
+rule describe_looks:
+    input:
+        settings=settings_of(classifiers.describe_looks),
+        videos=PROBED,
+        encoder="results/looks/{encoder}/encoder.safetensors",
     output:
-        out="results/looks/{encoder}/{known}/{dataset}/shard-{shard}.h5",
-        skipped="results/looks/{encoder}/{known}/{dataset}/skipped/shard-{shard}.parquet",
-
-
-use rule command as classify_videos with:
-    output:
-        out="results/evaluation/{target}/{feature_row}/{split}/seed{seed}/{role}.parquet",
-        model="results/evaluation/{target}/{feature_row}/{split}/seed{seed}/{role}.safetensors",
+        out="results/looks/{encoder}/{labelled}/{dataset}/shard-{shard}.h5",
+        skipped="results/looks/{encoder}/{labelled}/{dataset}/skipped/shard-{shard}.parquet",
+    threads: 2
     resources:
-        **growing(mem_mb=8000, runtime=720),
+        **SHARD,
+    shell:
+        "python -m pipelines.classifiers.describe_looks {input.settings} --videos {input.videos}"
+        " --encoder {input.encoder} --out {output.out} --skipped {output.skipped}"
+        " --threads {threads} &> {log:q}"
 
 
-use rule command as encode_videos with:
+rule encode_videos:
+    input:
+        settings=settings_of(classifiers.encode_videos),
+        videos=PROBED,
     output:
         out="results/encoders/{encoder}/{dataset}/shard-{shard}.h5",
         skipped="results/encoders/{encoder}/{dataset}/skipped/shard-{shard}.parquet",
@@ -38,8 +72,73 @@ use rule command as encode_videos with:
     resources:
         **growing(mem_mb=8000 + LOADERS_MB, runtime=1440),
         gpu=1,
+    shell:
+        "python -m pipelines.classifiers.encode_videos {input.settings} --videos {input.videos}"
+        " --out {output.out} --skipped {output.skipped} &> {log:q}"
 
 
-use rule classify_videos as classify_vectors with:
+rule classify_videos:
+    input:
+        manifest=files(SPLIT),
+        features=files(CACHED_FEATURES),
+        looks=files(LOOKS),
+        looks_encoder=files(LOOKS_ENCODER),
+        source_features=computed(classifiers.source_features),
+        source=files(SOURCE),
+        matches=computed(classifiers.matches),
     output:
-        out="results/evaluation/{target}/idt_svm/{split}/seed{seed}/{role}.parquet",
+        out="results/evaluation/{stage}/{feature_row}/{split}/seed{seed}/{role}.parquet",
+        model="results/evaluation/{stage}/{feature_row}/{split}/seed{seed}/{role}.safetensors",
+    priority: 100
+    resources:
+        **LONG,
+    params:
+        settings=settings_of(classifiers.classify_videos),
+    shell:
+        "python -m pipelines.classifiers.classify_videos {params.settings}"
+        " --manifest {input.manifest} --features {input.features} --looks {input.looks}"
+        " --looks-encoder {input.looks_encoder} --source-features {input.source_features}"
+        " --source {input.source} --matches {input.matches} --out {output.out}"
+        " --model {output.model} &> {log:q}"
+
+
+rule learn_classifiers:
+    """Do the jobs of classify_videos and report_overlap for a small dataset's page at once."""
+    input:
+        manifest=files("results/data/{dataset}/manifest.parquet"),
+        source_manifests=files("results/data/{sources}/manifest.parquet"),
+        features=files(CACHED_FEATURES),
+        looks=files(LOOKS),
+        looks_encoder=files(LOOKS_ENCODER),
+        source_features=computed(classifiers.source_features),
+    output:
+        out="results/evaluation/{stage}/classifiers.txt",
+        overlap="results/evaluation/{stage}/overlap.parquet",
+    priority: 100
+    resources:
+        **LONG,
+    params:
+        settings=settings_of(runs.learn_classifiers),
+    shell:
+        "python -m pipelines.classifiers.learn_classifiers {params.settings}"
+        " --manifest {input.manifest} --source-manifests {input.source_manifests}"
+        " --features {input.features} --looks {input.looks} --looks-encoder {input.looks_encoder}"
+        " --source-features {input.source_features} --out {output.out} --overlap {output.overlap}"
+        " &> {log:q}"
+
+
+rule classify_vectors:
+    input:
+        manifest=files(SPLIT),
+        index=files(INDEX),
+        vectors=files(VECTORS),
+    output:
+        out="results/evaluation/{stage}/idt_svm/{split}/seed{seed}/{role}.parquet",
+    resources:
+        **LONG,
+    params:
+        settings=settings_of(classifiers.classify_vectors),
+    shell:
+        "python -m pipelines.classifiers.classify_vectors {params.settings}"
+        " --manifest {input.manifest} --index {input.index} --vectors {input.vectors}"
+        " --out {output.out} &> {log:q}"

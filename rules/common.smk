@@ -1,31 +1,50 @@
-"""The plan that all rules ask, and what they have in common.
+"""What all rules share.
 
-What a rule's jobs read and are told is a function called like the rule, in
-pipelines/plan/<stage>.py; `session.complete_rules` adds both to every rule.
+A rule names its inputs, its outputs and its command. `settings_of(FUNCTION)` is a JSON file with
+the job's settings, which that function in pipelines/plan/ takes from the configuration.
+
+- `{stage}` in an output is an address: a digest of these settings and of the stages before. Other
+  settings mean another folder. Within a folder, a job runs again only if an input file is newer.
+- A rule without `{stage}` has its settings file as an input, and runs again when that changes.
+
+`files(PATTERN)` fills a pattern with the job's wildcards and with `made_from` of its settings file,
+which holds the addresses of earlier stages. `{shard}` that is no wildcard stands for all shards. A
+placeholder without a value means that the job has no such input.
 """
 
+import os
 import sys
 from pathlib import Path
 
 ROOT = Path(workflow.basedir).parent
 if (ROOT / "pipelines").is_dir():
-    # A clone. Elsewhere these rules lie in the installed package.
+    # This is a clone; otherwise the rules lie in the installed package.
     sys.path.insert(0, str(ROOT))
 
 from pipelines.io.errors import PipelineError
+from pipelines.io.provenance import results_version
+from pipelines.plan import classifiers, cost, data, evaluation, events, figures, flow, inference
+from pipelines.plan import (
+    links,
+    pretraining,
+    runs,
+    tables,
+    training,
+    trajectories,
+    video,
+    web_pages,
+)
 from pipelines.plan.machine import shell_prefix
-from pipelines.plan.job import wildcard_patterns
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Rules
-from pipelines.plan.snakemake_run import SnakemakeRun, stop
+from pipelines.plan.rules import Rules, stop, wildcard_patterns
+from pipelines.plan.snakemake_run import SnakemakeRun
 from pipelines.settings.config_file import check_config_file, is_own_config
 from pipelines.settings.load import read_settings
 
 if set("{}") & set(str(ROOT)):
     stop(f"{ROOT}: Snakemake takes braces in the project's path for wildcards; rename the folder")
 
-# In a folder without config.yaml, all has its default. Jobs on a cluster are given all that it said
-# when they were planned.
+# config.yaml is optional. Jobs on a cluster get the configuration that they were planned with.
 try:
     has_config = workflow.is_main_process and is_own_config(Path("config.yaml"))
 except PipelineError as error:
@@ -39,7 +58,6 @@ if has_config:
 try:
     for path in workflow.configfiles:
         check_config_file(Path(path))
-    # The processes of single jobs are told them.
     config_files = config.pop("config_files", workflow.overwrite_configfiles)
     plan = Plan(
         read_settings(config, ROOT / "workflow"),
@@ -51,24 +69,28 @@ try:
 except PipelineError as error:
     stop(error)
 
-jobs = Rules(plan, workflow, checkpoints)
-session = SnakemakeRun(workflow, plan, jobs)
+planned = Rules(plan, workflow, checkpoints)
+settings_of, files, computed, root = (
+    planned.settings_of,
+    planned.files,
+    planned.computed,
+    planned.root,
+)
+session = SnakemakeRun(workflow, plan)
+shell.prefix(shell_prefix(plan.settings, ROOT))
+
 COMPUTE = plan.settings.compute
 # Loaders run beside the thread that computes.
 NETWORK_THREADS = COMPUTE["num_threads"] + COMPUTE["num_workers"]
 TRAINING_THREADS = NETWORK_THREADS * COMPUTE["num_processes"]
-shell.prefix(shell_prefix(plan.settings, ROOT))
-
-
 # A loader keeps up to half a GB of frames and motion maps, beside PyTorch itself.
 LOADERS_MB = 1000 * COMPUTE["num_workers"]
 
 
 def growing(mem_mb, runtime, processes=1, vectors_mb=lambda wildcards: 0):
-    """Memory, more each time a job is tried again (`retries`, in a profile), and minutes.
+    """Memory grows with retries. Minutes don't: above a partition's limit a job would never start.
 
-    These stay: a partition's longest time would soon be exceeded, and such a job waits forever.
-    `vectors_mb` is what each process needs beside `mem_mb`.
+    `vectors_mb` is what each process needs in addition to `mem_mb`.
     """
 
     def memory(wildcards, attempt):
@@ -77,35 +99,45 @@ def growing(mem_mb, runtime, processes=1, vectors_mb=lambda wildcards: 0):
     return {"mem_mb": memory, "runtime": runtime}
 
 
-def training(**more):
-    """What a training asks for: a GPU for each of its processes, on one node."""
+def on_gpus(**more):
+    """A training asks for a GPU for each of its processes, on one node."""
     processes = COMPUTE["num_processes"]
     return {"gpu": processes, "nodes": 1} | growing(8000 + LOADERS_MB, 2880, processes, **more)
+
+
+QUICK, SHARD, LONG = growing(4000, 60), growing(2000, 720), growing(8000, 720)
+NETWORK = growing(8000 + LOADERS_MB, 720) | {"gpu": 1}
+
+# These inputs are the same for many rules.
+PROBED = "results/data/{dataset}/probed/shard-{shard}.parquet"
+SPLIT = "results/data/{dataset}/splits/{split}.parquet"
+SOURCE = "results/data/sources/{source}.parquet"
+INDEX = "results/frames/{index}/{dataset}/index.parquet"
+FRAMES = "results/frames/{frames}/{dataset}/shard-{shard}.h5"
+FLOW = "results/motion/flow/{flow}/{dataset}/shard-{shard}.h5"
+VECTORS = "results/encoding/vectors/{vectors}/{whole_source}/{dataset}/shard-{shard}.h5"
 
 
 def shown(path, caption, category, **label):
     """A file that Snakemake's report shows, with the text `workflow/report/{caption}.rst`.
 
-    One label: of several, the report makes switches, and fails where a choice is missing.
+    It has one label: the report turns several into switches, and fails if a choice is missing.
     """
     caption = f"../workflow/report/{caption}.rst"
     return report(path, caption=caption, category=category, labels=label)
 
 
 def figure(path, category, label):
-    """A figure as PNG, which the report shows, and as SVG; its caption is called like its folder."""
-    caption = path.split("/")[2]
-    return {"png": shown(f"{path}.png", caption, category, figure=label), "svg": f"{path}.svg"}
+    """A figure as PNG, which the report shows, and as SVG; its caption is named like its folder."""
+    png = shown(f"results/figures/{path}.png", path.split("/")[0], category, figure=label)
+    return {"png": png, "svg": f"results/figures/{path}.svg"}
 
 
 def table(name, caption):
     """A table as CSV, which the report shows, the page to read, and the runs behind it."""
     path, label = f"results/{{target}}_{name}", f"{{target}}: {name}, as CSV"
-    return {
-        "out": shown(f"{path}.csv", caption, "Tables", table=label),
-        "runs": f"{path}_runs.parquet",
-        "markdown": f"{path}.md",
-    }
+    csv = shown(f"{path}.csv", caption, "Tables", table=label)
+    return {"out": csv, "runs": f"{path}_runs.parquet", "markdown": f"{path}.md"}
 
 
 wildcard_constraints:

@@ -1,37 +1,88 @@
-use rule command_in_threads as generate_demo with:
+rule generate_demo:
+    input:
+        settings=settings_of(data.generate_demo),
     output:
         annotations="results/data/{dataset}/annotations.csv",
+    threads: 2
     resources:
-        **growing(mem_mb=4000, runtime=60),
+        **QUICK,
+    shell:
+        "python -m pipelines.data.generate_demo {input.settings}"
+        " --annotations {output.annotations} --threads {threads} &> {log:q}"
 
 
-use rule command as generate_action_demo with:
+rule generate_action_demo:
+    input:
+        settings=settings_of(data.generate_action_demo),
     output:
         report="results/data/{dataset}/action_demo.md",
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.data.generate_action_demo {input.settings} --report {output.report}"
+        " &> {log:q}"
 
 
-use rule command as list_action_boxes with:
+rule list_action_boxes:
+    input:
+        settings=settings_of(data.list_action_boxes),
+        generated=computed(data.generated_videos),
     output:
         out="results/data/{dataset}/action_boxes.parquet",
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.data.list_action_boxes {input.settings} --out {output.out} &> {log:q}"
 
 
-use rule command as build_manifest with:
+rule build_manifest:
+    input:
+        settings=settings_of(data.build_manifest),
+        probed=files(PROBED),
+        problem_tables=files("results/data/{dataset}/problems/shard-{shard}.parquet"),
+        generated=computed(data.generated_videos),
     output:
         out="results/data/{dataset}/manifest.parquet",
         problems="results/data/{dataset}/problems.parquet",
         report="results/data/{dataset}/report.md",
+    shell:
+        "python -m pipelines.data.build_manifest {input.settings} --probed {input.probed}"
+        " --problem-tables {input.problem_tables} --out {output.out} --problems {output.problems}"
+        " --report {output.report} &> {log:q}"
 
 
-use rule command as select_split with:
+rule select_split:
+    """An edit of another split leaves this file, and all trainings on it, alone."""
+    input:
+        settings=settings_of(data.select_split),
+        probed=files(PROBED),
+        problem_tables=files("results/data/{dataset}/problems/shard-{shard}.parquet"),
     output:
         out="results/data/{dataset}/splits/{split}.parquet",
+    shell:
+        "python -m pipelines.data.select_split {input.settings} --probed {input.probed}"
+        " --problem-tables {input.problem_tables} --out {output.out} &> {log:q}"
 
 
-use rule command as select_source with:
+rule select_source:
+    input:
+        settings=settings_of(data.select_source),
+        manifests=files("results/data/{splits}.parquet", data.select_source),
     output:
         out="results/data/sources/{source}.parquet",
+    shell:
+        "python -m pipelines.data.select_source {input.settings} --manifests {input.manifests}"
+        " --out {output.out} &> {log:q}"
 
 
-use rule command as report_overlap with:
+rule report_overlap:
+    """List the test videos that the sources or the training hold, too."""
+    input:
+        settings=settings_of(data.report_overlap),
+        target=files("results/data/{dataset}/manifest.parquet", data.report_overlap),
+        sources=files("results/data/{sources}/manifest.parquet", data.report_overlap),
     output:
         out="results/data/overlap/{target}.parquet",
+    shell:
+        "python -m pipelines.data.report_overlap {input.settings} --target {input.target}"
+        " --sources {input.sources} --out {output.out} &> {log:q}"

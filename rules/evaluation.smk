@@ -1,11 +1,108 @@
-use rule network_command as test_model with:
-    output:
-        out="results/evaluation/{target}/{method}/{split}/seed{seed}/{role}.parquet",
+BOXES_OF_ACTIONS = "results/data/{dataset}/action_boxes.parquet"
 
 
-use rule network_command as retrieve with:
+rule finetune:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        flow=files(FLOW),
+        manifest=files(SPLIT),
+        init_from=files("{init_from}"),
+        teacher=files("{teacher_model}"),
     output:
-        out="results/evaluation/{target}/{method}/{split}/seed{seed}/retrieval.parquet",
+        out="results/evaluation/{stage}/{method}/{split}/seed{seed}/model.pt",
+        history="results/evaluation/{stage}/{method}/{split}/seed{seed}/history.parquet",
+    threads: TRAINING_THREADS
+    resources:
+        **on_gpus(),
+    params:
+        settings=settings_of(evaluation.finetune),
+    shell:
+        "python $PIPELINE_TORCHRUN -m pipelines.training.finetune {params.settings}"
+        " --index {input.index} --frames {input.frames} --flow {input.flow}"
+        " --manifest {input.manifest} --init-from {input.init_from} --teacher {input.teacher}"
+        " --out {output.out} --history {output.history} &> {log:q}"
+
+
+rule test_model:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        flow=files(FLOW),
+        manifest=files(SPLIT),
+        # This is the output of finetune or of train_teacher.
+        model=files("{model}"),
+    output:
+        out="results/evaluation/{stage}/{method}/{split}/seed{seed}/{role}.parquet",
+    threads: NETWORK_THREADS
+    resources:
+        **NETWORK,
+    params:
+        settings=settings_of(evaluation.test_model),
+    shell:
+        "python -m pipelines.evaluation.test_model {params.settings} --index {input.index}"
+        " --frames {input.frames} --flow {input.flow} --manifest {input.manifest}"
+        " --model {input.model} --out {output.out} &> {log:q}"
+
+
+rule retrieve:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        manifest=files(SPLIT),
+        init_from=files("{init_from}"),
+    output:
+        out="results/evaluation/{stage}/{method}/{split}/seed{seed}/retrieval.parquet",
+    threads: NETWORK_THREADS
     resources:
         **growing(mem_mb=16000 + LOADERS_MB, runtime=720),
         gpu=1,
+    params:
+        settings=settings_of(evaluation.retrieve),
+    shell:
+        "python -m pipelines.evaluation.retrieve {params.settings} --index {input.index}"
+        " --frames {input.frames} --manifest {input.manifest} --init-from {input.init_from}"
+        " --out {output.out} &> {log:q}"
+
+
+rule finetune_detector:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        manifest=files(SPLIT),
+        boxes=files(BOXES_OF_ACTIONS),
+        init_from=files("{init_from}"),
+    output:
+        out="results/evaluation/{stage}/{method}/{split}/seed{seed}/detector.pt",
+        history="results/evaluation/{stage}/{method}/{split}/seed{seed}/detector_history.parquet",
+    threads: TRAINING_THREADS
+    resources:
+        **on_gpus(),
+    params:
+        settings=settings_of(evaluation.finetune_detector),
+    shell:
+        "python $PIPELINE_TORCHRUN -m pipelines.action_boxes.finetune_detector {params.settings}"
+        " --index {input.index} --frames {input.frames} --manifest {input.manifest}"
+        " --boxes {input.boxes} --init-from {input.init_from} --out {output.out}"
+        " --history {output.history} &> {log:q}"
+
+
+rule detect_actions:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        manifest=files(SPLIT),
+        annotated=files(BOXES_OF_ACTIONS),
+        model=files("results/evaluation/{detector}/{method}/{split}/seed{seed}/detector.pt"),
+        detected_boxes=files("{detected_boxes}"),
+    output:
+        out="results/evaluation/{stage}/{method}/{split}/seed{seed}/detections.parquet",
+    threads: NETWORK_THREADS
+    resources:
+        **NETWORK,
+    params:
+        settings=settings_of(evaluation.detect_actions),
+    shell:
+        "python -m pipelines.action_boxes.detect_actions {params.settings} --index {input.index}"
+        " --frames {input.frames} --manifest {input.manifest} --annotated {input.annotated}"
+        " --model {input.model} --out {output.out} &> {log:q}"

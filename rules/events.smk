@@ -1,14 +1,34 @@
-use rule command_in_threads as describe_recordings with:
+rule describe_recordings:
+    input:
+        settings=settings_of(events.describe_recordings),
+        videos=PROBED,
     output:
         out="results/recordings/{dataset}/shard-{shard}.h5",
         skipped="results/recordings/{dataset}/skipped/shard-{shard}.parquet",
+    threads: 2
     resources:
         **growing(mem_mb=4000, runtime=1440),
+    params:
+        # Their times are only checked, so other marks re-run nothing.
+        recordings=lambda wildcards, output: computed(events.marks)(wildcards),
+    shell:
+        "python -m pipelines.events.describe_recordings {input.settings} --videos {input.videos}"
+        " --recordings {params.recordings} --out {output.out} --skipped {output.skipped}"
+        " --threads {threads} &> {log:q}"
 
 
-use rule command_in_threads as learn_events with:
+rule learn_events:
+    input:
+        settings=settings_of(events.learn_events),
+        videos=files(PROBED, events.learn_events),
+        features=files("results/recordings/{dataset}/shard-{shard}.h5", events.learn_events),
     output:
         tested="results/events/{target}/tested.parquet",
         model="results/events/{target}/model.safetensors",
+    threads: 2
     resources:
-        **growing(mem_mb=8000, runtime=720),
+        **LONG,
+    shell:
+        "python -m pipelines.events.learn_events {input.settings} --videos {input.videos}"
+        " --features {input.features} --tested {output.tested} --model {output.model}"
+        " --threads {threads} &> {log:q}"

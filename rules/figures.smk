@@ -1,58 +1,142 @@
-use rule command as draw_motion with:
+rule draw_motion:
+    input:
+        settings=settings_of(figures.draw_motion),
+        videos=files(PROBED, figures.draw_motion),
+        weights_or_boxes=files("{people_file}", figures.draw_motion),
     output:
         **figure(
-            "results/figures/motion/{preset}/{dataset}/{video}",
+            "motion/{preset}/{dataset}/{video}",
             "Motion of a video",
             "{dataset}/{video}, preset {preset}",
         ),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_motion {input.settings:q} --videos {input.videos}"
+        " --png {output.png:q} --svg {output.svg:q} &> {log:q}"
 
 
-use rule command as draw_training with:
+rule draw_training:
+    input:
+        settings=settings_of(figures.draw_training),
+        history=files("{history}", figures.draw_training),
     output:
-        **figure("results/figures/training/{run}", "Training curves", "{run}"),
+        **figure("training/{run}", "Training curves", "{run}"),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_training {input.settings:q} --history {input.history}"
+        " --png {output.png:q} --svg {output.svg:q} &> {log:q}"
 
 
-use rule command as draw_classes with:
+rule draw_classes:
+    input:
+        settings=settings_of(figures.draw_classes),
+        runs=files("{runs}", figures.draw_classes),
     output:
-        **figure("results/figures/classes/{target}/{row}", "Accuracy per class", "{target}: {row}"),
+        **figure("classes/{target}/{row}", "Accuracy per class", "{target}: {row}"),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_classes {input.settings} --png {output.png:q}"
+        " --svg {output.svg:q} &> {log:q}"
 
 
-use rule command as draw_clusters with:
+rule draw_clusters:
+    input:
+        settings=settings_of(figures.draw_clusters),
+        index=files(INDEX, figures.draw_clusters),
+        frames=files(FRAMES, figures.draw_clusters),
+        source=SOURCE,
+        model=files("{model}", figures.draw_clusters),
     output:
         **figure(
-            "results/figures/clusters/{preset}/{recipe}/{source}/seed{seed}/k{num_clusters}",
+            "clusters/{preset}/{recipe}/{source}/seed{seed}/k{num_clusters}",
             "Clusters",
             "{recipe} on {source}, seed {seed}, {num_clusters} clusters",
         ),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_clusters {input.settings} --index {input.index}"
+        " --frames {input.frames} --source {input.source} --model {input.model}"
+        " --png {output.png:q} --svg {output.svg:q} &> {log:q}"
 
 
-use rule command as draw_table_curves with:
+rule draw_table_curves:
+    input:
+        settings=settings_of(figures.draw_table_curves),
+        table="results/{target}_{table}.csv",
     output:
-        **figure("results/figures/curves/{target}/{table}", "Curves", "{target}: {table}"),
+        **figure("curves/{target}/{table}", "Curves", "{target}: {table}"),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_table_curves {input.settings} --table {input.table}"
+        " --png {output.png:q} --svg {output.svg:q} &> {log:q}"
 
 
-use rule command as draw_attention with:
+rule draw_attention:
+    input:
+        settings=settings_of(figures.draw_attention),
+        index=files(INDEX, figures.draw_attention),
+        frames=files(FRAMES, figures.draw_attention),
+        models=files("{models}", figures.draw_attention),
+        predictions=files("{predictions}", figures.draw_attention),
     output:
         **figure(
-            "results/figures/attention/{target}/{protocol}/{row}-{other}",
+            "attention/{target}/{protocol}/{row}-{other}",
             "Where networks look",
             "{target}, {protocol}: {row} and {other}",
         ),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_attention {input.settings} --index {input.index}"
+        " --frames {input.frames} --models {input.models} --predictions {input.predictions}"
+        " --png {output.png:q} --svg {output.svg:q} &> {log:q}"
 
 
-use rule command as draw_pretext with:
+rule draw_pretext:
+    input:
+        settings=settings_of(figures.draw_pretext),
+        index=files(INDEX, figures.draw_pretext),
+        frames=files(FRAMES, figures.draw_pretext),
+        flow=files(FLOW, figures.draw_pretext),
+        source=SOURCE,
+        model=files("{model}", figures.draw_pretext),
     output:
         **figure(
-            "results/figures/pretext/{preset}/{recipe}/{source}/seed{seed}",
+            "pretext/{preset}/{recipe}/{source}/seed{seed}",
             "Where networks look",
             "{recipe} on {source}, seed {seed}, not fine-tuned",
         ),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_pretext {input.settings} --index {input.index}"
+        " --frames {input.frames} --flow {input.flow} --source {input.source} --model {input.model}"
+        " --png {output.png:q} --svg {output.svg:q} &> {log:q}"
 
 
-use rule command as draw_retrieval with:
+rule draw_retrieval:
+    input:
+        settings=settings_of(figures.draw_retrieval),
+        index=files(INDEX, figures.draw_retrieval),
+        frames=files(FRAMES, figures.draw_retrieval),
+        retrieved=files(
+            "results/evaluation/{retrieval}/{row}/{split}/seed{seed}/retrieval.parquet",
+            figures.draw_retrieval,
+        ),
     output:
         **figure(
-            "results/figures/retrieval/{target}/{row}/{split}/seed{seed}",
+            "retrieval/{target}/{row}/{split}/seed{seed}",
             "Retrieval",
             "{target}: {row}, {split}, seed {seed}",
         ),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_retrieval {input.settings} --index {input.index}"
+        " --frames {input.frames} --retrieved {input.retrieved} --png {output.png:q}"
+        " --svg {output.svg:q} &> {log:q}"

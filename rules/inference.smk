@@ -1,19 +1,45 @@
-use rule command as export_model with:
+rule export_model:
+    """The command is export_model for clips, and export_finder for recordings."""
+    input:
+        settings=settings_of(inference.export_model),
+        # These are the comparison and its models, or the outputs of learn_events.
+        files=files("{files}", inference.export_model),
     output:
         "results/{target}_model/config.json",
         "results/{target}_model/model.safetensors",
         "results/{target}_model/README.md",
+    params:
+        command=planned.command_of(inference.export_model),
+    shell:
+        "python -m pipelines.inference.{params.command} {input.settings} &> {log:q}"
 
 
-use rule command_in_threads as predict_videos with:
+rule predict_videos:
+    input:
+        settings=settings_of(inference.predict_videos),
+        model="results/{target}_model/config.json",
+        videos=PROBED,
+        # These are stored outputs of describe_motion or encode_videos, and of describe_looks.
+        features=files("{features}", inference.predict_videos),
+        looks=files("{looks}", inference.predict_videos),
     output:
         out="results/predictions/{target}/{dataset}/shard-{shard}.parquet",
     threads: NETWORK_THREADS
     resources:
-        **growing(mem_mb=8000 + LOADERS_MB, runtime=720),
-        gpu=1,
+        **NETWORK,
+    shell:
+        "python -m pipelines.inference.predict_videos {input.settings} --videos {input.videos}"
+        " --features {input.features} --looks {input.looks} --out {output.out} --threads {threads}"
+        " &> {log:q}"
 
 
-use rule command as join_predictions with:
+rule join_predictions:
+    input:
+        shards=files("results/predictions/{target}/{dataset}/shard-{shard}.parquet"),
     output:
         out="results/predictions/{target}/{dataset}.csv",
+    params:
+        version=results_version("join_predictions"),
+    shell:
+        "python -m pipelines.inference.join_predictions --shards {input.shards} --out {output.out}"
+        " &> {log:q}"

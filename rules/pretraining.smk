@@ -1,12 +1,46 @@
-use rule train as pretrain with:
+rule pretrain:
+    """Train a recipe on a source's videos without their labels."""
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        flow=files(FLOW),
+        edges=files("results/motion/edges/{edges}/{dataset}/shard-{shard}.h5"),
+        # Its job fails if too many videos have no motion maps.
+        edge_index=files("results/motion/edges/{edges}/{dataset}/index.parquet"),
+        source=SOURCE,
+        init_from=files("{init_from}"),
+        assignments=files("results/clustering/vectors/{clusters}/{source}/assignments.parquet"),
+        vectors=files(VECTORS),
+        # These labelled videos are scored while it trains.
+        watched_manifest=files("results/data/{watched_dataset}/splits/{watched_split}.parquet"),
+        watched_index=files("results/frames/{watched_frames}/{watched_dataset}/index.parquet"),
+        watched_frames=files("results/frames/{watched_frames}/{watched_dataset}/shard-{shard}.h5"),
     output:
-        out="results/pretraining/{preset}/{recipe}/{source}/seed{seed}/model.pt",
-        history="results/pretraining/{preset}/{recipe}/{source}/seed{seed}/history.parquet",
+        out="results/pretraining/{stage}/{recipe}/{source}/seed{seed}/model.pt",
+        history="results/pretraining/{stage}/{recipe}/{source}/seed{seed}/history.parquet",
     priority: 10
+    threads: TRAINING_THREADS
     resources:
-        **training(vectors_mb=jobs.vectors_mb("pretrain")),
+        **on_gpus(vectors_mb=computed(cost.vectors_mb)),
+    params:
+        settings=settings_of(pretraining.pretrain),
+        command=lambda wildcards: plan.stages[wildcards.stage].command,
+    shell:
+        "python $PIPELINE_TORCHRUN -m pipelines.pretraining.{params.command} {params.settings}"
+        " --index {input.index} --frames {input.frames} --flow {input.flow} --edges {input.edges}"
+        " --source {input.source} --init-from {input.init_from} --assignments {input.assignments}"
+        " --vectors {input.vectors} --watched-manifest {input.watched_manifest}"
+        " --watched-index {input.watched_index} --watched-frames {input.watched_frames}"
+        " --out {output.out} --history {output.history} &> {log:q}"
 
 
-use rule command as import_weights with:
+rule import_weights:
     output:
-        out="results/pretraining/weights/{preset}/{weights}.pt",
+        out="results/pretraining/weights/{stage}/{weights}.pt",
+    resources:
+        **QUICK,
+    params:
+        settings=settings_of(pretraining.import_weights),
+    shell:
+        "python -m pipelines.pretraining.import_weights {params.settings} --out {output.out}"
+        " &> {log:q}"

@@ -1,50 +1,96 @@
 checkpoint compare_methods:
+    input:
+        settings=settings_of(tables.compare_methods),
+        videos=files("results/data/{dataset}/manifest.parquet", tables.compare_methods),
+        predictions=files("{predictions}", tables.compare_methods),
     output:
         out="results/{target}.csv",
-    # A name with a slip hears of all files that there are.
     wildcard_constraints:
         target="|".join(plan.settings.targets),
-    resources:
-        **growing(mem_mb=2000, runtime=60),
     shell:
-        "python -m pipelines.tables.compare_methods {params.job} > {log} 2>&1"
+        "python -m pipelines.tables.compare_methods {input.settings} --videos {input.videos}"
+        " --out {output.out} &> {log:q}"
 
 
-use rule command as build_table5 with:
+rule build_table5:
+    input:
+        settings=settings_of(tables.build_table5),
+        overlap="results/data/overlap/{target}.parquet",
+        # These are the predictions and networks of all rows.
+        runs=files("{runs}", tables.build_table5),
     output:
         **table("table5", "table5"),
+    shell:
+        "python -m pipelines.tables.build_table5 {input.settings} --overlap {input.overlap}"
+        " --out {output.out} --runs {output.runs} --markdown {output.markdown} &> {log:q}"
 
 
-use rule command as build_leaderboard with:
+rule build_leaderboard:
+    input:
+        settings=settings_of(tables.build_leaderboard),
+        overlap="results/data/overlap/{target}.parquet",
+        runs=files("{runs}", tables.build_leaderboard),
     output:
         **table("leaderboard", "leaderboard"),
+    shell:
+        "python -m pipelines.tables.build_leaderboard {input.settings} --overlap {input.overlap}"
+        " --out {output.out} --runs {output.runs} --markdown {output.markdown} &> {log:q}"
 
 
-use rule command as build_table with:
+rule build_table:
+    input:
+        settings=settings_of(tables.build_table),
+        overlap=files("results/data/overlap/{tested}.parquet", tables.build_table),
+        runs=files("{runs}", tables.build_table),
     output:
         **table("{table}", "table"),
+    shell:
+        "python -m pipelines.tables.build_table {input.settings} --overlap {input.overlap}"
+        " --out {output.out} --runs {output.runs} --markdown {output.markdown} &> {log:q}"
 
 
-use rule command as build_summary with:
+rule build_summary:
+    input:
+        settings=settings_of(tables.build_summary),
+        tables=files("{tables}", tables.build_summary),
     output:
-        out=shown(
-            "results/{target}_summary.md",
-            "summary",
-            "Tables",
-            table="{target}: summary, as Markdown",
-        ),
+        out=shown("results/{target}_summary.md", "summary", "Tables", table="{target}: summary"),
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.tables.build_summary {input.settings} --out {output.out} &> {log:q}"
 
 
-use rule command as render_page with:
+rule render_page:
+    input:
+        markdown="results/{target}_{page}.md",
     output:
         out=shown("results/{target}_{page}.html", "page", "Tables", table="{target}: {page}"),
+    resources:
+        **QUICK,
+    params:
+        version=results_version("render_page"),
+    shell:
+        "python -m pipelines.tables.render_page --markdown {input.markdown} --out {output.out}"
+        " &> {log:q}"
 
 
-use rule command as build_sweep with:
+rule build_sweep:
+    input:
+        settings=settings_of(tables.build_sweep),
+        runs=files("{runs}", tables.build_sweep),
     output:
         out="results/{sweep}_sweep.csv",
+    shell:
+        "python -m pipelines.tables.build_sweep {input.settings} --out {output.out} &> {log:q}"
 
 
-use rule command as build_plan with:
+rule build_plan:
+    input:
+        settings=settings_of(tables.build_plan),
+        manifests=files("results/data/{dataset}/manifest.parquet", tables.build_plan),
     output:
         out="results/{target}_plan.csv",
+    shell:
+        "python -m pipelines.tables.build_plan {input.settings} --manifests {input.manifests}"
+        " --out {output.out} &> {log:q}"

@@ -1,32 +1,147 @@
-use rule train as finetune with:
-    output:
-        out="results/evaluation/{target}/{method}/{split}/seed{seed}/model.pt",
-        history="results/evaluation/{target}/{method}/{split}/seed{seed}/history.parquet",
+TEACHER = "results/training/teacher/{network}/{teacher}/model.pt"
+FEATURES = "results/clustering/features/{features}/{teacher}/{dataset}/shard-{shard}.h5"
 
 
-use rule train as train_teacher with:
+rule train_teacher:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        flow=files(FLOW),
+        manifest=files(SPLIT),
+        init_from=files("{init_from}"),
     output:
-        out="results/training/teacher/{preset}/{labels}.{modality}.seed{seed}/model.pt",
-        history="results/training/teacher/{preset}/{labels}.{modality}.seed{seed}/history.parquet",
+        out="results/training/teacher/{stage}/{labels}.{modality}.seed{seed}/model.pt",
+        history="results/training/teacher/{stage}/{labels}.{modality}.seed{seed}/history.parquet",
     priority: 10
+    threads: TRAINING_THREADS
+    resources:
+        **on_gpus(),
+    params:
+        settings=settings_of(training.train_teacher),
+    shell:
+        "python $PIPELINE_TORCHRUN -m pipelines.training.train_teacher {params.settings}"
+        " --index {input.index} --frames {input.frames} --flow {input.flow}"
+        " --manifest {input.manifest} --init-from {input.init_from} --out {output.out}"
+        " --history {output.history} &> {log:q}"
 
 
-use rule train as self_train with:
+rule extract_features:
+    input:
+        model=files(TEACHER),
+        shard=files("results/{frames_or_flow}/{dataset}/shard-{shard}.h5"),
     output:
-        out="results/training/self_training/{preset}/{teacher}/{source}/model.pt",
-        history="results/training/self_training/{preset}/{teacher}/{source}/history.parquet",
+        out="results/clustering/features/{stage}/{teacher}/{dataset}/shard-{shard}.h5",
     priority: 10
+    threads: COMPUTE["num_threads"]
+    resources:
+        **growing(mem_mb=4000, runtime=720),
+        gpu=1,
+    params:
+        settings=settings_of(training.extract_features),
+    shell:
+        "python -m pipelines.clustering.extract_features {params.settings} --model {input.model}"
+        " --shard {input.shard} --out {output.out} &> {log:q}"
 
 
-use rule train as distill_motion with:
+rule fit_clusters:
+    input:
+        features=files(FEATURES),
+        source=SOURCE,
     output:
-        out="results/training/distillation/{preset}/{teacher}/{source}/model.pt",
-        history="results/training/distillation/{preset}/{teacher}/{source}/history.parquet",
+        out="results/clustering/clusters/{stage}/{teacher}/{source}/clusters.h5",
     priority: 10
+    threads: NETWORK_THREADS
+    resources:
+        **LONG,
+    params:
+        settings=settings_of(training.fit_clusters),
+    shell:
+        "python -m pipelines.clustering.fit_clusters {params.settings} --features {input.features}"
+        " --source {input.source} --out {output.out} &> {log:q}"
 
 
-use rule train as train_supervised with:
+rule assign_pseudolabels:
+    input:
+        features=files(FEATURES),
+        source=SOURCE,
+        clusters="results/clustering/clusters/{stage}/{teacher}/{source}/clusters.h5",
     output:
-        out="results/training/supervised/{preset}/{source}/seed{seed}/model.pt",
-        history="results/training/supervised/{preset}/{source}/seed{seed}/history.parquet",
+        out="results/clustering/clusters/{stage}/{teacher}/{source}/pseudolabels.parquet",
+        diagnostics="results/clustering/clusters/{stage}/{teacher}/{source}/diagnostics.parquet",
     priority: 10
+    threads: COMPUTE["num_threads"]
+    resources:
+        **LONG,
+    params:
+        settings=settings_of(training.fit_clusters),
+        version=results_version("assign_pseudolabels"),
+    shell:
+        "python -m pipelines.clustering.assign_pseudolabels {params.settings}"
+        " --features {input.features} --source {input.source} --clusters {input.clusters}"
+        " --out {output.out} --diagnostics {output.diagnostics} &> {log:q}"
+
+
+rule self_train:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        pseudolabels=files(
+            "results/clustering/clusters/{clusters}/{teacher}/{source}/pseudolabels.parquet"
+        ),
+        init_from=files("{init_from}"),
+    output:
+        out="results/training/self_training/{stage}/{teacher}/{source}/model.pt",
+        history="results/training/self_training/{stage}/{teacher}/{source}/history.parquet",
+    priority: 10
+    threads: TRAINING_THREADS
+    resources:
+        **on_gpus(),
+    params:
+        settings=settings_of(training.self_train),
+    shell:
+        "python $PIPELINE_TORCHRUN -m pipelines.training.self_train {params.settings}"
+        " --index {input.index} --frames {input.frames} --pseudolabels {input.pseudolabels}"
+        " --init-from {input.init_from} --out {output.out} --history {output.history} &> {log:q}"
+
+
+rule distill_motion:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        flow=files(FLOW),
+        teacher=files(TEACHER),
+        source=SOURCE,
+    output:
+        out="results/training/distillation/{stage}/{teacher}/{source}/model.pt",
+        history="results/training/distillation/{stage}/{teacher}/{source}/history.parquet",
+    priority: 10
+    threads: TRAINING_THREADS
+    resources:
+        **on_gpus(),
+    params:
+        settings=settings_of(training.distill_motion),
+    shell:
+        "python $PIPELINE_TORCHRUN -m pipelines.training.distill_motion {params.settings}"
+        " --index {input.index} --frames {input.frames} --flow {input.flow}"
+        " --teacher {input.teacher} --source {input.source} --out {output.out}"
+        " --history {output.history} &> {log:q}"
+
+
+rule train_supervised:
+    input:
+        index=files(INDEX),
+        frames=files(FRAMES),
+        source=SOURCE,
+    output:
+        out="results/training/supervised/{stage}/{source}/seed{seed}/model.pt",
+        history="results/training/supervised/{stage}/{source}/seed{seed}/history.parquet",
+    priority: 10
+    threads: TRAINING_THREADS
+    resources:
+        **on_gpus(),
+    params:
+        settings=settings_of(training.train_supervised),
+    shell:
+        "python $PIPELINE_TORCHRUN -m pipelines.training.train_supervised {params.settings}"
+        " --index {input.index} --frames {input.frames} --source {input.source} --out {output.out}"
+        " --history {output.history} &> {log:q}"

@@ -1,39 +1,144 @@
-use rule shard_command as sample_descriptors with:
-    output:
-        out="results/encoding/samples/{preset}/{source}/{dataset}/shard-{shard}.h5",
-        skipped="results/encoding/samples/{preset}/{source}/{dataset}/skipped/shard-{shard}.parquet",
+BOXES = "results/trajectories/boxes/{boxes}/{dataset}/shard-{shard}.parquet"
+TRACKS = "results/trajectories/tracks/{tracks}/{dataset}/shard-{shard}.h5"
+UNTRACKED = "results/trajectories/tracks/{tracks}/{dataset}/skipped/shard-{shard}.parquet"
 
 
-use rule command as fit_encoder with:
+rule detect_people:
+    """Find people, whose motion is not that of the camera."""
+    input:
+        videos=PROBED,
+        weights_or_boxes=files("{people_file}"),
     output:
-        out="results/encoding/encoder/{preset}/{source}.h5",
+        out="results/trajectories/boxes/{stage}/{dataset}/shard-{shard}.parquet",
+        skipped="results/trajectories/boxes/{stage}/{dataset}/skipped/shard-{shard}.parquet",
+    resources:
+        **SHARD,
+    params:
+        settings=settings_of(trajectories.detect_people),
+        root=root,
+    shell:
+        "python -m pipelines.trajectories.detect_people {params.settings} --videos {input.videos}"
+        " --root={params.root:q} --out {output.out} --skipped {output.skipped} &> {log:q}"
+
+
+rule track_trajectories:
+    """Store all trajectories, which take many times the space of the videos."""
+    input:
+        videos=PROBED,
+        boxes=files(BOXES),
+    output:
+        out="results/trajectories/tracks/{stage}/{dataset}/shard-{shard}.h5",
+        skipped="results/trajectories/tracks/{stage}/{dataset}/skipped/shard-{shard}.parquet",
+    resources:
+        **growing(mem_mb=3000, runtime=720),
+    params:
+        settings=settings_of(trajectories.track_trajectories),
+        root=root,
+    shell:
+        "python -m pipelines.trajectories.track_trajectories {params.settings}"
+        " --videos {input.videos} --boxes {input.boxes} --root={params.root:q} --out {output.out}"
+        " --skipped {output.skipped} &> {log:q}"
+
+
+rule index_tracks:
+    input:
+        shards=files("results/trajectories/tracks/{stage}/{dataset}/shard-{shard}.h5"),
+        skipped_tables=files(
+            "results/trajectories/tracks/{stage}/{dataset}/skipped/shard-{shard}.parquet"
+        ),
+    output:
+        out="results/trajectories/tracks/{stage}/{dataset}/index.parquet",
+        skipped="results/trajectories/tracks/{stage}/{dataset}/skipped.parquet",
+    params:
+        version=results_version("index_tracks"),
+    shell:
+        "python -m pipelines.trajectories.index_tracks --shards {input.shards}"
+        " --skipped-tables {input.skipped_tables} --out {output.out} --skipped {output.skipped}"
+        " &> {log:q}"
+
+
+rule sample_descriptors:
+    input:
+        videos=PROBED,
+        boxes=files(BOXES),
+        stored_tracks=files(TRACKS),
+        untracked=files(UNTRACKED),
+        source=SOURCE,
+    output:
+        out="results/encoding/samples/{stage}/{source}/{dataset}/shard-{shard}.h5",
+        skipped="results/encoding/samples/{stage}/{source}/{dataset}/skipped/shard-{shard}.parquet",
+    resources:
+        **SHARD,
+    params:
+        settings=settings_of(trajectories.sample_descriptors),
+        root=root,
+    shell:
+        "python -m pipelines.trajectories.sample_descriptors {params.settings}"
+        " --videos {input.videos} --boxes {input.boxes} --stored-tracks {input.stored_tracks}"
+        " --untracked {input.untracked} --source {input.source} --root={params.root:q}"
+        " --out {output.out} --skipped {output.skipped} &> {log:q}"
+
+
+rule fit_encoder:
+    input:
+        samples=files("results/encoding/samples/{samples}/{source}/{dataset}/shard-{shard}.h5"),
+        skipped_tables=files(
+            "results/encoding/samples/{samples}/{source}/{dataset}/skipped/shard-{shard}.parquet"
+        ),
+    output:
+        out="results/encoding/encoder/{stage}/{source}.h5",
     priority: 10
     threads: COMPUTE["num_threads"]
     resources:
         **growing(mem_mb=4000, runtime=720),
+    params:
+        settings=settings_of(trajectories.fit_encoder),
+    shell:
+        "python -m pipelines.trajectories.fit_encoder {params.settings} --samples {input.samples}"
+        " --skipped-tables {input.skipped_tables} --out {output.out} &> {log:q}"
 
 
-use rule shard_command as encode_fisher with:
+rule encode_fisher:
+    input:
+        videos=PROBED,
+        boxes=files(BOXES),
+        stored_tracks=files(TRACKS),
+        untracked=files(UNTRACKED),
+        encoder=files("results/encoding/encoder/{encoder}/{source}.h5"),
     output:
-        out="results/encoding/vectors/{preset}/{source}/{dataset}/shard-{shard}.h5",
-        skipped="results/encoding/vectors/{preset}/{source}/{dataset}/skipped/shard-{shard}.parquet",
-
-
-use rule shard_command as detect_people with:
-    output:
-        out="results/trajectories/boxes/{preset}/{dataset}/shard-{shard}.parquet",
-        skipped="results/trajectories/boxes/{preset}/{dataset}/skipped/shard-{shard}.parquet",
-
-
-use rule command as track_trajectories with:
-    output:
-        out="results/trajectories/tracks/{preset}/{dataset}/shard-{shard}.h5",
-        skipped="results/trajectories/tracks/{preset}/{dataset}/skipped/shard-{shard}.parquet",
+        out="results/encoding/vectors/{stage}/{source}/{dataset}/shard-{shard}.h5",
+        skipped="results/encoding/vectors/{stage}/{source}/{dataset}/skipped/shard-{shard}.parquet",
     resources:
-        **growing(mem_mb=3000, runtime=720),
+        **SHARD,
+    params:
+        settings=settings_of(trajectories.encode_fisher),
+        root=root,
+    shell:
+        "python -m pipelines.trajectories.encode_fisher {params.settings} --videos {input.videos}"
+        " --boxes {input.boxes} --stored-tracks {input.stored_tracks} --untracked {input.untracked}"
+        " --encoder {input.encoder} --root={params.root:q} --out {output.out}"
+        " --skipped {output.skipped} &> {log:q}"
 
 
-use rule command as index_tracks with:
+rule cluster_vectors:
+    input:
+        vectors=files(VECTORS),
+        skipped_tables=files(
+            "results/encoding/vectors/{vectors}/{whole_source}/{dataset}/skipped/shard-{shard}.parquet"
+        ),
+        source=SOURCE,
     output:
-        out="results/trajectories/tracks/{preset}/{dataset}/index.parquet",
-        skipped="results/trajectories/tracks/{preset}/{dataset}/skipped.parquet",
+        out="results/clustering/vectors/{stage}/{source}/clusters.h5",
+        assignments="results/clustering/vectors/{stage}/{source}/assignments.parquet",
+        diagnostics="results/clustering/vectors/{stage}/{source}/diagnostics.parquet",
+    priority: 10
+    threads: NETWORK_THREADS
+    resources:
+        **growing(mem_mb=8000, runtime=720, vectors_mb=computed(cost.vectors_mb)),
+    params:
+        settings=settings_of(trajectories.cluster_vectors),
+    shell:
+        "python -m pipelines.clustering.cluster_vectors {params.settings}"
+        " --vectors {input.vectors} --skipped-tables {input.skipped_tables} --source {input.source}"
+        " --out {output.out} --assignments {output.assignments} --diagnostics {output.diagnostics}"
+        " &> {log:q}"

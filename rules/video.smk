@@ -1,20 +1,47 @@
-# Where the disk is short, decoded frames go after the last job of a run that reads them.
+# Where the disk is short, decoded frames are removed after the last job that reads them.
 kept_or_temporary = temp if COMPUTE["temporary_frames"] else str
 
 
-use rule shard_command as probe_videos with:
+rule probe_videos:
+    input:
+        settings=settings_of(video.probe_videos),
+        generated=computed(data.generated_videos),
     output:
         out="results/data/{dataset}/probed/shard-{shard}.parquet",
         problems="results/data/{dataset}/problems/shard-{shard}.parquet",
+    resources:
+        **SHARD,
+    shell:
+        "python -m pipelines.video.probe_videos {input.settings} --out {output.out}"
+        " --problems {output.problems} &> {log:q}"
 
 
-use rule shard_command as decode_frames with:
+rule decode_frames:
+    input:
+        videos=PROBED,
     output:
-        out=kept_or_temporary("results/frames/{preset}/{dataset}/shard-{shard}.h5"),
-        skipped="results/frames/{preset}/{dataset}/skipped/shard-{shard}.parquet",
+        out=kept_or_temporary("results/frames/{stage}/{dataset}/shard-{shard}.h5"),
+        skipped="results/frames/{stage}/{dataset}/skipped/shard-{shard}.parquet",
+    resources:
+        **SHARD,
+    params:
+        settings=settings_of(video.decode_frames),
+        root=root,
+    shell:
+        "python -m pipelines.video.decode_frames {params.settings} --videos {input.videos}"
+        " --root={params.root:q} --out {output.out} --skipped {output.skipped} &> {log:q}"
 
 
-use rule command as index_frames with:
+rule index_frames:
+    input:
+        shards=files("results/frames/{stage}/{dataset}/shard-{shard}.h5"),
+        skipped_tables=files("results/frames/{stage}/{dataset}/skipped/shard-{shard}.parquet"),
     output:
-        out="results/frames/{preset}/{dataset}/index.parquet",
-        skipped="results/frames/{preset}/{dataset}/skipped.parquet",
+        out="results/frames/{stage}/{dataset}/index.parquet",
+        skipped="results/frames/{stage}/{dataset}/skipped.parquet",
+    params:
+        version=results_version("index_frames"),
+    shell:
+        "python -m pipelines.video.index_frames --shards {input.shards}"
+        " --skipped-tables {input.skipped_tables} --out {output.out} --skipped {output.skipped}"
+        " &> {log:q}"

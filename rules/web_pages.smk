@@ -1,16 +1,33 @@
-use rule command as build_page with:
+rule build_page:
+    """The command is build_page for clips, and build_recording_page for recordings."""
+    input:
+        settings=settings_of(web_pages.build_page),
+        # These are the comparison, predictions and manifests, or the tested events.
+        files=files("{files}", web_pages.build_page),
     output:
         out=shown("results/{target}.html", "result", "Results", page="{target}"),
-    # A name with a slip hears of all files that there are.
     wildcard_constraints:
         target="|".join(plan.settings.targets),
     threads: 2
+    resources:
+        **QUICK,
+    params:
+        command=planned.command_of(web_pages.build_page),
+    shell:
+        "python -m pipelines.web_pages.{params.command} {input.settings} --out {output.out}"
+        " &> {log:q}"
 
 
-use rule command as choose_clips with:
+rule choose_clips:
+    input:
+        settings=settings_of(web_pages.choose_clips),
+        manifests_and_embeddings=files("{files}", web_pages.choose_clips),
     output:
-        # Keeps labels that somebody has typed into it.
+        # Labels that somebody has typed into it are kept.
         table=update("results/{target}_label_next.csv"),
         page="results/{target}_label_next.html",
     wildcard_constraints:
         target="|".join(plan.settings.targets),
+    shell:
+        "python -m pipelines.web_pages.choose_clips {input.settings} --table {output.table}"
+        " --page {output.page} &> {log:q}"

@@ -22,13 +22,13 @@ from pipelines.io.provenance import git_revision, library_versions, module_of, r
 # What commands tell of their work.
 log = logging.getLogger("pipelines")
 
-# What a command takes: a structure that each command declares, and how it is filled.
+# Each command declares its arguments as a structure, which is filled from the command line:
 #
-#     python -m pipelines.video.decode_frames scratch/jobs/1a2b3c4d5e6f7a8b.json
-#     python -m pipelines.video.decode_frames --root clips --videos probed.parquet ...
+#     python -m pipelines.flow.extract_flow results/motion/flow/1a2b3c4d5e6f/settings.json \
+#         --frames shard.h5 --out flow.h5
 #
-# A job file holds the whole structure as JSON. Options are called like the structure's fields, and
-# those that stand after a job file replace what it says.
+# Options are named like the fields, and replace what the settings file says. That file is a stage's
+# (see `pipelines.plan.stage`), or holds nothing but fields as JSON.
 
 # A file or folder that the command writes; other paths are read.
 Output = Annotated[Path, msgspec.Meta(description="written")]
@@ -90,12 +90,18 @@ def read_arguments(kind: type[A], given: Sequence[str]) -> A:
     options = vars(_parser(kind, field_comments(kind) if is_asked else {}).parse_args(given))
     path = options.pop("job")
     values = json.loads(path.read_text()) if path else {}
-    values |= {name: _value(text) for name, text in options.items() if text is not None}
-    found = filled(kind, values)
-    missing = [path for path in found.paths() if not path.exists()]
+    types = {field.name: field.type for field in msgspec.structs.fields(kind)}
+    if "made_from" in values:
+        # Several commands may share a stage, and each takes its part of the settings.
+        values = {name: value for name, value in values["settings"].items() if name in types}
+    for name, text in options.items():
+        if text is not None:
+            values[name] = text if types[name] == Output or _is_read(types[name]) else _value(text)
+    arguments = filled(kind, values)
+    missing = [path for path in arguments.paths() if not path.exists()]
     if missing:
         raise ContractError(f"{len(missing)} files to read are not there, first: {missing[0]}")
-    return found
+    return arguments
 
 
 def filled(kind: type[A], values: Mapping[str, Any]) -> A:
@@ -112,10 +118,11 @@ def _parser(kind: type[Arguments], about: Mapping[str, str]) -> argparse.Argumen
         description=about_all.removeprefix("Command: "),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("job", nargs="?", type=Path, help="file that says all, as JSON")
+    parser.add_argument("job", nargs="?", type=Path, help="file with settings, as JSON")
     for field in msgspec.structs.fields(kind):
         option = f"--{field.name.replace('_', '-')}"
-        nargs = "*" if field.type == Files else None
+        # A rule leaves an option without a value where it has no such input.
+        nargs = {Files: "*", Path | None: "?"}.get(field.type) if _is_read(field.type) else None
         text = about.get(field.name, "").replace("%", "%%")
         parser.add_argument(option, dest=field.name, nargs=nargs, help=text)
     return parser
@@ -141,7 +148,7 @@ def _value(text: str | list[str]) -> Any:  # noqa: ANN401 - any JSON value
     return json.loads(text) if isinstance(text, str) and text[:1] in ("{", "[") else text
 
 
-def _path(kind: type, value: str) -> Path:
+def _path(kind: type, value: str | Path) -> Path:
     if kind is not Path:
         raise NotImplementedError(f"arguments of type {kind}")
     return Path(value)

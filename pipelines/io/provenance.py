@@ -1,6 +1,5 @@
 """What made an artifact: version, config, inputs, libraries; stamped inside the file."""
 
-import csv
 import functools
 import hashlib
 import importlib.metadata
@@ -37,27 +36,18 @@ def origin() -> dict[str, Any]:
     return json.loads(text or "{}")
 
 
-# What each command of release 0.1 (commit f3d9ed1) recorded in place of its version, which was 1.
-RELEASE_0_1 = Path(__file__).with_name("release_0_1.csv")
-
-
 @functools.cache
-def results_version(module: str) -> str:
+def results_version(command: str) -> str:
     """A command and the version of its results, such as ``learn_events 5``.
 
-    The command's module says `RESULTS_VERSION = 5`; without that line it is 1. Finished jobs of
-    another version are repeated. Planning reads the text, since most commands are slow to import.
+    The command is named with or without its package. Its module says `RESULTS_VERSION = 5`; without
+    that line the version is 1. Planning reads the text, since most commands are slow to import.
     """
-    source = PACKAGE.parent.joinpath(*module.split(".")).with_suffix(".py").read_text("utf-8")
+    *packages, name = command.split(".")
+    pattern = "/".join(packages) or f"{PACKAGE.name}/*"
+    source = next(PACKAGE.parent.glob(f"{pattern}/{name}.py")).read_text("utf-8")
     version = re.search(r"^RESULTS_VERSION = (\d+)", source, re.MULTILINE)
-    return f"{module.rpartition('.')[2]} {version[1] if version else 1}"
-
-
-@functools.cache
-def release_0_1_versions() -> dict[str, str]:
-    """The versions that records of release 0.1 stand for."""
-    with RELEASE_0_1.open(newline="") as file:
-        return {row["recorded"]: f"{row['command']} 1" for row in csv.DictReader(file)}
+    return f"{name} {version[1] if version else 1}"
 
 
 # From the first to the last of a file's bytes.

@@ -1,157 +1,170 @@
-"""Jobs of `rules/classifiers.smk`."""
+"""Settings for `rules/classifiers.smk`: cached features, and small classifiers on them."""
 
+import json
+import logging
 from collections.abc import Iterable
-from typing import Any
+from functools import cache
+from pathlib import Path
 
 from pipelines.io.errors import ConfigError
-from pipelines.models import encoder_files
-from pipelines.plan import runs
-from pipelines.plan.job import Files, Job
+from pipelines.io.parquet import read_stamp
+from pipelines.models.encoder_files import folder_name, own_weights, size_to_fetch
+from pipelines.plan.evaluation import FOLDER
 from pipelines.plan.plan import Plan
+from pipelines.plan.stage import NEW_SETTINGS, Stage, addressed
+from pipelines.plan.trajectories import vectors_of
+from pipelines.plan.video import decode_frames
 from pipelines.settings.methods import ENCODER_ROWS, LEARN_UNLABELLED, LOOKS_ROWS
-from pipelines.settings.values import ENCODER_PREFIX, RELEASED_MOTION_HEIGHT
+from pipelines.settings.sections import Section
+from pipelines.settings.values import MOTION_HEIGHT, RELEASED_MOTION_HEIGHT
 
+log = logging.getLogger(__name__)
 
-def encode_videos(plan: Plan, encoder: str, dataset: str, shard: str) -> Job:
-    name = _called(encoder, (target["encoder"] for target in plan.settings.targets.values()))
-    return Job(
-        {"videos": plan.probed(dataset, shard)},
-        encoder=name,
-        root=plan.root(dataset),
-        rerun_if_changed=encoder_files.own_weights(name),
-    )
-
-
-# With more videos each training compares some of them for itself, which takes less time.
+MOTION = "descriptors"  # its folder in results/
+# With more videos it is faster if each training compares some of them for itself.
 MOST_MATCHED = 1500
-# Name that a target's encoder has among the weights of a preset, and as a row.
-ENCODER = "encoder"
 
 
-def on_encoder(plan: Plan, target: str, method: str) -> dict[str, Any]:
-    """Changes of a target's preset by which a row begins with the target's published encoder.
-
-    The row is ENCODER, motionfit, or a recipe of `pretraining` that reads frames.
-    """
-    name = _encoder(plan, target)
-    trained = [] if method == ENCODER else [f"pretraining.{method}"]
-    if method == "motionfit":
-        trained = ["training.self_training"]
-    return {
-        "backbones.appearance": f"{ENCODER_PREFIX}{name}",
-        "weights": {ENCODER: {"path": name, "layout": "transformers"}},
-        **{f"{place}.init_from": ENCODER for place in trained},
-        **{
-            f"{place}.clips.{key}": value
-            for place in ("evaluation", *trained)
-            for key, value in encoder_files.clip_settings(name).items()
-        },
-    }
+def describe_motion(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage:
+    return Stage(_described(plan, labelled, dataset, shard) | motion_settings(plan))
 
 
-def not_trainable(plan: Plan, target: str) -> str:
-    """Why a target's encoder can only be used as it is; "" where it can be trained on."""
-    return encoder_files.used_frozen_alone(_encoder(plan, target))
+def describe_looks(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage:
+    return Stage(_described(plan, labelled, dataset, shard))
 
 
-def _encoder(plan: Plan, target: str) -> str:
-    name = str(plan.settings.targets[target]["encoder"])
-    if not name:
-        raise ConfigError(
-            f"targets.{target}.encoder: expected a published encoder, such as "
-            "facebook/vjepa2-vitl-fpc64-256, found none"
-        )
-    return name
+def _described(plan: Plan, labelled: str, dataset: str, shard: str) -> Section:
+    ids = plan.datasets.described_videos(dataset)[labelled][int(shard[:4])]
+    return {"ids": ids, "root": plan.root(dataset)}
 
 
-def describe_motion(plan: Plan, known: str, dataset: str, shard: str) -> Job:
-    """Compute the motion of a shard's videos that have a label in some split, or of the others."""
-    return Job(
-        {"videos": plan.probed(dataset, shard)},
-        ids=plan.datasets.described_videos(dataset)[known][int(shard[:4])],
-        root=plan.root(dataset),
-        **runs.motion_settings(plan),
-    )
+def compare_motion(plan: Plan, datasets: str) -> Stage:
+    return Stage({}, features=described(plan, *datasets.split("+")))
 
 
-def compare_motion(plan: Plan, datasets: str) -> Job:
-    return Job({"features": runs.described(plan, *datasets.split("+"))})
+def fetch_encoder(plan: Plan, encoder: str) -> Stage:
+    name = _encoder_in(encoder, (preset["looks"] for preset in plan.settings.presets.values()))
+    return Stage({"encoder": name}, content=own_weights(name))
 
 
-def fetch_encoder(plan: Plan, encoder: str) -> Job:
-    name = _called(encoder, (preset["looks"] for preset in plan.settings.presets.values()))
-    return Job(encoder=name, rerun_if_changed=encoder_files.own_weights(name))
+def encode_videos(plan: Plan, encoder: str, dataset: str) -> Stage:
+    name = _encoder_in(encoder, (target["encoder"] for target in plan.settings.targets.values()))
+    return Stage({"encoder": name, "root": plan.root(dataset)}, content=own_weights(name))
 
 
-def _called(folder: str, encoders: Iterable[str]) -> str:
-    """The encoder whose files lie in a folder called so."""
-    found = next(
-        (name for name in encoders if name and encoder_files.folder_name(name) == folder), ""
-    )
-    if not found:
-        raise ConfigError(f"expected an encoder that the configuration names, found {folder}")
-    return found
+def _encoder_in(folder: str, encoders: Iterable[str]) -> str:
+    for name in filter(None, encoders):
+        if folder_name(name) == folder:
+            return name
+    raise ConfigError(f"expected an encoder that the configuration names, found {folder}")
 
 
-def describe_looks(plan: Plan, encoder: str, known: str, dataset: str, shard: str) -> Job:
-    weights = runs.encoder_file(f"results/looks/{encoder}")
-    return Job(
-        {"videos": plan.probed(dataset, shard), "encoder": weights},
-        ids=plan.datasets.described_videos(dataset)[known][int(shard[:4])],
-        root=plan.root(dataset),
-    )
-
-
+@addressed(FOLDER)
 def classify_videos(
-    plan: Plan, target: str, feature_row: str, split: str, seed: str, role: str
-) -> Job:
-    preset, dataset = plan.preset(target), plan.dataset(target)
-    encoder = ""
+    plan: Plan, target: str, feature_row: str, split: str, seed: int, role: str
+) -> Stage:
+    preset, dataset, encoder = plan.preset(target), plan.dataset(target), ""
     if feature_row in ENCODER_ROWS:
         encoder = plan.settings.targets[target]["encoder"] or plan.setting(preset, "looks")
-    height = RELEASED_MOTION_HEIGHT if encoder else runs.motion_height(plan)
-    files: dict[str, Files] = {
-        "features": runs.cached_features(plan, target, feature_row),
-        "manifest": plan.split_manifest(dataset, split),
-    }
+    made_from = {"features": features_folder(plan, target, feature_row), "dataset": dataset}
     if feature_row in LEARN_UNLABELLED:
-        source = plan.datasets.source(target, split)
-        files["source"] = plan.source_videos(source)
-        datasets = plan.datasets.in_source(source)
-        files["source_features"] = runs.described(plan, *datasets)
-        together = [*dict.fromkeys([dataset, *datasets])]
-        num_videos = sum(plan.datasets.num_described(name) for name in together)
-        # A project of release f3d9ed1 goes on comparing motion as that did.
-        if height != RELEASED_MOTION_HEIGHT and num_videos <= MOST_MATCHED:
-            files["matches"] = f"results/matches/{'+'.join(together)}.h5"
+        made_from["source"] = plan.datasets.source(target, split)
     if feature_row in LOOKS_ROWS:
-        folder = runs.looks_folder(plan, preset)
-        files["looks"] = plan.shards(f"{folder}/labelled", [dataset])
-        files["looks_encoder"] = runs.encoder_file(folder)
-    return Job(
-        files,
-        **plan.sections(preset, "validation", "evaluation.labels"),
-        encoder=encoder,
-        method=feature_row,
-        motion_height=height,
-        split=split,
-        role=role,
-        seed=int(seed),
+        made_from["looks"] = folder_name(plan.setting(preset, "looks"))
+    height = RELEASED_MOTION_HEIGHT if encoder else motion_settings(plan)["motion_height"]
+    settings = plan.sections(preset, "validation", "evaluation.labels")
+    settings |= {"method": feature_row, "encoder": encoder, "motion_height": height}
+    return Stage(settings | {"split": split, "role": role, "seed": seed}, **made_from)
+
+
+def source_features(plan: Plan, stage: str) -> list[str]:
+    """The motion of the videos that a classifier learns from without their labels."""
+    source = plan.stages[stage].made_from.get("source")
+    return described(plan, *plan.datasets.in_source(source)) if source else []
+
+
+def matches(plan: Plan, stage: str) -> str | list[str]:
+    """The comparison of all videos with each other, if a classifier's runs can share one."""
+    made_from = plan.stages[stage].made_from
+    if "source" not in made_from or is_legacy_motion(plan):
+        return []
+    datasets = dict.fromkeys([made_from["dataset"], *plan.datasets.in_source(made_from["source"])])
+    is_small = sum(map(plan.datasets.num_described, datasets)) <= MOST_MATCHED
+    return f"results/matches/{'+'.join(datasets)}.h5" if is_small else []
+
+
+@addressed(FOLDER)
+def classify_vectors(plan: Plan, target: str, split: str, seed: int, role: str) -> Stage:
+    preset = plan.preset(target)
+    settings = plan.sections(preset, "validation", "evaluation.labels", "evaluation.svm")
+    return Stage(
+        settings | {"split": split, "role": role, "seed": seed},
+        dataset=plan.dataset(target),
+        index=decode_frames(plan, preset),
+        # The encoder has seen only the source's trajectories.
+        **vectors_of(plan, preset, plan.datasets.source(target, split)),
     )
 
 
-def classify_vectors(plan: Plan, target: str, split: str, seed: str, role: str) -> Job:
-    dataset, preset = plan.dataset(target), plan.preset(target)
-    # The encoder knows the source's trajectories alone.
-    source = plan.datasets.source(target, split)
-    return Job(
-        {
-            "vectors": plan.encoded(preset, "vectors", source, datasets=[dataset]),
-            "index": [f"{plan.sharing.folder(preset, 'frames')}/{dataset}/index.parquet"],
-            "manifest": plan.split_manifest(dataset, split),
-        },
-        **plan.sections(preset, "validation", "evaluation.labels", "evaluation.svm"),
-        split=split,
-        role=role,
-        seed=int(seed),
-    )
+def features_folder(plan: Plan, target: str, row: str) -> str:
+    """The folder in results/ with the features that a small classifier is trained on."""
+    if row not in ENCODER_ROWS:
+        return f"{MOTION}/labelled"
+    if encoder := plan.settings.targets[target]["encoder"]:
+        return f"encoders/{folder_name(encoder)}"
+    return f"{looks_folder(plan, plan.preset(target))}/labelled"
+
+
+def looks_folder(plan: Plan, preset: str) -> str:
+    return f"looks/{folder_name(plan.setting(preset, 'looks'))}"
+
+
+def looks_encoder(plan: Plan, preset: str) -> str:
+    return f"results/{looks_folder(plan, preset)}/encoder.safetensors"
+
+
+def described(plan: Plan, *datasets: str, folder: str = MOTION) -> list[str]:
+    """The shards with the motion, or the looks, of datasets' videos; empty ones are left out."""
+    return [
+        f"results/{folder}/{labelled}/{dataset}/shard-{shard}.h5"
+        for dataset in datasets
+        for labelled, videos in plan.datasets.described_videos(dataset).items()
+        for shard, ids in zip(plan.datasets.shards(dataset), videos, strict=True)
+        if ids
+    ]
+
+
+@cache
+def without_looks(plan: Plan, preset: str) -> str:
+    """Why no encoder can see how videos look, or "" if one can."""
+    encoder = plan.setting(preset, "looks")
+    if not encoder:
+        return f"presets.{preset}.looks names no encoder"
+    if Path(looks_encoder(plan, preset)).is_file():
+        return ""
+    try:
+        size_to_fetch(encoder)
+    except OSError as error:
+        reason = f"{encoder} is not on this machine and can't be downloaded from huggingface.co"
+        log.warning(
+            f"{reason}: {error}\nSo no method sees how the clips look. Run again where it can be "
+            f"reached, or name a folder with the encoder's files in presets.{preset}.looks"
+        )
+        return reason
+    return ""
+
+
+@cache
+def motion_settings(plan: Plan) -> Section:
+    """Motion is described like the motion that the project has already, to stay comparable."""
+    usual = {"motion_height": MOTION_HEIGHT, "moving_part": True}
+    finished = next(Path("results").glob(f"{MOTION}/*/*/skipped/*.parquet"), None)
+    if finished is None:
+        return usual
+    stored = json.loads(read_stamp(finished)["config"])
+    return {name: stored.get(name, NEW_SETTINGS[name]) for name in usual}
+
+
+def is_legacy_motion(plan: Plan) -> bool:
+    """Whether the project began with version 0.1; it keeps that version's method."""
+    return bool(motion_settings(plan)["motion_height"] == RELEASED_MOTION_HEIGHT)

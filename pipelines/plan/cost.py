@@ -1,27 +1,30 @@
-"""What planned jobs cost: how much work each is, from what it is told."""
+"""What planned jobs cost: the amount of work that follows from their settings."""
 
 import functools
+import itertools
 import math
 import shutil
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 import msgspec
 
 from pipelines.data.manifest import read_manifest
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, listed
 from pipelines.models.encoder_files import transformer
 from pipelines.plan.datasets import parts
-from pipelines.plan.job import Job
-from pipelines.plan.plan import Plan, Teacher
+from pipelines.plan.plan import Plan
+from pipelines.plan.rules import Job
+from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.sections import Section
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.tables import build_plan as costs
-from pipelines.tables.build_plan import Jobs, Videos, Work
+from pipelines.tables.build_plan import Jobs, Loading, Videos, Work
+from pipelines.video.probed_files import read_probed
 
-# Done when an estimate is made.
+# These have run by the time an estimate is made.
 MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_split")
 
 
@@ -29,124 +32,135 @@ def grouped(plan: Plan, jobs: Iterable[Job], rows: Mapping[str, Iterable[Job]]) 
     """Jobs that do the same work, together; `rows` names the jobs that rows of a table need."""
     groups: dict[tuple[str, Work | None, tuple[Videos, ...], bool], list[Job]] = {}
     for job in jobs:
-        if job.rule not in MANIFEST_RULES:
-            work, beside = work_of(plan, job), reclustering_of(plan, job)
-            videos = _videos(plan, job) if work else ()
-            groups.setdefault((job.rule, work, videos, True), []).append(job)
-            if beside:
-                groups.setdefault((job.rule, beside, videos, False), []).append(job)
-    found = []
+        if job.name not in MANIFEST_RULES:
+            work = _work(plan, job.name, job.stage) if job.name in WORK else None
+            videos = _videos(plan, job.name, job.wildcards) if work else ()
+            groups.setdefault((job.name, work, videos, True), []).append(job)
+            if job.name == "pretrain" and (clustering := _clustering(plan, job.stage)):
+                groups.setdefault((job.name, clustering, videos, False), []).append(job)
+    result = []
     for (rule, work, videos, is_counted), same in groups.items():
         needing = tuple(row for row, needed in rows.items() if work and {*same} & {*needed})
-        repeats = {tuple({**job.wildcards, "shard": ""}.values()) for job in same}
-        count = len(same) if is_counted else 0
-        found.append(Jobs(rule, count, work, videos, len(repeats), needing))
-    return found
+        repeats = {frozenset({**job.wildcards, "shard": ""}.items()) for job in same}
+        result.append(Jobs(rule, len(same) * is_counted, work, videos, len(repeats), needing))
+    return result
 
 
-def work_of(plan: Plan, job: Job) -> Work | None:
-    """What a job does; None where that is not estimated."""
-    if "recipe" in job.settings:
-        return _training(job)
-    return WORK[job.rule](plan, job) if job.rule in WORK else None
+@functools.cache
+def _work(plan: Plan, rule: str, stage: Stage) -> Work | None:
+    return WORK[rule](plan, stage)
 
 
-def _training(job: Job) -> Work:
-    recipe, backbone = job.settings["recipe"], job.settings["backbone"]
+def _earlier(plan: Plan, stage: Stage, name: str) -> Stage:
+    """The stage of an entry of `made_from`, which is an address or a path."""
+    return plan.stages[ADDRESS.findall(stage.made_from[name])[0]]
+
+
+def _frames(stage: Stage) -> FramesConfig:
+    return msgspec.convert(stage.settings["frames"], FramesConfig)
+
+
+def _training(plan: Plan, stage: Stage) -> Work:
+    recipe, backbone = stage.settings["recipe"], stage.settings["backbone"]
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
-    clips = msgspec.convert(job.settings.get("clips") or recipe["clips"], ClipConfig)
+    clips = msgspec.convert(stage.settings.get("clips") or recipe["clips"], ClipConfig)
     is_modist = recipe.get("objective") == "modist"
-    # MoDist takes two clips of a video, and trains on one. The momentum network sees the other.
+    # MoDist takes two clips of a video and trains on one; the momentum network sees the other.
     clips_per_video = 1 if is_modist else None
+    loaded_frames = recipe["clips_per_video"] * clips.num_frames
     if recipe.get("objective") == "mosi":
-        motion = recipe["options"]["motion"]
+        loaded_frames, motion = 1, recipe["options"]["motion"]
         clips_per_video = 1 + 2 * int(motion["granularity"]) * len(motion["axes"])
     return costs.Training(
         backbone,
         clips,
         msgspec.convert(common, RecipeConfig),
-        has_teacher="teacher" in job.inputs or is_modist,
+        has_teacher=is_modist or bool({"teacher_model", "network"} & {*stage.made_from}),
         tera_operations=_tera_operations(backbone, clips),
         clips_per_video=clips_per_video,
-        has_key_frames=job.rule == "finetune_detector",
+        has_key_frames="widen_last_stage" in stage.settings,
+        loading=_loading(plan, stage, loaded_frames),
     )
 
 
-def _decoding(_: Plan, job: Job) -> Work:
-    return costs.Decoding(msgspec.convert(job.settings["frames"], FramesConfig))
+def _loading(plan: Plan, stage: Stage, num_frames: int) -> tuple[Loading, ...]:
+    """What a job's loaders read of a video, from which they take `num_frames` frames."""
+    size = _frames(_earlier(plan, stage, "index")).size
+    loading = [Loading(s, size, num_frames) for s in ("frames", "flow") if s in stage.made_from]
+    if "edges" in stage.made_from and (motion := stage.settings["recipe"]["options"].get("motion")):
+        size = _frames_of_maps(plan, _earlier(plan, stage, "edges")).size
+        loading.append(Loading("motion maps", size, 2 * motion["clips"]["num_frames"]))
+    return tuple(loading)
 
 
-def _flow(plan: Plan, job: Job) -> Work:
-    frames = plan.setting(job.wildcards["preset"], "frames")
-    method = _flow_method(job.settings["flow"])
-    return costs.FlowExtraction(msgspec.convert(frames, FramesConfig), method)
+def _frames_of_maps(plan: Plan, stage: Stage) -> FramesConfig:
+    if "frames" in stage.made_from:
+        return _frames(_earlier(plan, stage, "frames"))
+    timing = {name: stage.settings[name] for name in ("target_fps", "max_frames")}
+    return msgspec.convert(timing | {"size": stage.settings["edges"]["size"]}, FramesConfig)
 
 
-def _maps(plan: Plan, job: Job) -> Work | None:
-    edges = job.settings["edges"]
+def _flow(plan: Plan, stage: Stage) -> Work:
+    frames = _frames(_earlier(plan, stage, "frames"))
+    return costs.FlowExtraction(frames, _flow_method(stage.settings["flow"]))
+
+
+def _maps(plan: Plan, stage: Stage) -> Work | None:
+    settings, edges = stage.settings, stage.settings["edges"]
     if edges["kind"] == "frame-difference":
         return None
-    frames = dict(plan.setting(job.wildcards["preset"], "frames"))
-    frames |= {name: job.settings[name] for name in ("target_fps", "max_frames")}
-    frames["size"] = edges["size"] or frames["size"]
-    method = _flow_method(job.settings | job.settings.get("flow", {}) | {"source": edges["flow"]})
-    return costs.FlowExtraction(msgspec.convert(frames, FramesConfig), method, "motion maps")
+    method = _flow_method(settings | settings.get("flow", {}) | {"source": edges["flow"]})
+    return costs.FlowExtraction(_frames_of_maps(plan, stage), method, "motion maps")
 
 
 def _flow_method(flow: Section) -> str:
-    """Name of a method of flow at its settings, as measured speeds go by it."""
-    if not flow["source"].startswith("tvl1"):
-        return str(flow["source"])
+    """The name that a flow method with these settings has among the measured speeds."""
     keys = ("num_scales", "num_warps", "inner_iterations", "outer_iterations")
-    return "-".join([flow["source"], *(str(flow["tvl1"][key]) for key in keys)])
+    numbers = [flow["tvl1"][key] for key in keys] if flow["source"].startswith("tvl1") else []
+    return "-".join(map(str, [flow["source"], *numbers]))
 
 
-def _tracking(_: Plan, job: Job) -> Work | None:
-    # Vectors may be made of stored trajectories.
-    if "stored_tracks" in job.inputs:
+def _tracking(_: Plan, stage: Stage) -> Work | None:
+    if "tracks" in stage.made_from:
         return None
-    num_videos = job.settings.get("sample", {}).get("num_videos")
-    return costs.Tracking(job.settings["max_height_px"], num_videos)
+    num_videos = stage.settings.get("sample", {}).get("num_videos")
+    return costs.Tracking(stage.settings["max_height_px"], num_videos)
 
 
-def _people(_: Plan, job: Job) -> Work | None:
-    people = job.settings["people"]
-    if people["detector"] in ("none", "file"):
-        return None
-    return costs.PeopleDetection(people["detector"], people["every_frames"])
-
-
-def _features(plan: Plan, job: Job) -> Work:
-    preset, modality = job.wildcards["preset"], Teacher.parse(job.wildcards["teacher"]).modality
-    network = "motion" if modality == "flow" else "appearance"
-    return costs.FeatureExtraction(
-        plan.setting(preset, f"backbones.{network}"),
-        msgspec.convert(job.settings["clips"], ClipConfig),
-        job.settings["features"]["step"],
-        msgspec.convert(plan.setting(preset, "frames"), FramesConfig),
+def _people(_: Plan, stage: Stage) -> Work | None:
+    people = stage.settings["people"]
+    is_detected = people["detector"] not in ("none", "file")
+    return (
+        costs.PeopleDetection(people["detector"], people["every_frames"]) if is_detected else None
     )
 
 
-def _testing(plan: Plan, job: Job) -> Work:
-    backbone = plan.setting(plan.preset(job.wildcards["target"]), "backbones.appearance")
-    clips = msgspec.convert(job.settings["clips"], ClipConfig)
-    views = job.settings["test" if job.rule == "test_model" else "retrieval"]
-    # Retrieval looks at the centre alone.
+def _features(plan: Plan, stage: Stage) -> Work:
+    teacher = _earlier(plan, stage, "network")
+    clips = msgspec.convert(stage.settings["clips"], ClipConfig)
+    step, frames = stage.settings["features"]["step"], _frames(_earlier(plan, teacher, "index"))
+    return costs.FeatureExtraction(teacher.settings["backbone"], clips, step, frames)
+
+
+def _testing(plan: Plan, stage: Stage) -> Work:
+    network = _earlier(plan, stage, "model") if "model" in stage.made_from else stage
+    backbone = network.settings["backbone"]
+    clips = msgspec.convert(stage.settings["clips"], ClipConfig)
+    views = stage.settings.get("test") or stage.settings["retrieval"]
+    # The crops of a clip share its frames. Retrieval looks only at the centre.
+    loading = _loading(plan, stage, views["num_clips"] * clips.num_frames)
     num_views = views["num_clips"] * views.get("num_crops", 1)
-    return costs.Testing(backbone, clips, num_views, _tera_operations(backbone, clips))
+    return costs.Testing(backbone, clips, num_views, _tera_operations(backbone, clips), loading)
 
 
-def _encoding(_: Plan, job: Job) -> Work:
-    encoder = job.settings["encoder"]
+def _encoding(_: Plan, stage: Stage) -> Work:
+    encoder = stage.settings["encoder"]
     return costs.Encoding(encoder, _tera_operations(f"{ENCODER_PREFIX}{encoder}"))
 
 
 @functools.cache
 def _tera_operations(network: str, clips: ClipConfig | None = None) -> float | None:
-    """Of a published encoder for one clip, as long as it likes or as given, 10^12.
-
-    None for other networks, and where the encoder cannot be had: that takes long to find out.
-    """
+    """10^12 operations of a published encoder for one clip; None for others, or if unknown."""
     if not network.startswith(ENCODER_PREFIX):
         return None
     try:
@@ -158,97 +172,120 @@ def _tera_operations(network: str, clips: ClipConfig | None = None) -> float | N
     return size.tera_operations()
 
 
-def _vector_clusters(plan: Plan, job: Job) -> costs.Clustering:
-    size = plan.setting(job.wildcards["preset"], "encoding.sketch.size")
-    return _clustering(job.settings["clustering"], size)
+def _clustering(plan: Plan, stage: Stage) -> costs.Clustering | None:
+    """The clustering of trajectory vectors, or the one that a pretraining repeats every epoch."""
+    kmeans, recipe = stage.settings.get("clustering"), stage.settings.get("recipe", {})
+    options, size, times = recipe.get("options", {}), 0, 1
+    if kmeans is None:
+        if recipe["objective"] != "local_aggregation" or options["space"] == "trajectories":
+            return None
+        kmeans, size = options["kmeans"], options["embedding_dim"]
+        times = recipe["schedule"]["length"] if recipe["schedule"]["unit"] == "epochs" else 1
+    if options.get("space", "joint") == "joint":
+        size += _earlier(plan, stage, "vectors").settings["sketch"]["size"]
+    times *= kmeans["num_clusterings"]
+    return costs.Clustering(size, kmeans["num_clusters"], kmeans["num_iterations"], times)
 
 
-def reclustering_of(plan: Plan, job: Job) -> costs.Clustering | None:
-    """The clusters that a pretraining makes at every epoch's start."""
-    recipe = job.settings.get("recipe", {})
-    options = recipe.get("options", {})
-    if recipe.get("objective") != "local_aggregation" or options["space"] == "trajectories":
-        return None
-    size, schedule = options["embedding_dim"], recipe["schedule"]
-    if options["space"] == "joint":
-        size += plan.setting(job.wildcards["preset"], "encoding.sketch.size")
-    return _clustering(
-        options["kmeans"], size, schedule["length"] if schedule["unit"] == "epochs" else 1
-    )
-
-
-def _clustering(kmeans: Section, num_features: int, times: int = 1) -> costs.Clustering:
-    return costs.Clustering(
-        num_features,
-        kmeans["num_clusters"],
-        kmeans["num_iterations"],
-        times * kmeans["num_clusterings"],
-    )
-
-
-# By rule; trainings are known by their recipe.
-WORK: Mapping[str, Callable[[Plan, Job], Work | None]] = {
-    "decode_frames": _decoding,
+TRAININGS = ("train_teacher", "self_train", "distill_motion", "train_supervised", "pretrain")
+WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
+    **dict.fromkeys([*TRAININGS, "finetune", "finetune_detector"], _training),
+    **dict.fromkeys(["track_trajectories", "sample_descriptors", "encode_fisher"], _tracking),
+    **dict.fromkeys(["test_model", "retrieve"], _testing),
+    "decode_frames": lambda _, stage: costs.Decoding(_frames(stage)),
     "extract_flow": _flow,
     "extract_edges": _maps,
     "detect_people": _people,
-    "track_trajectories": _tracking,
-    "sample_descriptors": _tracking,
-    "encode_fisher": _tracking,
-    "cluster_vectors": _vector_clusters,
+    "cluster_vectors": _clustering,
     "extract_features": _features,
-    "test_model": _testing,
-    "retrieve": _testing,
     "encode_videos": _encoding,
 }
 
 
-def vectors_mb(plan: Plan, job: Job) -> int:
-    """Memory for all vectors that a process of a job clusters; 0 where it clusters none."""
-    is_once = job.rule == "cluster_vectors"
-    work = _vector_clusters(plan, job) if is_once else reclustering_of(plan, job)
-    if work is None:
-        return 0
-    num_videos = 0.0
-    for part in _videos(plan, job):
-        roles = plan.datasets.lists(part.dataset).roles
-        num_videos += part.percent / 100 * sum(roles[part.split, role] for role in part.roles)
-    return math.ceil(1000 * work.memory_gb(num_videos))
+def vectors_mb(plan: Plan, stage: str, source: str) -> int:
+    """The memory for all vectors that one process of a job clusters."""
+    work = _clustering(plan, plan.stages[stage])
+    videos = _videos(plan, "", {"source": source}) if work else ()
+    return math.ceil(1000 * work.memory_gb(sum(part.num_videos for part in videos))) if work else 0
 
 
-def _videos(plan: Plan, job: Job) -> tuple[Videos, ...]:
-    """Whose clips a job sees."""
-    wildcards = job.wildcards
+def _videos(plan: Plan, rule: str, wildcards: Mapping[str, str]) -> tuple[Videos, ...]:
+    """Whose clips a job sees, and how many there are."""
     if "dataset" in wildcards:
-        return (Videos(wildcards["dataset"]),)
+        return (_counted(plan, wildcards["dataset"]),)
     if "source" in wildcards:
         return tuple(
-            Videos(plan.datasets.dataset_of_view(part.name), part.split, part.roles, part.percent)
-            for part in parts(wildcards["source"])
+            _counted(
+                plan, plan.datasets.dataset_of_view(one.name), one.split, one.roles, one.percent
+            )
+            for one in parts(wildcards["source"])
         )
-    if "labels" in wildcards:
-        return (Videos(*plan.datasets.of_labels(wildcards["labels"]), ("train",)),)
-    roles: tuple[str, ...] = ("test",) if wildcards.get("role") == "test" else ("train",)
-    if job.rule == "retrieve":
-        roles = "train", "test"
-    return (Videos(plan.dataset(wildcards["target"]), wildcards["split"], roles),)
+    made_from = plan.stages[wildcards["stage"]].made_from
+    roles = ("test",) if wildcards.get("role") == "test" else ("train",)
+    split = wildcards.get("split") or made_from["split"]
+    return (
+        _counted(
+            plan, made_from["dataset"], split, ("train", "test") if rule == "retrieve" else roles
+        ),
+    )
+
+
+@functools.cache
+def _counted(
+    plan: Plan, dataset: str, split: str = "", roles: tuple[str, ...] = (), percent: int = 100
+) -> Videos:
+    count = len(plan.datasets.videos(dataset).videos)
+    if split:
+        count = sum(plan.datasets.lists(dataset).roles[split, role] for role in roles)
+    count, adapter = math.ceil(count * percent / 100), plan.settings.datasets[dataset]["adapter"]
+    return Videos(dataset, split, roles, percent, num_videos=count, adapter=adapter)
+
+
+def price(plan: Plan, jobs: Sequence[Job]) -> Iterator[str]:
+    """The last lines of a dry run of tables: what they cost, and which rows they lack."""
+    tables = [job for job in jobs if job.name.startswith(("build_table", "build_leaderboard"))]
+    if tables and (total := costs.price(grouped(plan, jobs, {}))):
+        details = {f"results/{job.wildcards['target']}_plan.csv" for job in tables}
+        yield f"{total} For details, make {listed(sorted(details))}."
+    for table_and_reason, rows in plan.missing_rows.items() if tables else ():
+        yield f"Not measured in {table_and_reason} ({', '.join(rows)})"
+
+
+# Seconds of one core for each video of a job, and for each second of these videos.
+SECONDS_BY_VIDEO = {
+    "describe_motion": (0.05, 0.05),
+    "describe_looks": (0.3, 0.01),
+    "learn_events": (1.0, 0.2),
+}
 
 
 def seconds_per_job(
-    plan: Plan, jobs: Iterable[Job], quick: Iterable[str]
+    plan: Plan, jobs: Sequence[Job], quick: Iterable[str]
 ) -> Callable[[], Mapping[str, float]]:
-    """A function that gives rule -> seconds of one of its jobs, as soon as manifests are there.
+    """A function that gives the seconds of one job of each rule, once the videos are probed.
 
-    Jobs of `quick` rules count as done at once if their work is not known.
+    Jobs of `quick` rules count as done at once if their work is unknown.
     """
     groups = grouped(plan, jobs, {})
-    paths = {name: Path(plan.manifest(name)) for name in costs.datasets_of(groups)}
+    manifests = {d: Path(f"results/data/{d}/manifest.parquet") for d in costs.datasets_of(groups)}
+    examples = {job.name: job for job in jobs if job.name in SECONDS_BY_VIDEO}
+    probed = {
+        rule: [Path(path) for path in job.inputs if "/probed/" in path]
+        for rule, job in examples.items()
+    }
 
     @functools.cache
     def read() -> Mapping[str, float]:
-        manifests = {name: read_manifest(path) for name, path in paths.items()}
-        table = costs.estimate(groups, manifests, costs.measured_throughputs())
+        videos = {name: read_manifest(path) for name, path in manifests.items()}
+        table = costs.estimate(groups, videos, costs.measured_throughputs())
         has_gpu = plan.settings.compute["device"] != "cpu" and shutil.which("nvidia-smi")
-        return dict.fromkeys(quick, 0.0) | costs.seconds_per_job(table, "gpu" if has_gpu else "cpu")
+        seconds = dict.fromkeys([*quick, "learn_classifiers", "predict_videos"], 0.0)
+        seconds |= costs.seconds_per_job(table, "gpu" if has_gpu else "cpu")
+        for rule, paths in probed.items():
+            per_video, per_second = SECONDS_BY_VIDEO[rule]
+            lengths = [video.duration_seconds for path in paths for video in read_probed(path)]
+            seconds[rule] = per_video * len(lengths) + per_second * sum(lengths)
+        return seconds
 
-    return lambda: read() if all(path.exists() for path in paths.values()) else {}
+    needed = [*manifests.values(), *itertools.chain(*probed.values())]
+    return lambda: read() if all(map(Path.exists, needed)) else {}

@@ -25,7 +25,7 @@ from pipelines.data.select_source import read_classes
 from pipelines.data.select_split import encode_list, shard_files, split_videos
 from pipelines.data.splits import hold_out, percent_of, source_split, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, check_one_of
-from pipelines.plan.job import write_job_file
+from pipelines.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part
 from pipelines.settings.load import Settings
 from pipelines.settings.sections import Section
@@ -194,22 +194,22 @@ class Datasets:
 
     @cache
     def shards(self, dataset: str) -> list[str]:
-        """Names of a dataset's shards, ``shard-0000-of-0002``: as configured, or by its videos."""
+        """Names of a dataset's shards, ``0000-of-0002``: as configured, or by its videos."""
         total: int | None = self._settings.datasets[dataset].get("num_shards")
         if total is None:
             total = choose_shard_count(dataset, len(self.videos(dataset).videos), RESULTS)
         else:
             check_shard_count(dataset, total, RESULTS)
-        return [f"shard-{number:04d}-of-{total:04d}" for number in range(total)]
+        return [f"{number:04d}-of-{total:04d}" for number in range(total)]
 
     def check_shard(self, dataset: str, shard: str) -> None:
         """Raise a ConfigError unless a dataset has a shard, such as ``0000-of-0002``."""
-        known = self.shards(dataset)
-        if f"shard-{shard}" not in known:
+        shards = self.shards(dataset)
+        if shard not in shards:
             raise ConfigError(
                 f"shard-{shard} of dataset {dataset}: no such shard; datasets.{dataset}.num_shards "
-                f"is {len(known)}, ask for {known[0]}"
-                + (f" to {known[-1]}" if len(known) > 1 else "")
+                f"is {len(shards)}, ask for shard-{shards[0]}"
+                + (f" to shard-{shards[-1]}" if len(shards) > 1 else "")
             )
 
     @cache
@@ -221,8 +221,8 @@ class Datasets:
         shards = shard_files(found.videos, root, len(self.shards(dataset)))
         splits = split_videos(found.videos, self.splits(dataset))
         return PlannedLists(
-            [write_job_file(encode_list(files)) for files in shards],
-            {name: write_job_file(encode_list(rows)) for name, rows in splits.items()},
+            [scratch_file(encode_list(files)) for files in shards],
+            {name: scratch_file(encode_list(rows)) for name, rows in splits.items()},
             catalog.listing_digest(found),
             Counter(item for video in found.videos for item in video.roles.items()),
         )

@@ -1,61 +1,141 @@
-"""Jobs of `rules/evaluation.smk`: a target's rows, trained on its labels and tested."""
+"""Settings for `rules/evaluation.smk`: a row's network is trained on a target and tested."""
 
-from collections.abc import Sequence
+from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.plan import training
+from pipelines.plan.flow import clip_stores
+from pipelines.plan.plan import Plan
+from pipelines.plan.pretraining import pretrained
+from pipelines.plan.stage import Stage, addressed
+from pipelines.settings.methods import ROWS_WITHOUT_NETWORK, TEACHERS
+from pipelines.settings.sections import Section
 
-from pipelines.io.errors import ConfigError
-from pipelines.plan.job import Files, Job
-from pipelines.plan.plan import TARGET_CLIPS, Plan
-from pipelines.plan.runs import check_row, initial_model, tested_model
-from pipelines.settings.methods import TEACHERS
+FOLDER = "results/evaluation"
+CLIPS = "evaluation.clips"
+# These rows learn from a teacher, which sees the given modality.
+TAUGHT_BY = {"motionfit": "flow", "mers": "flow", "mars": "flow", "appearance": "rgb"}
 
 
-def test_model(plan: Plan, target: str, method: str, split: str, seed: str, role: str) -> Job:
-    # A teacher sees what it was trained on.
-    clips = "clips" if method in TEACHERS else TARGET_CLIPS
-    modality = "flow" if method == "motion_teacher" else "rgb"
-    model = tested_model(plan, target, method, split, int(seed))
-    return Job(
-        clips_of_split(plan, target, split, [modality], clips) | {"model": model},
-        **plan.sections(plan.preset(target), clips, "validation", "evaluation.test"),
-        split=split,
-        role=role,
-        seed=int(seed),
+def run_file(address: str, method: str, split: str, seed: int, name: str) -> str:
+    return f"{FOLDER}/{address}/{method}/{split}/seed{seed}/{name}"
+
+
+def teacher_of(plan: Plan, target: str, split: str, seed: int, modality: str) -> str:
+    """The name of the teacher that serves a target's split."""
+    labels = plan.settings.targets[target]["teacher_labels"]
+    dataset, name = labels["dataset"], split if labels["split"] == "same" else labels["split"]
+    plan.datasets.check_split(f"targets.{target}.splits", plan.dataset(target), split)
+    plan.datasets.check_split(f"targets.{target}.teacher_labels.split", dataset, name)
+    return f"{dataset}.{name}.{modality}.seed{seed}"
+
+
+def initial_model(plan: Plan, target: str, method: str, split: str, seed: int) -> str:
+    """The path of the weights that a row starts from, or "" for random ones."""
+    preset, source = plan.preset(target), plan.datasets.source(target, split)
+    if method in ("motionfit", "appearance", "mers"):
+        teacher = teacher_of(plan, target, split, seed, TAUGHT_BY[method])
+        train = training.distill_motion if method == "mers" else training.self_train
+        folder = plan.stages[train(plan, preset, teacher, source)].folder
+        return f"{folder}/{teacher}/{source}/model.pt"
+    if method == "supervised":
+        folder = plan.stages[training.train_supervised(plan, preset, source, seed)].folder
+        return f"{folder}/{source}/seed{seed}/model.pt"
+    if method in plan.setting(preset, "pretraining") or method in plan.setting(preset, "weights"):
+        return pretrained(plan, preset, method, source, seed)
+    return ""
+
+
+def tested_model(plan: Plan, target: str, method: str, split: str, seed: int) -> str:
+    """The path of the network that a row's test videos are shown to."""
+    if method in TEACHERS:
+        modality = "flow" if method == "motion_teacher" else "rgb"
+        teacher = teacher_of(plan, target, split, seed, modality)
+        return training.teacher_model(plan, plan.preset(target), teacher)
+    return run_file(finetune(plan, target, method, split, seed), method, split, seed, "model.pt")
+
+
+def _stores(plan: Plan, target: str, *modalities: str, clips: str = CLIPS) -> Section:
+    return clip_stores(plan, plan.preset(target), plan.dataset(target), modalities, clips)
+
+
+def _check_row(plan: Plan, target: str, method: str, split: str) -> None:
+    rows = plan.settings.methods(plan.preset(target))
+    networks = [row for row in rows if row not in ROWS_WITHOUT_NETWORK]
+    check_one_of(f"targets.{target}, row", method, networks)
+    check_one_of(f"targets.{target}, split", split, plan.datasets.splits(plan.dataset(target)))
+
+
+@addressed(FOLDER)
+def finetune(plan: Plan, target: str, method: str, split: str, seed: int) -> Stage:
+    dataset, preset = plan.dataset(target), plan.preset(target)
+    if plan.datasets.adapter(dataset).list_boxes:
+        raise ConfigError(
+            f"targets.{target}: {dataset} has boxes with actions and no class of whole videos; "
+            "make results/evaluation/{target}/{method}/{split}/seed{seed}/detections.parquet"
+        )
+    _check_row(plan, target, method, split)
+    made_from = _stores(plan, target, "rgb")
+    if method == "mars":
+        # MARS runs its teacher on the flow while it trains.
+        teacher = teacher_of(plan, target, split, seed, "flow")
+        made_from = _stores(plan, target, "rgb", "flow")
+        made_from["teacher_model"] = training.teacher_model(plan, preset, teacher)
+    settings = plan.training(preset, f"evaluation.methods.{method}", "appearance", CLIPS)
+    settings |= plan.sections(preset, "evaluation.labels") | {"split": split, "seed": seed}
+    return Stage(settings, init_from=initial_model(plan, target, method, split, seed), **made_from)
+
+
+@addressed(FOLDER)
+def test_model(plan: Plan, target: str, method: str, split: str, seed: int, role: str) -> Stage:
+    # A teacher is tested on clips like those it was trained on.
+    clips = "clips" if method in TEACHERS else CLIPS
+    settings = plan.sections(plan.preset(target), clips, "validation", "evaluation.test")
+    return Stage(
+        settings | {"split": split, "role": role, "seed": seed},
+        model=tested_model(plan, target, method, split, seed),
+        **_stores(plan, target, "flow" if method == "motion_teacher" else "rgb", clips=clips),
     )
 
 
-def retrieve(plan: Plan, target: str, method: str, split: str, seed: str) -> Job:
+@addressed(FOLDER)
+def retrieve(plan: Plan, target: str, method: str, split: str, seed: int) -> Stage:
     if method == "mars":
         raise ConfigError(
             f"{target}: mars is trained on the target's labels alone; retrieval needs a row that "
             "is pretrained, or random"
         )
-    check_row(plan, target, method, split)
+    _check_row(plan, target, method, split)
     preset = plan.preset(target)
-    return Job(
-        clips_of_split(plan, target, split) | initial_network(plan, target, method, split, seed),
-        **plan.sections(preset, TARGET_CLIPS, "evaluation.retrieval"),
-        backbone=plan.setting(preset, "backbones.appearance"),
-        split=split,
-        seed=int(seed),
+    settings = {"backbone": plan.setting(preset, "backbones.appearance"), "split": split}
+    return Stage(
+        plan.sections(preset, CLIPS, "evaluation.retrieval") | settings | {"seed": seed},
+        init_from=initial_model(plan, target, method, split, seed),
+        **_stores(plan, target, "rgb"),
     )
 
 
-def clips_of_split(
-    plan: Plan,
-    target: str,
-    split: str,
-    modalities: Sequence[str] = ("rgb",),
-    clips: str = TARGET_CLIPS,
-) -> dict[str, Files]:
-    """What clips of a target's videos are cut from, and who is in the split."""
-    dataset = plan.dataset(target)
-    found = plan.clips(plan.preset(target), [dataset], modalities, clips)
-    return found | {"manifest": plan.split_manifest(dataset, split)}
+@addressed(FOLDER)
+def finetune_detector(plan: Plan, target: str, method: str, split: str, seed: int) -> Stage:
+    dataset, preset = plan.dataset(target), plan.preset(target)
+    if not plan.datasets.adapter(dataset).list_boxes:
+        raise ConfigError(f"targets.{target}: {dataset} has no boxes of actions to detect")
+    if method in ("mars", *TEACHERS) or method not in plan.settings.methods(preset):
+        raise ConfigError(
+            f"targets.{target}: no detector of row {method!r}; mars has no weights of its own"
+        )
+    detection = "evaluation.detection.recipe", "evaluation.detection.widen_last_stage"
+    settings = {"backbone": plan.setting(preset, "backbones.appearance"), "split": split}
+    return Stage(
+        plan.sections(preset, CLIPS, "validation", *detection) | settings | {"seed": seed},
+        init_from=initial_model(plan, target, method, split, seed),
+        **_stores(plan, target, "rgb"),
+    )
 
 
-def initial_network(
-    plan: Plan, target: str, method: str, split: str, seed: str
-) -> dict[str, Files]:
-    """The network that a row starts from, unless that is random."""
-    initial = initial_model(plan, target, method, split, int(seed))
-    return {"init_from": initial} if initial else {}
+@addressed(FOLDER)
+def detect_actions(plan: Plan, target: str, method: str, split: str, seed: int) -> Stage:
+    detector, preset = finetune_detector(plan, target, method, split, seed), plan.preset(target)
+    settings = plan.sections(preset, CLIPS, "validation") | {"split": split, "seed": seed}
+    settings |= plan.setting(preset, "evaluation.detection")
+    del settings["recipe"]
+    boxes = "" if settings["boxes"] == "annotated" else settings["boxes"]
+    return Stage(settings, detector=detector, detected_boxes=boxes, **_stores(plan, target, "rgb"))

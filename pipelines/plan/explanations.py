@@ -3,9 +3,11 @@
 import difflib
 import html
 import json
+import os
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +16,8 @@ from rich.table import Table
 from rich.text import Text
 
 from pipelines.io.csv_rows import read_table
-from pipelines.io.errors import did_you_mean, listed
+from pipelines.io.errors import ConfigError, did_you_mean, listed
+from pipelines.plan.stage import Stages
 from pipelines.plan.terminal import duration
 
 # Columns with longer cells are for the file alone.
@@ -90,41 +93,34 @@ def _is_numeric(column: Sequence[str]) -> bool:
     return all(cell.lstrip("+-").replace(".", "", 1).isdigit() for cell in column[1:] if cell)
 
 
-# Repeated work that took less is not worth a word.
+# Repeated work that took less than this is not worth a warning.
 LEAST_SECONDS = 600.0
 
 
-def describe_repeated_work(dag: Any, jobs: Iterable[Any]) -> str:  # noqa: ANN401 - Snakemake's
-    """A warning for who has not meant it, with the reason; "" where little is made again."""
-    records, seconds, reasons = dag.workflow.persistence, defaultdict[str, float](float), set()
+def describe_repeated_work(stages: Stages, jobs: Iterable[Any]) -> str:
+    """A warning with the reason, or "" if Snakemake's jobs repeat little of what was finished."""
+    calls = [call for call in stages.planned if call in stages.last]
+    before = {stages.planned[call]: stages.last[call] for call in calls}
+    seconds, reason = defaultdict[str, float](float), "settings or labels have changed"
     for job in jobs:
-        record = records.metadata(job.output[0]) if job.output else None
-        # A job that waits for another one's new output has no reason of its own.
-        change = dag.reason(job).params_changed
-        if record and record.endtime and not dag.reason(job).missing_output:
-            seconds[job.rule.name] += record.endtime - record.starttime
-            if change:
-                reasons |= {reason_of(job.rule.name, change.only_new)}
-    total = sum(seconds.values())
-    if total < LEAST_SECONDS or not reasons:
+        address = job.wildcards.get("stage", "")
+        former = before.get(address, address)
+        if former == address and not all(map(os.path.exists, job.output)):
+            continue
+        with suppress(OSError, ValueError, IndexError, ConfigError):
+            measured = Path(str(job.benchmark).replace(address, former)).read_text()
+            seconds[job.rule.name] += float(measured.splitlines()[1].split()[0])
+            if address and stages[former].version != stages[address].version:
+                reason = f"{job.rule.name} gives better results in this release"
+    if sum(seconds.values()) < LEAST_SECONDS:
         return ""
     longest = sorted(seconds, key=seconds.__getitem__, reverse=True)[:3]
     parts = ", ".join(f"{rule} {duration(seconds[rule])}" for rule in longest)
     return (
-        f"Finished work is made again, because {' and '.join(sorted(reasons))}. It took "
-        f"{duration(total)} before ({parts}). To keep it, stop now (Ctrl-C) and add "
-        "--rerun-triggers mtime input"
+        f"Finished work is made again, because {reason}. It took "
+        f"{duration(sum(seconds.values()))} before ({parts}). To keep using it, stop now (Ctrl-C) "
+        "and add --rerun-triggers mtime input"
     )
-
-
-def reason_of(rule: str, now: Iterable[str]) -> str:
-    """Why a job's parameters differ: see `Records` for what they are."""
-    versions = [text.strip("'") for text in now if "scratch/jobs" not in text]
-    if not versions:
-        return "settings or labels have changed"
-    if "edited" in versions[0]:
-        return f"the code of {rule} was edited"
-    return f"{rule} gives better results in this release"
 
 
 # A *pattern* is the path of a rule's output with wildcards in braces,

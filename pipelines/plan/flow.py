@@ -1,57 +1,88 @@
-"""Jobs of `rules/flow.smk`."""
+"""Settings for `rules/flow.smk`, and the stores that networks read their clips from."""
 
-from pipelines.plan.job import Job
+from collections.abc import Sequence
+
+from pipelines.io.errors import ConfigError
 from pipelines.plan.plan import Plan, file_digest
+from pipelines.plan.stage import Stage, addressed
+from pipelines.plan.video import decode_frames, frames_for
 from pipelines.settings.motion import FLOW_METHODS, FLOW_NETWORKS
+from pipelines.settings.sections import Section
 
 
-def extract_flow(plan: Plan, preset: str, dataset: str, shard: str) -> Job:
-    """Compute flow; the parameters of the other methods are no concern of it."""
-    stored = plan.with_frames(preset, "clips", ["flow"])
+@addressed("results/motion/flow")
+def extract_flow(plan: Plan, preset: str) -> Stage:
+    """Only the parameters of the selected method count."""
     settings = plan.sections(preset, "motion.flow")
     method = settings["flow"]["source"]
     section = FLOW_METHODS[method].section
     if not section.startswith("motion.flow"):
         del settings["flow"]["tvl1"]
         settings |= plan.sections(preset, section)
-    return Job(
-        {"frames": plan.shard(stored, "frames", dataset, shard)},
-        **settings,
-        rerun_if_changed=own_weights(plan, preset, method) if method in FLOW_NETWORKS else None,
-    )
+    weights = weights_digest(plan, preset, method) if method in FLOW_NETWORKS else None
+    return Stage(settings, frames=frames_for(plan, preset, with_flow=True), content=weights)
 
 
-def export_flow(plan: Plan, preset: str, dataset: str, shard: str) -> Job:
-    flow = {"flow": plan.shard(preset, "flow", dataset, shard)}
-    return Job(flow, export=plan.setting(preset, "motion.export"))
+@addressed("results/motion/images")
+def export_flow(plan: Plan, preset: str) -> Stage:
+    return Stage(plan.sections(preset, "motion.export"), flow=extract_flow(plan, preset))
 
 
-def extract_edges(plan: Plan, preset: str, dataset: str, shard: str) -> Job:
-    """Make motion maps of stored frames or, where they have a size of their own, of the videos."""
-    method = flow_of_edges(plan, preset)
+@addressed("results/motion/edges")
+def extract_edges(plan: Plan, preset: str) -> Stage:
+    """Motion maps with a size of their own are made from the videos, others from stored frames."""
+    method = flow_of_edges(plan.setting(preset, "motion.edges"))
     settings = plan.sections(preset, "motion.edges", "frames.target_fps", "frames.max_frames")
     if method:
         settings |= plan.sections(preset, FLOW_METHODS[method].section)
-    if plan.setting(preset, "motion.edges.size") is None:
-        inputs = {"frames": plan.shard(preset, "frames", dataset, shard)}
-    else:
-        inputs = {"videos": plan.probed(dataset, shard)}
-        settings["root"] = plan.root(dataset)
-    return Job(inputs, **settings, rerun_if_changed=own_weights(plan, preset, method))
+    weights = weights_digest(plan, preset, method)
+    if settings["edges"]["size"] is None:
+        return Stage(settings, frames=decode_frames(plan, preset), content=weights)
+    return Stage(settings, probed="probed", content=weights)
 
 
-def flow_of_edges(plan: Plan, preset: str) -> str:
-    """Method of the flow that a preset's motion maps are made of; "" where they need none."""
-    edges = plan.setting(preset, "motion.edges")
+def flow_of_edges(edges: Section) -> str:
+    """The flow method behind motion maps, or "" for frame differences."""
     return "" if edges["kind"] == "frame-difference" else str(edges["flow"])
 
 
-def own_weights(plan: Plan, preset: str, *methods: str) -> str:
-    """Digest of the user's own weights for methods of flow; "" for published ones, or none."""
+def gpus_for_edges(plan: Plan, stage: str) -> int:
+    return int(flow_of_edges(plan.stages[stage].settings["edges"]) in FLOW_NETWORKS)
+
+
+def weights_digest(plan: Plan, preset: str, *methods: str) -> str:
+    """The digest of the user's own weights for flow methods, or "" if there are none."""
     keys = [FLOW_METHODS[method].weights for method in methods if method in FLOW_NETWORKS]
-    paths = filter(None, (plan.setting(preset, key) for key in keys))
-    return "".join(map(file_digest, paths))
+    return "".join(map(file_digest, filter(None, (plan.setting(preset, key) for key in keys))))
 
 
-def index_edges(plan: Plan, preset: str, dataset: str) -> Job:
-    return plan.index(preset, "edges", dataset)
+def clip_stores(
+    plan: Plan, preset: str, dataset: str | list[str], modalities: Sequence[str], clips: str
+) -> Section:
+    """The addresses of the frame index and of the rgb, flow or edges that clips are cut from."""
+    if "flow" in modalities:
+        _check_flow_clips(f"presets.{preset}.{clips}", plan.setting(preset, clips))
+    frames = frames_for(plan, preset, clips, "flow" in modalities)
+    stores = {"dataset": dataset, "index": frames}
+    if "rgb" in modalities:
+        stores["frames"] = frames
+    if "flow" in modalities:
+        stores["flow"] = extract_flow(plan, preset)
+    if "edges" in modalities:
+        stores["edges"] = extract_edges(plan, preset)
+    return stores
+
+
+def _check_flow_clips(place: str, clips: Section) -> None:
+    if clips["crop_scales"]:
+        raise ConfigError(
+            f"{place}.crop_scales: found {clips['crop_scales']}, expected [] where clips are of "
+            "flow: resizing would change it; set [] or leave out what reads flow: rows "
+            "motion_teacher, motionfit, mers and mars, recipes with flow in `reads`"
+        )
+    if clips["frame_size"]:
+        raise ConfigError(
+            f"{place}.frame_size: found {clips['frame_size']}, expected null where clips are of "
+            "flow, too, which has the size of frames.size; set null or leave out what reads both: "
+            "row mars, recipes with flow in `reads`"
+        )

@@ -1,68 +1,42 @@
-"""Command: list the artifacts that edits of code or config have made stale, and make none anew.
+"""Command: list the results that edits of code or settings have made stale, and run nothing.
 
     python -m pipelines.plan.list_stale results/ucf101_table5.csv -- --configfile mine.yaml
 
-For runs with the `frozen` profile, in which such edits re-run nothing. It is a dry run with every
-trigger; what is missing or follows from another line is listed with that reason.
+It is meant for the profile `frozen`, with which such edits re-run nothing.
 """
 
 import argparse
 import re
 import subprocess
-from typing import NamedTuple
 
 from pipelines.inference.workflow import command, environment
 from pipelines.io.command import log, run
 from pipelines.io.errors import PipelineError
 
-TRIGGERS = ("mtime", "params", "input", "software-env", "code")
-
-_JOB = re.compile(r"^(?:local)?rule (\w+):\n((?:    .*\n)+)", re.MULTILINE)
-_FIELD = re.compile(r"^    (output|reason): (.*)$", re.MULTILINE)
-
-
-class StaleArtifact(NamedTuple):
-    """A file that a run with every trigger would make."""
-
-    rule: str
-    path: str  # the first of the rule's files
-    reason: str  # in Snakemake's words
-
-
-def build_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument(
-        "targets", nargs="+", help="files to look at; after --, any options of snakemake"
-    )
-    return parser
+# This is how a dry run prints a job: its rule, its first output, and Snakemake's reason.
+JOB = re.compile(
+    r"^(?:local)?rule (\w+):\n(?:    .*\n)*?    output: ([^,\n]*).*\n"
+    r"(?:    .*\n)*?    reason: (.*)",
+    re.MULTILINE,
+)
 
 
 def main(args: argparse.Namespace) -> None:
+    triggers = ["--rerun-triggers", "mtime", "params", "input", "software-env"]
+    arguments = command([*args.targets, "--dry-run", "--nocolor", *triggers])
     answer = subprocess.run(
-        command([*args.targets, "--dry-run", "--nocolor", "--rerun-triggers", *TRIGGERS]),
-        env=environment(),
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
+        arguments, env=environment(), capture_output=True, text=True, check=False
     )
+    text = answer.stdout + answer.stderr
     if answer.returncode:
-        raise PipelineError(f"snakemake's dry run failed:\n{answer.stdout.strip()}")
-    found = stale_artifacts(answer.stdout)
-    for item in found:
-        log.info("%s  %s  (%s)", item.path, item.rule, item.reason)
-    log.info("%d artifacts are stale or missing", len(found))
-
-
-def stale_artifacts(text: str) -> list[StaleArtifact]:
-    """Jobs of a dry run as snakemake prints it."""
-    found = []
-    for rule, body in _JOB.findall(text):
-        fields = dict(_FIELD.findall(body))
-        paths = fields.get("output", "").split(", ")
-        found.append(StaleArtifact(rule, paths[0], fields.get("reason", "forced")))
-    return found
+        raise PipelineError(f"snakemake's dry run failed:\n{text.strip()}")
+    jobs = JOB.findall(text)
+    for rule, path, reason in jobs:
+        log.info("%s  %s  (%s)", path, rule, reason)
+    log.info("%d artifacts are stale or missing", len(jobs))
 
 
 if __name__ == "__main__":
-    run(main, build_parser())
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("targets", nargs="+", help="files; after --, any options of snakemake")
+    run(main, parser)

@@ -1,6 +1,6 @@
 """What a run has of its machine: `compute` in config.yaml, its lock and its temporary folder.
 
-None of it is a reason to make a file anew.
+None of it is a reason to run a job again.
 """
 
 import fcntl
@@ -55,7 +55,7 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
 
 def shell_prefix(settings: Settings, root: Path) -> str:
     """What every job's shell does first."""
-    # Training commands alone are started so.
+    # Only trainings are started by torchrun.
     count, torchrun = settings.compute["num_processes"], ""
     if count > 1:
         torchrun = f"-m torch.distributed.run --standalone --nproc-per-node {count}"
@@ -64,13 +64,11 @@ def shell_prefix(settings: Settings, root: Path) -> str:
     return f"set -euo pipefail; export PIPELINE_WORKFLOW_PID=$PPID {exported}; "
 
 
-# One run in a folder at a time, and no lock to be taken away by hand after a kill.
-#
-# Both locks are the kernel's: they end with their process, also by `kill -9`. Snakemake's own are
-# files that stay.
+# One run works in a folder at a time. Both locks are the kernel's, so they end with their process,
+# also after `kill -9`. Snakemake's own locks are files, which would have to be removed by hand.
 
 RUN = Path(".snakemake/run.lock")
-# Held by the jobs' own snakemake processes on a cluster, which outlive that of the run.
+# Jobs on a cluster hold this one; they outlive the run.
 JOBS = Path(".snakemake/jobs.lock")
 SNAKEMAKE_LOCKS = Path(".snakemake/locks")
 
@@ -102,6 +100,7 @@ def hold_for_run() -> IO[str]:
             shutil.rmtree(stale, ignore_errors=True)
         remove_partial_files(Path("results"))
         remove_partial_files(Path("scratch"))
+        _undo_future_times(Path("results"))
     handle.truncate(0)
     handle.write(
         f"process {os.getpid()} on {platform.node()}, since {time.strftime('%H:%M on %d %B')}. "
@@ -109,6 +108,14 @@ def hold_for_run() -> IO[str]:
     )
     handle.flush()
     return handle
+
+
+def _undo_future_times(folder: Path) -> None:
+    """Snakemake deletes what is made from a newer file, as happens after a clock was set back."""
+    now = time.time()
+    for path in folder.rglob("*"):
+        if path.lstat().st_mtime > now + 60:
+            os.utime(path, (now, now), follow_symlinks=False)
 
 
 def hold_for_job() -> IO[str]:
@@ -125,15 +132,13 @@ def _opened(path: Path) -> IO[str]:
     return path.open("a+")
 
 
-# The folder for temporary files, in which Snakemake and the jobs write.
-
-USUAL = "/tmp"  # as for the scheduler
-# More than the scheduler writes for thousands of jobs.
+USUAL = "/tmp"  # Snakemake writes its temporary files there.
+# Its scheduler needs less than this, even for thousands of jobs.
 NEEDED_BYTES = 2**20
 
 
 def check_temporary_folder() -> None:
-    """Raise a MachineError unless a file can be written there."""
+    """Raise a MachineError unless a temporary file can be written."""
     named = {name: os.environ[name] for name in ("TMPDIR", "TMP") if os.environ.get(name)}
     for name, folder in (named or {"TMPDIR": USUAL}).items():
         try:

@@ -1,131 +1,289 @@
-"""What Snakemake's rules ask of the plan, and what the plan asks of Snakemake."""
+"""The input and parameter functions that `rules/*.smk` use, and the jobs behind a file."""
 
+import inspect
+import itertools
 import os
 import re
-from collections import deque
 from collections.abc import Callable, Iterable, Mapping
-from importlib import import_module
+from contextlib import suppress
+from functools import cache, cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
-from pipelines.io.errors import PipelineError
+from snakemake.io import ancient
+from snakemake.logging import logger
+
+from pipelines.io.atomic import write_text
+from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.provenance import results_version
-from pipelines.plan.cost import seconds_per_job, vectors_mb
-from pipelines.plan.job import Files, Job, comparable, write_job_file
 from pipelines.plan.plan import Plan
-from pipelines.plan.snakemake_run import stop
-from pipelines.settings.sections import canonical
+from pipelines.plan.stage import FOLDERS, SETTINGS, SETTINGS_FOLDER, Stage, new_input, scratch_file
+from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK
 
-# A job that is always given so few minutes counts as a quick one.
-QUICK_MINUTES = 60
-# Where a dataset lies, in a job's settings.
-ROOT_FOLDER = re.compile(r'"root":"(?:[^"\\]|\\.)*"')
-# Snakemake's, which has no types, or a dictionary.
-Wildcards = Any
+# Snakemake has no types for its wildcards, rules and workflow.
+Snakemake = Any
+Wildcards = Mapping[str, Any]
+# It takes the plan, and the wildcards that its parameters are named after.
+PlanFunction = Callable[..., Any]
+
+NAME = "[a-z][a-z0-9_]*"
+LABELS = rf"{NAME}\.[a-z0-9_]+"
+PART = rf"{LABELS}(\.unlabelled)?(\.\d\d?pc)?"
+TRIAL = rf"(-{NAME}-\d\d+)?"
+PAGES = ("table5", "leaderboard", "summary")
+ANY_ADDRESS = "0" * 12
+
+
+def stop(message: object) -> NoReturn:
+    """End with one message; Snakemake would print a traceback around an exception."""
+    logger.error(str(message))
+    raise SystemExit(1)
+
+
+def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str, str]:
+    """The regular expression of every wildcard."""
+    tables = [*tables]
+    # `x_idt_table1` is the table idt_table1 of target x, never table1 of a target x_idt.
+    ends = [(name, f"_{last}") for name in tables for last in (*tables, "table5")]
+    starts = {name.removesuffix(end) for name, end in ends if name.endswith(end)}
+    endings = sorted({*tables, *PAGES, "plan", "sweep"} | starts)
+    for target, ending in itertools.product(targets, endings):
+        if target.endswith(f"_{ending}"):
+            raise ConfigError(f"targets.{target}: a name must not end in _{ending}; choose another")
+    return {
+        "stage": "[0-9a-f]{12}",
+        "folder": "|".join(folder.removeprefix("results/") for folder in sorted(FOLDERS)),
+        "preset": f"(?!weights/|[0-9a-f]{{12}}/){NAME}{TRIAL}",
+        "target": NAME + "".join(f"(?<!_{ending})" for ending in endings) + TRIAL,
+        "table": "|".join(tables),
+        "page": "|".join([*tables, *PAGES]),
+        "shard": r"\d{4}-of-\d{4}",
+        "video": r"[^,\n]+",
+        "labels": LABELS,
+        "split": "[a-z0-9_]+",
+        "modality": "rgb|flow",
+        "teacher": rf"{LABELS}\.(rgb|flow)\.seed\d+",
+        "source": rf"{PART}(\+{PART})*",
+        "method": "".join(f"(?!{row}/)" for row in ROWS_WITHOUT_NETWORK) + NAME,
+        "feature_row": "|".join(FEATURE_ROWS),
+        "encoder": "[A-Za-z0-9.-]+",
+        "datasets": rf"{NAME}(\+{NAME})*",
+        "run": "(training|pretraining|evaluation)/.+",
+        "role": "test|validation",
+        "labelled": "labelled|unlabelled",
+        **dict.fromkeys(["seed", "num_clusters"], r"\d+"),
+        **dict.fromkeys(
+            ["sweep", "dataset", "recipe", "row", "other", "protocol", "weights"], NAME
+        ),
+    }
+
+
+class Job:
+    """A rule with its wildcards, whether or not Snakemake is going to run it."""
+
+    def __init__(self, rules: "Rules", rule: Snakemake, wildcards: Wildcards) -> None:
+        self.rule, self.name, self.wildcards = rule, str(rule.name), dict(wildcards.items())
+        self._rules = rules
+        # The rule names it by `settings_of`.
+        settings = rule.params.get("settings") or rule.input.get("settings")
+        self.function = getattr(getattr(settings, "callable", settings), "function", None)
+
+    @cached_property
+    def inputs(self) -> Snakemake:
+        return self.rule.expand_input(self.wildcards)[0]
+
+    @cached_property
+    def outputs(self) -> Snakemake:
+        return self.rule.expand_output(self.wildcards)[0]
+
+    @property
+    def stage(self) -> Stage:
+        return self._rules.stage(self.function, self.wildcards) if self.function else Stage({})
 
 
 class Rules:
-    """The `input` and `params` of rules.
+    """Connects rules and the plan. A wrong setting ends the run with one message."""
 
-    A job of `fit_clusters` in rules/clustering.smk is made by the function `fit_clusters` of
-    `pipelines.plan.clustering`, which takes the rule's wildcards.
-
-    Workflow and checkpoints are Snakemake's. The plan may ask them from now on.
-    """
-
-    def __init__(
-        self,
-        plan: Plan,
-        workflow: Any,  # noqa: ANN401 - Snakemake has no types
-        checkpoints: Any,  # noqa: ANN401 - as above
-    ) -> None:
+    def __init__(self, plan: Plan, workflow: Snakemake, checkpoints: Snakemake) -> None:
         self._plan, self._workflow, self._checkpoints = plan, workflow, checkpoints
-        self._jobs: dict[tuple[object, ...], Job] = {}
-        plan.workflow = self
+        self.is_dry = True  # A dry run writes no settings into results/.
+        self.waits_for_comparisons = True
+        self._stages: dict[Path, Stage] = {}
+        self._settings_files: dict[tuple[Path, bool], str] = {}
+        plan.rules = self
 
-    def stage(self, rule: str) -> str:
-        """What the rule's file is called, and the folder of its command."""
-        return Path(self._workflow.get_rule(rule).snakefile).stem
+    def computed(self, function: PlanFunction) -> Callable[[Wildcards], Any]:
+        """An input, parameter or resource that a function of the plan computes."""
+        return lambda wildcards: self._call(function, wildcards)
 
-    def job(self, rule: str, wildcards: Wildcards) -> Job:
-        """A job, which is planned when it is first asked for."""
-        named = dict(wildcards.items())
-        key = rule, *sorted(named.items())
-        if key not in self._jobs:
-            plan_job = getattr(import_module(f"pipelines.plan.{self.stage(rule)}"), rule)
+    def root(self, wildcards: Wildcards, output: object) -> str:
+        """The folder of a dataset. Since it takes `output`, moving the videos re-runs nothing."""
+        return self._plan.root(wildcards["dataset"])
+
+    def settings_of(self, function: PlanFunction) -> Callable[[Wildcards], str]:
+        """The file with a job's settings, which a function named like the rule computes.
+
+        A stage with an address has it in its folder. Any other job has it as an input, and runs
+        again when it changes.
+        """
+
+        def path(wildcards: Wildcards) -> str:
+            if "stage" in wildcards.keys():  # noqa: SIM118 - Snakemake's wildcards are a list
+                stage = self.stage(function, wildcards)
+                file = Path(stage.folder, SETTINGS)
+                return str(file) if file.exists() else scratch_file(stage.text())
+            key = self.settings_path(function, wildcards), self.is_dry
+            if key not in self._settings_files:
+                self._settings_files[key] = self._current(key[0], self.stage(function, wildcards))
+            return self._settings_files[key]
+
+        path.function = function  # type: ignore[attr-defined]
+        return path
+
+    def command_of(self, function: PlanFunction) -> Callable[[Wildcards], str]:
+        return lambda wildcards: self.stage(function, wildcards).version.split()[0]
+
+    def files(self, pattern: str, function: PlanFunction | None = None) -> Callable[..., Any]:
+        """The files of a pattern whose placeholders are wildcards or the stage's `made_from`.
+
+        A list gives a file for each entry, an empty value none, and `{shard}` all shards of the
+        dataset. A rule without an address names the function that computes its settings.
+        """
+        fields = re.findall(r"{(\w+)}", pattern)
+        dataset = next((field for field in fields if field.endswith("dataset")), "")
+
+        def paths(wildcards: Wildcards) -> str | list[str]:
+            values = dict(wildcards.items())
+            if {*fields} - {*values} - ({"shard"} if function is None else set()):
+                values = self.stage(function, wildcards).made_from | values
+            if not all(values.get(field) for field in fields if field != "shard"):
+                return []
+            lists = [field for field in fields if isinstance(values.get(field), list)]
+            rows = [values | {lists[0]: item} for item in values[lists[0]]] if lists else [values]
+            if "shard" in fields and "shard" not in values:
+                shards = self.computed(lambda plan, name: plan.datasets.shards(name))
+                rows = [row | {"shard": s} for row in rows for s in shards({"name": row[dataset]})]
+            elif not lists:
+                return pattern.format_map(values)
+            return [pattern.format_map(row) for row in rows]
+
+        return paths
+
+    def stage(self, function: PlanFunction | None, wildcards: Wildcards) -> Stage:
+        """A job's stage. Jobs on a cluster read the one that was planned for them."""
+        if address := wildcards.get("stage"):
             try:
-                self._jobs[key] = plan_job(self._plan, **named)
+                stage = self._plan.stages[address]
+                if not self.is_dry:
+                    self._plan.stages.save(address)
             except PipelineError as error:
                 stop(error)
-            self._jobs[key].rule, self._jobs[key].wildcards = rule, named
-        return self._jobs[key]
+            return stage
+        assert function
+        path = self.settings_path(function, wildcards)
+        if path not in self._stages and not self._workflow.is_main_process:
+            self._stages[path] = Stage.read(path)
+        if path not in self._stages:
+            stage = self._stages[path] = self._call(function, wildcards)
+            stage.version = results_version(stage.command or function.__name__)
+        return self._stages[path]
 
-    def inputs(self, rule: str, wildcards: Wildcards) -> Mapping[str, Files]:
-        job = self.job(rule, wildcards)
-        return {**job.inputs, "needs": [*job.other_inputs]}
+    def _call(self, function: PlanFunction, wildcards: Wildcards) -> Any:  # noqa: ANN401
+        values = [(int if key == "seed" else str)(wildcards[key]) for key in _parameters(function)]
+        try:
+            return function(self._plan, *values)
+        except PipelineError as error:
+            stop(error)
 
-    def file(self, rule: str, wildcards: Wildcards) -> str:
-        """The file in which a job is told all, its outputs included."""
-        job = self.job(rule, wildcards)
-        outputs, _ = self._workflow.get_rule(rule).expand_output(wildcards)
-        named = {name: str(path) for name, path in outputs.items()}
-        job_settings = {**job.inputs, **job.settings, **named}
-        # Clips on another disk are the same clips: lists of files tell others.
-        what_counts = ROOT_FOLDER.sub("", canonical(comparable(job_settings)))
-        text = canonical({**job_settings, **job.checks})
-        return write_job_file(text, [what_counts, job.rerun_if_changed])
+    @staticmethod
+    def settings_path(function: PlanFunction, wildcards: Wildcards) -> Path:
+        """Each file has a folder: Snakemake would miss a new file in one that it has listed."""
+        names = [function.__name__, *(wildcards[name] for name in _parameters(function))]
+        return SETTINGS_FOLDER.joinpath(*names, SETTINGS)
 
-    def params(self, rule: str) -> dict[str, Callable[[Wildcards], str]]:
-        """A job's file, its command, and the version of its results; see `Records`."""
+    def _current(self, path: Path, stage: Stage) -> str:
+        """Bring a settings file up to date. Its time changes only if its results would."""
+        if not self._workflow.is_main_process:
+            return str(path)
+        text, is_same = stage.text(), is_stored(path, stage)
+        is_frozen = self._plan.stages.is_frozen and path.exists()
+        if self.is_dry and not is_same and not is_frozen:
+            return new_input(text)
+        if not self.is_dry and (not is_same or path.read_text() != text):
+            time = path.stat().st_mtime_ns if is_same else None
+            try:
+                write_text(path, text)
+            except PipelineError as error:
+                stop(error)
+            if time:
+                os.utime(path, ns=(time, time))
+        return ancient(str(path)) if is_frozen else str(path)
 
-        def module(wildcards: Wildcards) -> str:
-            usual = f"pipelines.{self.stage(rule)}.{rule}"
-            return self.job(rule, wildcards).module or usual
+    @cache
+    def job_of(self, path: str) -> Job | None:
+        """The job that makes a file; a user's own file has none."""
+        rule = next((rule for rule in self._workflow.rules if rule.is_producer(path)), None)
+        return rule and self.job(rule, frozenset(rule.get_wildcards(path).items()))
 
-        return {
-            "job": lambda wildcards: self.file(rule, wildcards),
-            "module": module,
-            "version": lambda wildcards: results_version(module(wildcards)),
-        }
+    @cache
+    def job(self, rule: Snakemake, wildcards: frozenset[tuple[str, str]]) -> Job:
+        return Job(self, rule, dict(wildcards))
 
-    def vectors_mb(self, rule: str) -> Callable[[Wildcards], int]:
-        """Memory that follows from the number of a job's videos, see `cost.vectors_mb`."""
-        return lambda wildcards: vectors_mb(self._plan, self.job(rule, wildcards))
+    def forget_jobs(self) -> None:
+        """Plan again from now on, since files have appeared or comparisons are waited for."""
+        for cached in (self._stages, self._settings_files):
+            cached.clear()
+        Rules.job_of.cache_clear()
+        Rules.job.cache_clear()
 
     def jobs_behind(self, files: Iterable[str]) -> list[Job]:
-        """All jobs that some files come from, done or not; mostly makers before users."""
-        waiting, seen = deque(files), set()
-        found: dict[Job, None] = {}
-        while waiting:
-            path = waiting.popleft()
-            if path in seen:
-                continue
-            seen.add(path)
-            rule = next((each for each in self._workflow.rules if each.is_producer(path)), None)
-            if rule is None:
-                # The user's own file.
-                continue
-            job = self.job(rule.name, rule.get_wildcards(path))
-            if job not in found:
-                found[job] = None
-                for needed in self.inputs(rule.name, job.wildcards).values():
-                    waiting += [needed] if isinstance(needed, str) else needed
-        return [*reversed(found)]
+        """All jobs that some files come from, finished or not, mostly the first ones first."""
+        jobs: dict[Job, None] = {}
+        waiting = [*files]
+        for path in waiting:
+            if (job := self.job_of(str(path))) and job not in jobs:
+                jobs[job] = None
+                waiting += job.inputs
+        return [*reversed(jobs)]
 
-    def planned_seconds(self) -> Callable[[], Mapping[str, float]]:
-        """See `cost.seconds_per_job`, for the jobs that Snakemake is about to run."""
-        waiting = [*self._workflow.dag.needrun_jobs()]
-        keys = [(job.rule.name, *sorted(job.wildcards.items())) for job in waiting]
-        # Those that wait for a checkpoint are not planned yet.
-        planned = [self._jobs[key] for key in keys if key in self._jobs]
-        minutes = {job.rule.name: job.resources.get("runtime", 0) for job in waiting}
-        quick = [rule for rule, least in minutes.items() if least <= QUICK_MINUTES]
-        return seconds_per_job(self._plan, planned, quick)
+    def resolved(self, path: str) -> str:
+        """The file that a documented path such as results/frames/PRESET/... stands for, or ""."""
+        link = self.job_of(path)
+        if link is None or link.name != "link_result":
+            return ""
+        name = link.wildcards["preset"]
+        pattern = "results/{folder}/{{}}/{file}".format_map(link.wildcards)
+        job = self.job_of(pattern.format(ANY_ADDRESS))
+        if job is not None and job.function is None:
+            # An index shares the stage of its shards.
+            job = self.job_of(
+                pattern.format(ANY_ADDRESS).rpartition("/")[0] + "/shard-0000-of-0001.h5"
+            )
+        if job is None or job.function is None:
+            return ""
+        return pattern.format(
+            self._call(job.function, job.wildcards | {"preset": name, "target": name})
+        )
 
-    def asked_files(self) -> set[str]:
+    def asked(self) -> set[str]:
+        """The files that the command line names."""
         return {os.path.normpath(path) for path in self._workflow.dag_settings.targets}
 
     def finished_comparison(self, target: str) -> Path:
-        """The comparison of a target's methods; Snakemake plans anew once it is made."""
-        done = self._checkpoints.compare_methods.get(target=target)
-        return Path(done.output.out)
+        """The comparison of a target's methods; Snakemake plans again once it is made."""
+        path = Path(f"results/{target}.csv")
+        if self.waits_for_comparisons or not path.exists():
+            self._checkpoints.compare_methods.get(target=target)
+        return path
+
+
+@cache
+def _parameters(function: PlanFunction) -> list[str]:
+    return [*inspect.signature(function).parameters][1:]
+
+
+def is_stored(path: Path, stage: Stage) -> bool:
+    """Whether a settings file describes the same results as a stage."""
+    with suppress(OSError, ValueError, KeyError):
+        return Stage.read(path).digest() == stage.digest()
+    return False

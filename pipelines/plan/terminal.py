@@ -1,6 +1,6 @@
 """A run as its terminal shows it: a line for every running job, and the time left.
 
-Snakemake tells of a run by log records with an `event`; its own log file has them in full. Where
+Snakemake reports on a run by log records with an `event`; its own log file has them in full. Where
 there is no terminal, a plain line says when a job begins, and one when it ends. Jobs that end
 within seconds are only counted, unless they have something to say.
 """
@@ -9,7 +9,7 @@ import logging
 import re
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
@@ -25,10 +25,10 @@ from rich.table import Table
 from rich.text import Text
 
 from pipelines.io.progress import LOG_SECONDS, Logged, logged_progress
-from pipelines.plan.plan import Teacher
+from pipelines.plan.training import parse_teacher
 from pipelines.settings.methods import METHOD_NAMES
 
-# Rules whose own name says too little; {method} and the like are wildcards.
+# These phrases replace rule names that say too little; braces hold wildcards.
 _PHRASES = {
     "probe_videos": "check the videos",
     "build_manifest": "list the videos",
@@ -39,6 +39,7 @@ _PHRASES = {
     "describe_motion": "see how all moves",
     "describe_looks": "see how all looks",
     "compare_motion": "compare how clips move",
+    "learn_classifiers": "learn and test",
     "compare_methods": "choose the best method",
     "export_model": "write the model",
     "predict_videos": "name what each video shows",
@@ -55,10 +56,11 @@ _PHRASES = {
     "finetune": "fine-tune {method}",
     "test_model": "test {method}",
     "classify_videos": "{try} {feature_method}",
+    "link_result": "link the result",
     "retrieve": "retrieve with {method}",
 }
 _MODALITIES = {"flow": "motion", "rgb": "appearance"}
-# Said right after the rule's words, where no phrase has them.
+# These wildcards follow the name of a rule that has no phrase.
 _OBJECTS = ("recipe", "method", "row", "weights", "table", "page", "sweep")
 _SHARD = re.compile(r"(\d{4})-of-(\d{4})")
 
@@ -73,58 +75,56 @@ def job_name(rule: str, wildcards: Mapping[str, str]) -> str:
     >>> job_name("classify_videos", {"feature_row": "motion_and_looks", "split": "split4"})
     'test motion and looks, split4'
     """
-    known = defaultdict(str, wildcards)
-    if "teacher" in known:
-        teacher = Teacher.parse(known["teacher"])
-        known |= {key: str(value) for key, value in teacher._asdict().items()}
-    if "labels" in known:
-        known["split"] = known["labels"].partition(".")[2]
-    known["modality"] = _MODALITIES.get(known["modality"], "")
-    if "feature_row" in known:
-        _name_method(known)
+    names = defaultdict(str, wildcards)
+    if "teacher" in names:
+        names["labels"], names["modality"], seed = parse_teacher(names["teacher"])
+        names["seed"] = str(seed)
+    if "labels" in names:
+        names["split"] = names["labels"].partition(".")[2]
+    names["modality"] = _MODALITIES.get(names["modality"], "")
+    if "feature_row" in names:
+        _name_method(names)
     if rule in _PHRASES:
-        what = _PHRASES[rule].format_map(known)
+        what = _PHRASES[rule].format_map(names)
     else:
-        what = " ".join([rule.replace("_", " "), *(known[key] for key in _OBJECTS if key in known)])
-    said = [known[key] for key in ("dataset", "split") if key in known]
-    if not said and "source" in known:
-        said = [known["source"]]
-    if "video" in known:
-        said.append(known["video"])
-    if "seed" in known:
-        said.append(f"seed {known['seed']}")
-    shard = _SHARD.fullmatch(known.get("shard", ""))
+        what = " ".join([rule.replace("_", " "), *(names[key] for key in _OBJECTS if key in names)])
+    details = [names[key] for key in ("dataset", "split") if key in names]
+    if not details and "source" in names:
+        details = [names["source"]]
+    if "video" in names:
+        details.append(names["video"])
+    if "seed" in names:
+        details.append(f"seed {names['seed']}")
+    shard = _SHARD.fullmatch(names.get("shard", ""))
     if shard and int(shard[2]) > 1:
-        said.append(f"part {int(shard[1]) + 1} of {int(shard[2])}")
-    if known.get("role") == "validation":
-        said.append("validation")
-    return f"{what}, {' '.join(said)}" if said else what
+        details.append(f"part {int(shard[1]) + 1} of {int(shard[2])}")
+    if names.get("role") == "validation":
+        details.append("validation")
+    return f"{what}, {' '.join(details)}" if details else what
 
 
-def _name_method(known: dict[str, str]) -> None:
-    """Put plain words for one of the small classifiers and its run, which most people start."""
-    name = METHOD_NAMES[known["feature_row"]]
-    known["feature_method"] = name[0].lower() + name[1:]
-    known["try"] = "try" if known.pop("role", "") == "validation" else "test"
-    if known.get("seed") == "0":
-        del known["seed"]
+def _name_method(names: dict[str, str]) -> None:
+    """Name a small classifier and its run in plain words."""
+    name = METHOD_NAMES[names["feature_row"]]
+    names["feature_method"] = name[0].lower() + name[1:]
+    names["try"] = "try" if names.pop("role", "") == "validation" else "test"
+    if names.get("seed") == "0":
+        del names["seed"]
 
 
-# What Snakemake's record of an event has beside its message.
+# Snakemake's record of an event has these fields beside its message.
 Fields = dict[str, Any]
 CLOCK = "%H:%M:%S"
 # Shorter jobs are only counted.
 QUICK_SECONDS = 5.0
-# Each failed job has been told of.
+# This message adds nothing, since each failed job has been reported.
 NO_NEWS = "Exiting because a job execution failed"
-# Characters of a name that are shown wherever they fit, and those of what stands beside it: the
-# time, the amount and a bar.
+# These are the widths of a job's name, and of its time, its amount and its bar.
 LONGEST_NAME, BESIDE = 38, (20, 22, 20)
-# Before a job works, on an idle machine: Python and its libraries. Those with planned work load
-# PyTorch, too.
-START_SECONDS, HEAVY_START_SECONDS = 3.0, 8.0
+# Python and its libraries take this long to start; jobs with planned work load larger ones.
+START_SECONDS, HEAVY_START_SECONDS = 1.5, 5.0
 
-# As `pipelines.io.command` writes it.
+# These match the lines that `pipelines.io.command` logs.
 _ERROR = re.compile(r"^\d\d:\d\d:\d\d ERROR ")
 _PROGRESS = re.compile(r"^\d\d:\d\d:\d\d (DEBUG|INFO|WARNING) ")
 _WARNING = re.compile(r"^\d\d:\d\d:\d\d WARNING (.+)", re.MULTILINE)
@@ -139,7 +139,7 @@ class RunningJob:
     def __init__(self, rule: str, wildcards: Mapping[str, str], log: Path) -> None:
         self.rule, self.name, self.log = rule, job_name(rule, wildcards), log
         self._started = time.monotonic()
-        # What an earlier job left in the same log says nothing of this one.
+        # An earlier job may have left its progress in the same log.
         self._logged, self._logged_at = logged_progress(log), 0.0
 
     @property
@@ -148,25 +148,25 @@ class RunningJob:
 
     def progress(self) -> Logged | None:
         """What it has last logged, carried on to this moment at the same speed."""
-        found = logged_progress(self.log)
-        if found != self._logged:
-            self._logged, self._logged_at = found, time.monotonic()
-        if found is None or not self._logged_at:
+        logged = logged_progress(self.log)
+        if logged != self._logged:
+            self._logged, self._logged_at = logged, time.monotonic()
+        if logged is None or not self._logged_at:
             return None
-        passed = min(time.monotonic() - self._logged_at, LOG_SECONDS, found.seconds_left)
-        more = int((found.total - found.done) * passed / max(found.seconds_left, 1))
-        return found._replace(
-            done=found.done + more, seconds_left=round(found.seconds_left - passed)
+        passed = min(time.monotonic() - self._logged_at, LOG_SECONDS, logged.seconds_left)
+        done = logged.done + int(
+            (logged.total - logged.done) * passed / max(logged.seconds_left, 1)
         )
+        return logged._replace(done=done, seconds_left=round(logged.seconds_left - passed))
 
     def outcome(self) -> tuple[str, list[str]]:
         """What a test measured, to be put behind its name, and the first warnings of the log."""
         text = self.log.read_text(errors="replace") if self.log.is_file() else ""
         measured = re.findall(r"top-1 [\d.]+ % on \d+ test videos", text)
-        found = _WARNING.findall(text)
-        more = len(found) - NUM_WARNINGS
-        warnings = found[:NUM_WARNINGS] + ([f"{more} more in {self.log}"] if more > 0 else [])
-        return f": {measured[-1]}" if measured else "", warnings
+        logged = _WARNING.findall(text)
+        more = len(logged) - NUM_WARNINGS
+        warnings = logged[:NUM_WARNINGS] + ([f"{more} more in {self.log}"] if more > 0 else [])
+        return f": {measured[0]}" if len(measured) == 1 else "", warnings
 
 
 class Terminal(logging.Handler):
@@ -180,9 +180,9 @@ class Terminal(logging.Handler):
         self.console = console
         # While a run is being stopped, its messages are not shown.
         self.is_stopping = False
-        # Rule -> seconds that one of its jobs takes, for the planned rules.
+        # This gives the seconds that one job of each rule takes, as far as they are known.
         self.planned_seconds: Callable[[], Mapping[str, float]] = dict
-        self._running = running
+        self._running, self._has_estimate = running, False
         self._jobs: dict[int, RunningJob] = {}
         self._waiting: Counter[str] = Counter()
         self._ended: defaultdict[str, list[float]] = defaultdict(list)
@@ -232,7 +232,7 @@ class Terminal(logging.Handler):
             self.console.print(Padding(text, (0, 0, 0, len(line) - len(text))))
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Say of a record what a person wants to know."""
+        """Show a log record if a person would want to see it."""
         if self.is_stopping:
             return
         try:
@@ -246,7 +246,7 @@ class Terminal(logging.Handler):
 
     @staticmethod
     def _is_news(record: logging.LogRecord) -> bool:
-        """Whether it is from our plan, or a warning or an error that nothing else tells of."""
+        """Whether it is from our plan, or a warning or an error that nothing else reports."""
         if record.levelno < logging.WARNING:
             return record.name.startswith("pipelines.")
         return not str(record.msg).startswith(NO_NEWS)
@@ -262,7 +262,6 @@ class Terminal(logging.Handler):
 
     def _begin(self, fields: Fields) -> None:
         if not fields["output"]:
-            # It only names files.
             return
         job = RunningJob(fields["rule_name"], fields["wildcards"], Path(fields["log"][0]))
         self._jobs[fields["jobid"]] = job
@@ -290,12 +289,16 @@ class Terminal(logging.Handler):
             self.say(f"{self._ending('done', job)}{result}")
         for warning in warnings:
             self.say(f"  {warning}", "yellow")
+        # Without a live display, the first estimate is the only one.
+        if not self._live.is_started and not self._has_estimate and (left := self._time_left(())):
+            self._has_estimate = True
+            self.say(f"This will take {left}.")
 
     def _fail(self, fields: Fields) -> None:
         job = self._jobs.pop(fields["jobid"])
         self._failed.add(fields["jobid"])
         reasons = "; ".join(reason_in(Path(log)) for log in fields["log"])
-        # The end of the run has it once more, and whole.
+        # The end of the run repeats the reason in full.
         self.say(f"{self._ending('failed', job)}: {reasons}", "red", is_cut=True)
 
     def _explain(self, fields: Fields) -> None:
@@ -327,16 +330,21 @@ class Terminal(logging.Handler):
         for job, progress in jobs[: max(1, self.console.height - 3)]:
             lines.add_row(*_cells(job, progress)[: len(widths)])
         whole = [self._count(), f"{duration(time.monotonic() - self._started)} so far"]
-        planned = self.planned_seconds()
-        # What needs a failed job's files will not run.
-        if planned and not self._failed:
-            waiting = {rule: count for rule, count in self._waiting.items() if count > 0}
-            running = [(job.rule, job.seconds, at.seconds_left if at else 0.0) for job, at in jobs]
-            left = seconds_left(planned, waiting, running, self._ended, self._most_at_once)
-            is_known = waiting.keys() <= planned.keys() | self._ended.keys()
-            if left >= 1:
-                whole.append(f"{'about' if is_known else 'more than'} {duration(left)} left")
+        if left := self._time_left(jobs):
+            whole.append(f"{left} left")
         return Group(lines, Text(", ".join(whole), style="bold"))
+
+    def _time_left(self, jobs: Iterable[tuple[RunningJob, Logged | None]]) -> str:
+        """A range, a lower bound if some work is unknown, or "" if nothing can be details."""
+        planned = self.planned_seconds()
+        if not planned or self._failed:  # Jobs that need a failed one will not run.
+            return ""
+        waiting = {rule: count for rule, count in self._waiting.items() if count > 0}
+        running = [(job.rule, job.seconds, at.seconds_left if at else 0.0) for job, at in jobs]
+        left = seconds_left(planned, waiting, running, self._ended, self._most_at_once)
+        if waiting.keys() <= planned.keys() | self._ended.keys():
+            return time_range(left)
+        return f"more than {duration(left)}" if left >= 1 else ""
 
     def _widths(self) -> list[int]:
         """Columns of a job's line, see `_cells`; narrow windows have fewer."""
@@ -373,6 +381,16 @@ def duration(seconds: float) -> str:
     return f"{hours} h {minutes} min" if hours else f"{minutes} min"
 
 
+def time_range(seconds: float) -> str:
+    """An estimate as a range from two thirds of it to twice as much.
+
+    >>> time_range(30), time_range(400), time_range(40_000), time_range(2)
+    ('20 to 60 s', '4 to 13 min', '7 to 22 h', '')
+    """
+    unit, name = (3600, "h") if seconds > 7200 else (60, "min") if seconds > 90 else (1, "s")
+    return f"{seconds / unit / 1.5:.0f} to {2 * seconds / unit:.0f} {name}" if seconds > 5 else ""
+
+
 def seconds_left(
     planned: Mapping[str, float],
     waiting: Mapping[str, int],
@@ -398,19 +416,19 @@ def seconds_left(
         for rule, seconds in work.items()
     }
     taken = {rule: mean(seconds) for rule, seconds in ended.items()}
-    late = {rule: so_far + own for rule, so_far, own in running if rule not in taken}
+    late = {rule: so_far + logged for rule, so_far, logged in running if rule not in taken}
     ratios = [seconds / idle[rule] for rule, seconds in taken.items() if rule in idle]
     ratios += [seconds / idle[rule] for rule, seconds in late.items() if seconds > idle[rule]]
     slowness = median(ratios) if ratios else 1.0
     seconds = {rule: slowness * expected for rule, expected in idle.items()} | taken
-    left = [max(seconds[rule] - so_far, own) for rule, so_far, own in running]
+    left = [max(seconds[rule] - so_far, logged) for rule, so_far, logged in running]
     coming = sum(seconds[rule] * count for rule, count in waiting.items())
     return max([(coming + sum(left)) / num_at_once, *left])
 
 
 def last_words(jobs: Collection[tuple[str, Mapping[str, str], Sequence[str]]]) -> str:
     """Every failed job (rule, wildcards, logs), each reason once, and how to go on."""
-    told = sorted(
+    failures = sorted(
         (
             "\n".join(f"    {reason_in(Path(log))}" for log in logs),
             job_name(rule, wildcards),
@@ -418,15 +436,15 @@ def last_words(jobs: Collection[tuple[str, Mapping[str, str], Sequence[str]]]) -
         )
         for rule, wildcards, logs in jobs
     )
-    lines = ["1 job failed:" if len(told) == 1 else f"{len(told)} jobs failed:"]
-    for reason, same in groupby(told, key=itemgetter(0)):
+    lines = ["1 job failed:" if len(failures) == 1 else f"{len(failures)} jobs failed:"]
+    for reason, same in groupby(failures, key=itemgetter(0)):
         _, names, logs = zip(*same, strict=True)
         lines += [*(f"  {name}" for name in names), reason, *(f"    log: {log}" for log in logs[0])]
     return "\n".join([*lines, "What is finished is kept; the same command does the rest."])
 
 
 def reason_in(log: Path) -> str:
-    """The last line of a log that tells an error; where none does, the last with a word in it.
+    """The last line of a log that reports an error, or else the last with a word in it.
 
     A log that is empty, or ends as if its job went on, is one of a job that was killed.
     """
@@ -436,8 +454,8 @@ def reason_in(log: Path) -> str:
         return "no log was written"
     telling = [line for line in lines if _ERROR.match(line)]
     worded = [line for line in lines if _WORD.search(line)]
-    chosen = _ERROR.sub("", (telling or worded or [""])[-1].strip())
-    if not chosen or _PROGRESS.match(chosen):
-        last = f" after: {chosen}" if chosen else ", before it has logged anything"
-        chosen = f"ended without an error, so killed from outside (memory, time?){last}"
-    return chosen if len(chosen) <= MAX_REASON else f"{chosen[:MAX_REASON]} ..."
+    reason = _ERROR.sub("", (telling or worded or [""])[-1].strip())
+    if not reason or _PROGRESS.match(reason):
+        last = f" after: {reason}" if reason else ", before it has logged anything"
+        reason = f"ended without an error, so killed from outside (memory, time?){last}"
+    return reason if len(reason) <= MAX_REASON else f"{reason[:MAX_REASON]} ..."

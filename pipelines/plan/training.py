@@ -1,73 +1,94 @@
-"""Jobs of `rules/training.smk`."""
+"""Settings for `rules/training.smk`: MotionFit from its teacher to its student, and baselines.
 
-from pipelines.io.errors import ConfigError
-from pipelines.plan.evaluation import clips_of_split, initial_network
-from pipelines.plan.job import Job
-from pipelines.plan.plan import BASELINE_CLIPS, STUDENT_CLIPS, TARGET_CLIPS, Plan, Teacher
-from pipelines.plan.runs import check_row, teacher_of
+A teacher is named by its labels, its modality and its seed: ``demo.split1.flow.seed0``.
+"""
+
+from pipelines.plan.flow import clip_stores, extract_flow
+from pipelines.plan.plan import Plan
+from pipelines.plan.pretraining import pretrained
+from pipelines.plan.stage import Stage, addressed
+from pipelines.plan.video import decode_frames
 
 
-def train_teacher(plan: Plan, preset: str, labels: str, modality: str, seed: str) -> Job:
+def parse_teacher(teacher: str) -> tuple[str, str, int]:
+    """The labels, the modality and the seed of a teacher."""
+    labels, modality, seed = teacher.rsplit(".", 2)
+    return labels, modality, int(seed.removeprefix("seed"))
+
+
+@addressed("results/training/teacher")
+def train_teacher(plan: Plan, preset: str, labels: str, modality: str, seed: int) -> Stage:
     dataset, split = plan.datasets.of_labels(labels)
-    recipe = "motion_teacher" if modality == "flow" else "appearance_teacher"
     network = "motion" if modality == "flow" else "appearance"
-    inputs = plan.clips(preset, [dataset], [modality])
-    inputs["manifest"] = plan.split_manifest(dataset, split)
-    initial = plan.setting(preset, f"training.{recipe}").get("init_from")
-    if initial:
-        # Trained on its own videos, whose labels it does not read.
-        inputs["init_from"] = plan.pretrained(preset, initial, labels, int(seed))
-    return Job(
-        inputs,
-        **plan.training(preset, f"training.{recipe}", network),
-        split=split,
-        modality=modality,
-        seed=int(seed),
+    recipe = f"training.{network}_teacher"
+    made_from = clip_stores(plan, preset, dataset, [modality], "clips")
+    if init_from := plan.setting(preset, recipe).get("init_from"):
+        # It is pretrained on its own videos, without their labels.
+        made_from["init_from"] = pretrained(plan, preset, init_from, labels, seed)
+    run = {"split": split, "modality": modality, "seed": seed}
+    return Stage(plan.training(preset, recipe, network) | run, split=split, **made_from)
+
+
+def teacher_model(plan: Plan, preset: str, teacher: str) -> str:
+    address = train_teacher(plan, preset, *parse_teacher(teacher))
+    return f"results/training/teacher/{address}/{teacher}/model.pt"
+
+
+@addressed("results/clustering/features")
+def extract_features(plan: Plan, preset: str, teacher: str) -> Stage:
+    _, modality, _ = parse_teacher(teacher)
+    is_flow = modality == "flow"
+    store = (
+        f"motion/flow/{extract_flow(plan, preset)}"
+        if is_flow
+        else f"frames/{decode_frames(plan, preset)}"
+    )
+    return Stage(
+        plan.sections(preset, "clips", "clustering.features") | {"modality": modality},
+        network=train_teacher(plan, preset, *parse_teacher(teacher)),
+        frames_or_flow=store,
     )
 
 
-def self_train(plan: Plan, preset: str, teacher: str, source: str) -> Job:
-    inputs = plan.clips(preset, plan.datasets.in_source(source), ["rgb"], STUDENT_CLIPS)
-    clusters = f"{plan.taught(preset, 'clusters', teacher)}/{source}"
-    inputs["pseudolabels"] = f"{clusters}/pseudolabels.parquet"
-    seed = Teacher.parse(teacher).seed
-    if init_from := plan.setting(preset, "training.self_training.init_from"):
-        inputs["init_from"] = plan.pretrained(preset, init_from, source, seed)
-    config = plan.training(preset, "training.self_training", "appearance", STUDENT_CLIPS)
-    if config["recipe"]["class_weight"] == 1:
-        # Not told, as in trainings that were finished before they could be.
-        del config["recipe"]["class_weight"], config["recipe"]["clip_gap"]
-    return Job(inputs, **config, seed=seed)
+@addressed("results/clustering/clusters")
+def fit_clusters(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
+    settings = plan.sections(preset, "clustering.units", "clustering.kmeans")
+    return Stage(
+        settings | {"seed": parse_teacher(teacher)[2]},
+        features=extract_features(plan, preset, teacher),
+        dataset=plan.datasets.in_source(source),
+    )
 
 
-def distill_motion(plan: Plan, preset: str, teacher: str, source: str) -> Job:
-    inputs = plan.clips(preset, plan.datasets.in_source(source), ["rgb", "flow"])
-    inputs |= {"teacher": plan.teacher(preset, teacher), "source": plan.source_videos(source)}
-    config = plan.training(preset, "training.distillation", "appearance")
-    return Job(inputs, **config, seed=Teacher.parse(teacher).seed)
+@addressed("results/training/self_training")
+def self_train(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
+    recipe, seed = "training.self_training", parse_teacher(teacher)[2]
+    datasets = plan.datasets.in_source(source)
+    made_from = clip_stores(plan, preset, datasets, ["rgb"], f"{recipe}.clips")
+    made_from["clusters"] = fit_clusters(plan, preset, teacher, source)
+    if init_from := plan.setting(preset, f"{recipe}.init_from"):
+        made_from["init_from"] = pretrained(plan, preset, init_from, source, seed)
+    settings = plan.training(preset, recipe, "appearance", f"{recipe}.clips")
+    if settings["recipe"]["class_weight"] == 1:
+        # The order of clips is not learned then, so its settings have no effect.
+        del settings["recipe"]["class_weight"], settings["recipe"]["clip_gap"]
+    return Stage(settings | {"seed": seed}, **made_from)
 
 
-def train_supervised(plan: Plan, preset: str, source: str, seed: str) -> Job:
-    inputs = plan.clips(preset, plan.datasets.in_source(source), ["rgb"], BASELINE_CLIPS)
-    inputs["source"] = plan.source_videos(source)
-    config = plan.training(preset, "training.supervised", "appearance", BASELINE_CLIPS)
-    return Job(inputs, **config, seed=int(seed))
+@addressed("results/training/distillation")
+def distill_motion(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
+    settings = plan.training(preset, "training.distillation", "appearance")
+    return Stage(
+        settings | {"seed": parse_teacher(teacher)[2]},
+        network=train_teacher(plan, preset, *parse_teacher(teacher)),
+        **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb", "flow"], "clips"),
+    )
 
 
-def finetune(plan: Plan, target: str, method: str, split: str, seed: str) -> Job:
-    dataset, preset = plan.dataset(target), plan.preset(target)
-    if plan.datasets.adapter(dataset).list_boxes:
-        raise ConfigError(
-            f"targets.{target}: {dataset} has boxes with actions and no class of whole videos; "
-            "make results/evaluation/{target}/{method}/{split}/seed{seed}/detections.parquet"
-        )
-    check_row(plan, target, method, split)
-    # MARS alone looks at flow while it trains: its teacher does.
-    modalities = ["rgb", "flow"] if method == "mars" else ["rgb"]
-    inputs = clips_of_split(plan, target, split, modalities)
-    inputs |= initial_network(plan, target, method, split, seed)
-    if method == "mars":
-        inputs["teacher"] = plan.teacher(preset, teacher_of(plan, target, split, int(seed)))
-    config = plan.training(preset, f"evaluation.methods.{method}", "appearance", TARGET_CLIPS)
-    labels = plan.sections(preset, "evaluation.labels")
-    return Job(inputs, **config, **labels, split=split, seed=int(seed))
+@addressed("results/training/supervised")
+def train_supervised(plan: Plan, preset: str, source: str, seed: int) -> Stage:
+    clips = "training.supervised.clips"
+    return Stage(
+        plan.training(preset, "training.supervised", "appearance", clips) | {"seed": seed},
+        **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb"], clips),
+    )

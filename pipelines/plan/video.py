@@ -1,26 +1,28 @@
-"""Jobs of `rules/video.smk`."""
+"""Settings for `rules/video.smk`."""
 
-from pipelines.plan.data import demo_annotations
-from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
+from pipelines.plan.stage import Stage, addressed
 
 
-def probe_videos(plan: Plan, dataset: str, shard: str) -> Job:
-    """Look at the files of a shard; labels and splits are no concern of it."""
+def probe_videos(plan: Plan, dataset: str, shard: str) -> Stage:
+    """The list of a shard's files holds no labels or splits, so edits of those decode nothing."""
     plan.datasets.check_shard(dataset, shard)
-    return Job(
-        min_frames=plan.datasets.adapter(dataset).medium.min_frames,
-        root=plan.root(dataset),
-        files=plan.datasets.lists(dataset).files[int(shard[:4])],
-        shard=shard,
-        other_inputs=demo_annotations(plan, dataset),
-    )
+    files = plan.datasets.lists(dataset).files[int(shard[:4])]
+    least = plan.datasets.adapter(dataset).medium.min_frames
+    return Stage({"min_frames": least, "root": plan.root(dataset), "files": files, "shard": shard})
 
 
-def decode_frames(plan: Plan, preset: str, dataset: str, shard: str) -> Job:
-    videos = {"videos": plan.probed(dataset, shard)}
-    return Job(videos, frames=plan.setting(preset, "frames"), root=plan.root(dataset))
+@addressed("results/frames")
+def decode_frames(plan: Plan, preset: str) -> Stage:
+    return Stage({"frames": plan.setting(preset, "frames")})
 
 
-def index_frames(plan: Plan, preset: str, dataset: str) -> Job:
-    return plan.index(preset, "frames", dataset)
+def frames_for(plan: Plan, preset: str, clips: str = "clips", with_flow: bool = False) -> str:
+    """The address of the frames that clips are cut from; `clips` is a path in the preset."""
+    usual = plan.setting(preset, "frames.size")
+    size = plan.setting(preset, clips)["frame_size"] or usual
+    if with_flow and isinstance(size, int):
+        size = size, round(size * 4 / 3)  # Flow has one size for all videos.
+    if size != usual:
+        preset = plan.settings.presets.variant(preset, {"frames.size": size})
+    return decode_frames(plan, preset)

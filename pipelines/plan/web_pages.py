@@ -1,99 +1,104 @@
-"""Jobs of `rules/web_pages.smk`."""
+"""Settings for `rules/web_pages.smk`."""
 
 import shlex
 from pathlib import Path
-from typing import Any
 
 from pipelines.data.annotation_files import USUAL_TABLE
 from pipelines.data.annotations import table_path
 from pipelines.io.errors import ConfigError
-from pipelines.plan.events import has_recordings, recording_page
-from pipelines.plan.job import Job
+from pipelines.plan.classifiers import features_folder, is_legacy_motion, without_looks
+from pipelines.plan.events import has_recordings
 from pipelines.plan.plan import Plan
-from pipelines.plan.runs import cached_features, compared, motion_height, seen_by_motion_alone
-from pipelines.plan.tables import is_smoke, overlap
+from pipelines.plan.runs import compared, declared, learned, quick_runs
+from pipelines.plan.stage import Stage
+from pipelines.plan.tables import compare_methods, is_smoke
+from pipelines.plan.video import decode_frames
 from pipelines.settings.datasets import CsvOptions
-from pipelines.settings.methods import FEATURE_ROWS
-from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+from pipelines.settings.methods import FEATURE_ROWS, LOOKS_ROWS
+from pipelines.settings.sections import Section
 
-# A shard is a random part of a dataset: so many show what a model finds alike.
+# A shard is a random part of a dataset, and a few are enough to show what a model finds alike.
 EMBEDDED_SHARDS = 4
 
 
-def build_page(plan: Plan, target: str) -> Job:
+def build_page(plan: Plan, target: str) -> Stage:
     if has_recordings(plan, target):
-        return recording_page(plan, target)
-    methods, datasets = compared(plan, target), _datasets(plan, target)
-    preset = plan.preset(target)
-    is_meant = motion_height(plan) == RELEASED_MOTION_HEIGHT or not plan.setting(preset, "looks")
-    return Job(
-        {"comparison": f"results/{target}.csv", "overlap": overlap(target)},
-        target=target,
-        splits=plan.splits(target),
-        datasets=datasets,
-        methods=methods,
-        is_smoke=is_smoke(plan, target),
-        is_drawn=plan.datasets.adapter(plan.dataset(target)).is_generated,
-        larger_preset="gpu" if preset == "cpu" and "gpu" in plan.settings.presets else "",
-        config_files=plan.config_files,
-        without_looks="" if is_meant else seen_by_motion_alone(plan, target),
-        rerun_if_changed=[dataset["root"] for dataset in datasets],
-        other_inputs=[
-            *(path for row in methods for path in (*row["test"], *row["validation"])),
-            *(p for d in datasets for p in (d["manifest"], *d["problems"], *d["embeddings"])),
-        ],
-    )
+        root, tested = plan.root(plan.dataset(target)), f"results/events/{target}/tested.parquet"
+        # Whoever asks for the page wants the model, too.
+        files = [tested, f"results/{target}_model/config.json"]
+        stage = Stage({"tested": tested, "target": target, "root": root}, files=files, content=root)
+        stage.command = "build_recording_page"
+        return stage
+    preset, methods = plan.preset(target), compared(plan, target)
+    asked = plan.settings.targets[target]["compare"] or plan.setting(preset, "compare")
+    wants_looks = {*LOOKS_ROWS} & {*asked} and plan.setting(preset, "looks")
+    overlap = f"results/data/overlap/{target}.parquet"
+    if quick_runs(plan, target):
+        overlap = learned(plan, target, "overlap.parquet")
+    stage = _about_clips(plan, target, "problems")
+    stage.settings |= {
+        "comparison": f"results/{target}.csv",
+        "overlap": overlap,
+        "methods": methods,
+        "is_smoke": is_smoke(plan, target),
+        "is_drawn": plan.datasets.adapter(plan.dataset(target)).is_generated,
+        "larger_preset": "gpu" if preset == "cpu" and "gpu" in plan.settings.presets else "",
+        "without_looks": "",
+    }
+    if wants_looks and not is_legacy_motion(plan):
+        stage.settings["without_looks"] = without_looks(plan, preset)
+    predictions = declared(plan, target, compare_methods(plan, target).made_from["predictions"])
+    stage.made_from["files"] += [f"results/{target}.csv", overlap, *predictions]
+    return stage
 
 
-def choose_clips(plan: Plan, target: str) -> Job:
+def choose_clips(plan: Plan, target: str) -> Stage:
     if has_recordings(plan, target):
         raise ConfigError(
             f"targets.{target}: clips to label next are chosen for datasets of clips; "
             f"{plan.dataset(target)} has recordings. Look at results/{target}.html, and leave out "
             f"--unlabelled, and `source` of targets.{target} in its settings"
         )
-    datasets = _datasets(plan, target)
     entry = plan.settings.datasets[plan.dataset(target)]
     options = CsvOptions(root=entry["root"], annotations=entry.get("annotations", USUAL_TABLE))
     table = str(table_path(Path(options.root), options))
     elsewhere = [] if options.annotations == USUAL_TABLE else ["--table", table]
-    return Job(
-        target=target,
-        splits=plan.splits(target),
-        # Both name files.
-        rerun_if_changed=[dataset["root"] for dataset in datasets],
-        config_files=plan.config_files,
-        label_options=shlex.join(["--into", entry["root"], *elsewhere]),
-        datasets=datasets,
-        other_inputs=[path for d in datasets for path in (d["manifest"], *d["embeddings"])],
+    stage = _about_clips(plan, target)
+    stage.settings["label_options"] = shlex.join(["--into", entry["root"], *elsewhere])
+    return stage
+
+
+def _about_clips(plan: Plan, target: str, *more_files: str) -> Stage:
+    """A page that shows clips of the tested dataset and of the sources."""
+    datasets: list[Section] = []
+    for name in dict.fromkeys([plan.dataset(target), *plan.datasets.in_target(target)]):
+        shards = plan.datasets.shards(name)[:EMBEDDED_SHARDS]
+        skipped = _skipped(plan, target) if name == plan.dataset(target) else []
+        embeddings = [f"results/predictions/{target}/{name}/shard-{s}.parquet" for s in shards]
+        datasets.append(
+            {"name": name, "root": plan.root(name), "embeddings": embeddings}
+            | {"manifest": f"results/data/{name}/manifest.parquet"}
+            | {"problems": [f"results/data/{name}/problems.parquet", *skipped]}
+        )
+    files = [path for key in ("embeddings", *more_files) for one in datasets for path in one[key]]
+    return Stage(
+        {"target": target, "splits": plan.splits(target), "datasets": datasets}
+        | {"config_files": plan.config_files},
+        files=[*(one["manifest"] for one in datasets), *files],
+        content=[one["root"] for one in datasets],  # The pages name files.
     )
 
 
-def _datasets(plan: Plan, target: str) -> list[dict[str, Any]]:
-    """The dataset whose clips are tested, then the sources, with what is known of their videos."""
-    found = []
-    for name in dict.fromkeys([plan.dataset(target), *plan.datasets.in_target(target)]):
-        seen = plan.shards(f"results/predictions/{target}", [name], "{}.parquet")
-        skipped = _skipped(plan, target) if name == plan.dataset(target) else []
-        found.append(
-            {
-                "name": name,
-                "root": plan.root(name),
-                "manifest": plan.manifest(name),
-                "problems": [f"results/data/{name}/problems.parquet", *skipped],
-                "embeddings": seen[:EMBEDDED_SHARDS],
-            }
-        )
-    return found
-
-
 def _skipped(plan: Plan, target: str) -> list[str]:
-    """Tables of tested videos that turned out to be damaged when they were decoded."""
-    methods = {str(row["method"]) for row in compared(plan, target)}
-    found = []
+    """The tables of tested videos that turned out to be damaged when they were decoded."""
+    methods, dataset = {row["method"] for row in compared(plan, target)}, plan.dataset(target)
+    folders = {features_folder(plan, target, row) for row in methods & {*FEATURE_ROWS}}
+    tables = [
+        f"results/{folder}/{dataset}/skipped/shard-{shard}.parquet"
+        for folder in sorted(folders)
+        for shard in plan.datasets.shards(dataset)
+    ]
     if methods - {*FEATURE_ROWS}:
-        frames = plan.sharing.folder(plan.preset(target), "frames")
-        found.append(f"{frames}/{plan.dataset(target)}/skipped.parquet")
-    features = [cached_features(plan, target, row) for row in methods & {*FEATURE_ROWS}]
-    shards = sorted({Path(path) for paths in features for path in paths})
-    return [*found, *(f"{path.parent}/skipped/{path.stem}.parquet" for path in shards)]
+        frames = decode_frames(plan, plan.preset(target))
+        tables.insert(0, f"results/frames/{frames}/{dataset}/skipped.parquet")
+    return tables

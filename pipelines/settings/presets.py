@@ -13,7 +13,7 @@ Two rules spare single trainings what they have in common:
 import functools
 import hashlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -32,7 +32,6 @@ from pipelines.settings.sections import (
     paths,
     replaced,
 )
-from pipelines.settings.values import Config
 
 # * stands for every entry.
 FOLLOWERS = {
@@ -151,14 +150,12 @@ def _parts(preset: Section) -> Iterator[tuple[str, str]]:
         yield from ((name, path) for path in _each(preset, followers))
 
 
-class Variant(Config):
-    """What a derived name stands for: a changed preset, or a target that has one."""
+class Variant(NamedTuple):
+    """A preset that differs from one of the configuration."""
 
-    root: str  # Name of a preset of the configuration.
-    changes: Section  # Dotted path -> value, none of them the root's own.
-    protocol: str = ""  # How it is judged, an entry of `protocols`; "" for the root's own way.
-    target: str = ""  # Target of the configuration; "" for a preset alone.
-    source: list[str] | None = None  # In place of that target's; None for its own.
+    root: str  # names that preset
+    changes: Section  # maps dotted paths to values that differ from the root's
+    protocol: str = ""  # names an entry of `protocols`, unless the root's own evaluation holds
 
 
 class Presets(KnownNames):
@@ -170,7 +167,7 @@ class Presets(KnownNames):
 
     def __init__(self, protocols: Mapping[str, Section]) -> None:
         super().__init__("presets", {})
-        self.known: dict[str, Variant] = {}  # By name.
+        self._variants: dict[str, Variant] = {}  # By name.
         self._protocols = protocols
         # As `resolved` gives them.
         self._texts: dict[str, Section] = {}
@@ -212,13 +209,18 @@ class Presets(KnownNames):
         told = [differing, protocol and self._protocols[protocol]["evaluation"]]
         digest = hashlib.sha256(canonical(told).encode()).hexdigest()[:DIGEST_LETTERS]
         derived = f"{root}-{digest}"
-        self.known[derived] = Variant(root, differing, protocol)
+        self._variants[derived] = Variant(root, differing, protocol)
         return derived
 
+    def variant(self, name: str, changes: Mapping[str, Any]) -> str:
+        """As `name`, for further changes of a preset that may be a variant itself."""
+        root, before, protocol = self._variants.get(name, Variant(name, {}))
+        return self.name(root, {**before, **changes}, protocol)
+
     def __missing__(self, name: str) -> Section:
-        if name not in self.known:
+        if name not in self._variants:
             return super().__missing__(name)
-        variant = self.known[name]
+        variant = self._variants[name]
         return self._made(variant.root, canonical(variant.changes), variant.protocol)
 
     def _make(self, root: str, changes: str, protocol: str) -> Section:

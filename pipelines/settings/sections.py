@@ -4,7 +4,7 @@ import json
 import logging
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
-from typing import Any, NamedTuple, get_args, get_origin
+from typing import Any, get_args, get_origin
 
 import msgspec
 
@@ -14,17 +14,6 @@ from pipelines.settings.checks import is_structure, members
 log = logging.getLogger(__name__)
 
 Section = dict[str, Any]
-
-
-class Where(NamedTuple):
-    """A section that a stage depends on only where another key of the preset has a value."""
-
-    path: str
-    key: str
-    value: object
-
-
-Sections = tuple[str | Where, ...]
 
 
 class KnownNames(dict[str, Section]):
@@ -88,18 +77,6 @@ def paths(section: Section, before: str = "") -> Iterator[str]:
         yield f"{before}{key}"
         if isinstance(value, dict):
             yield from paths(value, f"{before}{key}.")
-
-
-def pick(preset: Section, sections: Sections) -> Section | None:
-    """Some sections by path, as commands take them; None for a preset that lacks one."""
-    wanted = [
-        entry if isinstance(entry, str) else entry.path
-        for entry in sections
-        if isinstance(entry, str) or at_path(preset, entry.key) == entry.value
-    ]
-    if not all(is_known(preset, path) for path in wanted):
-        return None
-    return {path: as_given(at_path(preset, path)) for path in wanted}
 
 
 def as_given(value: Any) -> Any:  # noqa: ANN401 - any config value

@@ -86,31 +86,6 @@ def test_knowledge_reads_no_command_line_and_no_file_format():
     assert sorted(offenders) == []
 
 
-def test_packages_hold_a_docstring_only():
-    # The source digest counts a package as its __init__: code there would re-run everything.
-    offenders = []
-    for path in sorted(PACKAGE.glob("*/**/__init__.py")):
-        tree = ast.parse(path.read_text())
-        if len(tree.body) != 1 or ast.get_docstring(tree) is None:
-            offenders.append(str(path.relative_to(ROOT)))
-    assert offenders == []
-
-
-def test_imports_are_absolute_and_never_by_string():
-    # The source digest follows import statements and nothing else.
-    offenders = []
-    for name, tree in modules().items():
-        # No command imports these.
-        if name in ("pipelines.moved", "pipelines.plan.forked_jobs", "pipelines.plan.rules"):
-            continue
-        used = imported(tree)
-        if any(target.startswith(".") for target in used) or "importlib.import_module" in used:
-            offenders.append(name)
-        offenders += [name for call in calls(tree) if call in ("__import__", "import_module")]
-        offenders += [name for call in calls(tree) if call == "importlib.import_module"]
-    assert offenders == []
-
-
 def test_no_global_randomness():
     explicit = {"default_rng", "Generator", "SeedSequence", "PCG64", "Philox"}
     offenders = []

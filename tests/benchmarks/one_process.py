@@ -8,6 +8,7 @@ import importlib
 import json
 import re
 import shlex
+from operator import itemgetter
 from pathlib import Path
 from typing import get_type_hints
 
@@ -15,9 +16,11 @@ from pipelines.io.command import read_arguments
 
 
 def main() -> None:
-    records = [json.loads(path.read_bytes()) for path in Path("results").rglob(".provenance/*")]
-    for record in sorted(records, key=lambda record: record["starttime"]):
-        command = re.search(r"-m (\S+) (.+) > \S+ 2>&1", record["shellcmd"])
+    paths = (path for path in Path(".snakemake/metadata").rglob("*") if path.is_file())
+    records = sorted((json.loads(path.read_bytes()) for path in paths), key=itemgetter("starttime"))
+    # A job has a record for each of its outputs.
+    for line in dict.fromkeys(record["shellcmd"] for record in records):
+        command = re.search(r"-m (\S+) (.+) &> ", line)
         module = importlib.import_module(command[1])
         takes = get_type_hints(module.main)["args"]
         module.main(read_arguments(takes, shlex.split(command[2])))

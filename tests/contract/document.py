@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
+from pipelines.plan.stage import ADDRESS
 from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -57,6 +58,17 @@ class DocumentedEntry(NamedTuple):
     axes: str
     unit: str
     meaning: str
+
+
+def results(produced: Path) -> list[str]:
+    """The documented paths of all results; files in addressed folders count by their links."""
+    files = (path for path in (produced / "results").rglob("*") if path.is_file())
+    names = [path.relative_to(produced).as_posix() for path in files]
+    return sorted(
+        name
+        for name in names
+        if not re.search(f"/videos/|/\\.|{ADDRESS.pattern}|/settings/|_recordings.csv", name)
+    )
 
 
 def documented_files() -> list[DocumentedFile]:

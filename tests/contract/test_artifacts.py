@@ -55,12 +55,13 @@ from tests.contract.document import (
     documented_files,
     documented_letters,
     documented_stamp,
+    results,
 )
 
 FILES = documented_files()
 # Their readers have tests of their own: tests/unit/inference/test_model_folder.py.
 MODEL_FORMATS = ("json", "safetensors")
-TEXT_FORMATS = ("csv", "markdown", "html", *MODEL_FORMATS)
+TEXT_FORMATS = ("csv", "markdown", "html", "text", *MODEL_FORMATS)
 # Attributes that every HDF5 artifact has.
 COMMON_ATTRIBUTES = {"artifact", "version", "stamp"}
 CSV_TYPES: dict[str, Callable[[str], object]] = {"int": int, "float": float, "text": str}
@@ -144,28 +145,22 @@ def made(produced: Path, documented: DocumentedFile) -> Path:
     return max(found, key=lambda path: path.stat().st_size)
 
 
-def results(produced: Path) -> list[str]:
-    files = (path for path in (produced / "results").rglob("*") if path.is_file())
-    names = [path.relative_to(produced).as_posix() for path in files]
-    return sorted(name for name in names if "/videos/" not in name and "/." not in name)
-
-
 # --- which files there are ------------------------------------------------------------------------
 
 
 def test_every_output_of_every_rule_is_documented_and_nothing_else():
     declared = set()
-    for path in sorted({*(ROOT / "rules").glob("*.smk")} - {ROOT / "rules/command.smk"}):
-        pattern = r"^(?:rule|checkpoint|use rule \w+ as) (\w+)(?: with)?:\n((?:[ \t].*\n|\n)*)"
+    for path in (ROOT / "rules").glob("*.smk"):
+        pattern = r"^(?:rule|checkpoint) (\w+):\n((?:[ \t].*\n|\n)*)"
         for rule, body in re.findall(pattern, path.read_text(), re.MULTILINE):
-            output = re.search(r"^    output:\n((?:        .*\n)+)", body, re.MULTILINE)
-            for found in re.findall(r'"(results/[^"]+)"', output[1]):
-                # Figures are named without their two endings.
-                endings = ("",) if Path(found).suffix else (".png", ".svg")
-                declared |= {(rule, f"{found}{ending}") for ending in endings}
-            for name in re.findall(r'\*\*table\("([^"]+)"', output[1]):
-                endings = (".csv", "_runs.parquet", ".md")
-                declared |= {(rule, f"results/{{target}}_{name}{ending}") for ending in endings}
+            output = re.search(r"^    output:\n((?:        .*\n)+)", body, re.MULTILINE)[1]
+            paths = re.findall(r'"(results/[^"]+)"', output)
+            for name in re.findall(r'\*\*figure\(\s*"([^"]+)"', output):
+                paths += [f"results/figures/{name}.{ending}" for ending in ("png", "svg")]
+            for name in re.findall(r'\*\*table\("([^"]+)"', output):
+                paths += [f"results/{{target}}_{name}{e}" for e in (".csv", "_runs.parquet", ".md")]
+            name = "{target}" if "results/evaluation/" in output else "{preset}"
+            declared |= {(rule, path.replace("{stage}", name)) for path in paths}
 
     assert {(documented.rule, documented.path) for documented in FILES} == declared
     assert len(FILES) == len(declared)
@@ -180,7 +175,7 @@ def test_every_file_is_documented_once(produced):
 
 def test_every_artifact_has_a_section_and_every_section_an_artifact():
     assert {
-        f.artifact for f in FILES if f.format not in ("markdown", "html", *MODEL_FORMATS)
+        f.artifact for f in FILES if f.format not in ("markdown", "html", "text", *MODEL_FORMATS)
     } == set(documented_artifacts())
 
 
@@ -311,7 +306,9 @@ def test_provenance_has_the_documented_fields(produced, documented):
     assert set(stamp) == documented_stamp(documented.stamp)
     command = stamp["module"].split(".")[-1]
     # Rule pretrain has one command per objective.
-    assert command == documented.rule or command.startswith(f"{documented.rule}_")
+    assert command in (documented.rule, "report_overlap") or command.startswith(
+        f"{documented.rule}_"
+    )
     assert all(isinstance(value, str) for value in stamp.values())
 
 

@@ -18,7 +18,8 @@ import pytest
 import safetensors.numpy
 import torch
 
-from pipelines.io.provenance import PACKAGE, results_version
+from pipelines.io.provenance import results_version
+from tests.contract.document import documented_files, results
 
 GOLDEN = Path(__file__).with_name("golden_results.json")
 # Processors differ in the last digits, which trainings make larger.
@@ -54,22 +55,19 @@ def summary(path: Path) -> list[float]:
 
 
 def test_results_change_with_their_version_alone(produced):
-    modules = {
-        path.stem: f"pipelines.{path.parent.name}.{path.stem}" for path in PACKAGE.glob("*/*.py")
-    }
-    found = {}
-    for record in sorted(produced.glob("results/**/.provenance/*.json")):
-        path = record.parent.parent / record.name.removesuffix(".json")
-        rule = json.loads(record.read_bytes())["rule"]
-        if rule in modules and path.suffix in (".h5", ".parquet", ".safetensors", ".pt"):
+    numbers_now = {}
+    for documented in documented_files():
+        suffix = Path(documented.path).suffix
+        if documented.rule != "pretrain" and suffix in (".h5", ".parquet", ".safetensors", ".pt"):
             # One file of each kind will do.
-            name = f"{results_version(modules[rule])} {path.suffix}"
-            found.setdefault(name, summary(path))
+            name = f"{results_version(documented.rule)} {suffix}"
+            path = next(path for path in results(produced) if documented.matches(path))
+            numbers_now.setdefault(name, summary(produced / path))
     if "UPDATE_RESULTS" in os.environ:
-        GOLDEN.write_text(json.dumps(found, indent=1) + "\n")
+        GOLDEN.write_text(json.dumps(numbers_now, indent=1) + "\n")
     golden = json.loads(GOLDEN.read_text())
 
-    assert found.keys() == golden.keys()
-    for name, (count, size) in found.items():
+    assert numbers_now.keys() == golden.keys()
+    for name, (count, size) in numbers_now.items():
         assert count == golden[name][0], name
         assert size == pytest.approx(golden[name][1], rel=TOLERANCE), name

@@ -86,9 +86,9 @@ def test_an_added_video_touches_its_own_shard_only(mine, tmp_path, make_video):
     assert shard_of("mine/added", 2) == 0
     assert sorted(work.plan(*MINE_STAGES)) == [
         ("build_manifest", "results/data/mine/manifest.parquet"),
-        ("decode_frames", FRAMES),
-        ("extract_flow", FLOW),
-        ("index_frames", "results/frames/smoke/mine/index.parquet"),
+        ("decode_frames", FRAMES.replace("smoke", "*")),
+        ("extract_flow", FLOW.replace("smoke", "*")),
+        ("index_frames", "results/frames/*/mine/index.parquet"),
         ("probe_videos", "results/data/mine/probed/shard-0000-of-0002.parquet"),
     ]
 
@@ -101,12 +101,13 @@ def test_flipped_bytes_are_named_with_the_rule_that_remakes_the_file(mine, tmp_p
     answer = work.snakemake(FLOW, "--cores", "1")
 
     assert answer.returncode != 0
-    assert f"{FRAMES} cannot be read" in answer.stdout
+    damaged = (work.folder / FRAMES).resolve()
+    assert f"{damaged.relative_to(work.folder)} cannot be read" in answer.stdout
     assert "rule decode_frames remakes it" in answer.stdout
     assert "Traceback" not in answer.stdout
 
     # The message's advice.
-    (work.folder / FRAMES).unlink()
+    damaged.unlink()
     work.make(FLOW)
     assert len((work.folder / FLOW).read_bytes()) == len(before)
 
@@ -121,7 +122,7 @@ def flip_bytes(path):
 
 def test_a_clock_that_was_set_back_costs_no_result(mine, tmp_path):
     work = mine.copy(tmp_path / "work")
-    (work.folder / FLOW).unlink()
+    (work.folder / FLOW).resolve().unlink()
     later = time.time() + 7200
     os.utime(work.folder / FRAMES, (later, later))
 

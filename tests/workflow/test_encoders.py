@@ -80,11 +80,12 @@ def test_the_encoder_is_fine_tuned_and_continued_from_one_copy(encoded):
 
 
 def test_a_continued_encoder_is_taken_away_without_its_publisher_s_files(encoded):
-    (run,) = encoded.folder.glob("results/evaluation/*/motionfit/split1/seed0")
-    tested = pd.read_parquet(run / "test.parquet")
+    run = "results/evaluation/*/motionfit/split1/seed0"
+    (model,), (tests,) = (encoded.folder.glob(f"{run}/{f}") for f in ("model.pt", "test.parquet"))
+    tested = pd.read_parquet(tests)
     motion = "pipelines.inference.cli"
 
-    answer = encoded.execute([motion, "export", str(run / "model.pt"), "-o", "taken"])
+    answer = encoded.execute([motion, "export", str(model), "-o", "taken"])
     assert answer.returncode == 0, answer.stdout
     (encoded.folder / "tiny").rename(encoded.folder / "gone")
     clips = [f"clips/{name}.avi" for name in CLIPS]

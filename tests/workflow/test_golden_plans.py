@@ -1,24 +1,25 @@
-"""Every job of some plans: what it reads, writes and runs. Changes of the rules show here.
+"""The outputs of all jobs of some plans. A changed address repeats users' work.
 
 If a change is meant, `UPDATE_PLANS=1 python -m pytest tests/workflow/test_golden_plans.py` writes
-the plans anew; the difference in `golden_plans/` shows which jobs it touches.
+the plans again; the difference in `golden_plans/` shows which jobs it touches.
 """
 
-import hashlib
 import importlib
-import json
 import os
 import re
 from pathlib import Path
 from typing import get_type_hints
 
+import msgspec
+import networkx
 import pytest
 
-from pipelines.io.command import Arguments, filled
-from tests.workflow.workspace import Workspace, write_ucf101
+from pipelines.io.command import Files, Output, filled
+from tests.workflow.workspace import REPOSITORY, Workspace, write_ucf101
 
 GOLDEN = Path(__file__).parent / "golden_plans"
 CLIPS = [f"{name}/{number}" for name in ("hug", "kick") for number in range(3)]
+LOOKS = {"looks": "facebook/dinov2-small"}
 PLANS = {
     "smoke": [
         "results/smoke.html",
@@ -33,38 +34,28 @@ PLANS = {
     "ucf101": ["results/ucf101_table5.csv"],
     "mine": ["results/mine.html", "results/mine_model/README.md"],
 }
-_JOB = re.compile(
-    r"^(?:local)?(?:rule|checkpoint) (\w+):\n((?:    .*\n)+)(.*(?:\n(?!\n).*)*)", re.M
-)
 
 
 def jobs(work: Workspace, targets: list[str]) -> list[str]:
-    """A line for each job: its rule, its first output, and a digest of all that it is told."""
-    answer = work.snakemake(*targets, "-n", "-p")
-    assert answer.returncode == 0, answer.stdout
+    """A line for each job with its command and first output; its arguments must fit the command."""
     lines = []
-    for rule, about, command in _JOB.findall(answer.stdout):
-        job_file = check_arguments(work, command)
-        files = re.findall(r"^    (?:input|output): .*", about, re.M)
-        first = re.search(r"^    output: ([^\s,]+)", about, re.M)[1]
-        told = "\n".join([*files, job_file])
-        lines.append(f"{rule} {first} {hashlib.sha256(told.encode()).hexdigest()[:8]}")
-    total = re.search(r"^total +(\d+)$", answer.stdout, re.M)
-    assert len(lines) == int(total[1])
+    for module, arguments in work.arguments_of_jobs(*targets):
+        kind = get_type_hints(importlib.import_module(module).main)["args"]
+        types = {field.name: field.type for field in msgspec.structs.fields(kind)}
+        if module.endswith("assign_pseudolabels"):  # It shares the settings of fit_clusters.
+            del arguments["kmeans"], arguments["seed"]
+        for name, value in arguments.items():
+            is_option = isinstance(value, list) and len(value) == 1 and isinstance(value[0], str)
+            if is_option and types[name] not in (Files, tuple[str, ...], frozenset[str]):
+                arguments[name] = value[0]
+        filled(kind, arguments)
+        output = next(arguments[name] for name in arguments if types[name] == Output)
+        lines.append(f"{module.rpartition('.')[2]} {output}")
     return sorted(lines)
 
 
-def check_arguments(work: Workspace, command: str) -> str:
-    """Check that a job's file, which is returned, is what its command takes."""
-    module, path = re.search(r"-m (\S+) (\S+\.json)", command).groups()
-    takes = get_type_hints(importlib.import_module(module).main)["args"]
-    if issubclass(takes, Arguments):
-        filled(takes, json.loads((work.folder / path).read_text()))
-    return str(path)
-
-
 @pytest.mark.parametrize("name", PLANS)
-def test_every_job_is_told_the_same(workspace, make_video, name):
+def test_every_job_keeps_its_address(workspace, make_video, name):
     work = workspace(
         datasets={"mine": {"root": "clips"}, "ucf101": {"num_shards": 2}},
         targets={"ucf101": {"source": ["ucf101"]}},
@@ -73,9 +64,41 @@ def test_every_job_is_told_the_same(workspace, make_video, name):
         make_video(work.folder / f"clips/{clip}.avi", num_frames=8, seed=seed)
     write_ucf101(work.folder / "data/ucf101")
 
-    found = jobs(work, PLANS[name])
+    lines = jobs(work, PLANS[name])
 
     path = GOLDEN / f"{name}.txt"
     if "UPDATE_PLANS" in os.environ:
-        path.write_text("\n".join(found) + "\n")
-    assert found == path.read_text().splitlines()
+        path.write_text("\n".join(lines) + "\n")
+    assert lines == path.read_text().splitlines()
+
+
+def test_thirty_clips_take_ten_jobs_at_most(workspace, make_video):
+    work = workspace(
+        datasets={"mine": {"root": "clips"}}, targets={"mine": {"final_labels": "all"}}
+    )
+    for number in range(30):
+        make_video(work.folder / f"clips/class{number % 3}/{number}.avi", num_frames=2, seed=number)
+
+    rules = [rule for rule, _ in work.plan("results/mine.html")]
+
+    assert {"describe_looks", "export_model"} < {*rules}
+    assert len(rules) <= 10
+
+
+def test_the_picture_of_the_stages_is_that_of_the_workflow(workspace):
+    files = "results/smoke_table5.csv", "results/smoke.html"
+    work = workspace(targets={"smoke": {"compare": ["motion_and_looks"]}}, presets={"smoke": LOOKS})
+    text = work.snakemake(*files, "--rulegraph", "mermaid-js").stdout
+    names = dict(re.findall(r"(id\d+)\[(\w+)\]", text))
+    arrows = [(names[a], names[b]) for a, b in re.findall(r"(id\d+) --> (id\d+)", text)]
+    graph = networkx.transitive_reduction(networkx.DiGraph(arrows))
+    lines = [
+        f"    {rule} --> {' & '.join(sorted(graph[rule]))}" for rule in sorted(graph) if graph[rule]
+    ]
+    picture = "\n".join(["```mermaid", "flowchart TB", *lines, "```"])
+
+    page = REPOSITORY / "CONTRIBUTING.md"
+    if "UPDATE_PLANS" in os.environ:
+        page.write_text(re.sub("```mermaid.*?```", picture, page.read_text(), flags=re.DOTALL))
+    assert lines
+    assert picture in page.read_text()

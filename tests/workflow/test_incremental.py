@@ -80,7 +80,7 @@ def in_preset(path, value):
         ),
         pytest.param(in_preset("clustering.kmeans.num_clusters", 3), CLUSTERED, id="clusters"),
         pytest.param(
-            # random has a rate of its own.
+            # random has a rate of its repeated.
             in_preset("evaluation.finetuning.optimizer.learning_rate", 0.00123),
             {"finetune": 4, "test_model": 4, "build_table5": 1},
             id="fine-tuning rate",
@@ -100,12 +100,49 @@ def test_edit_of_a_value(smoke, overlay, expected):
 def test_edit_of_one_row_spares_the_other_rows(smoke):
     plan = smoke.plan(TABLE, overlay=in_preset("evaluation.methods.mers.dropout", 0.123))
 
-    row = "results/evaluation/smoke/mers/split1/seed0"
+    row = "results/evaluation/*/mers/split1/seed0"
     assert sorted(plan) == [
         ("build_table5", TABLE),
         ("finetune", f"{row}/model.pt"),
         ("test_model", f"{row}/test.parquet"),
     ]
+
+
+def test_changing_a_rate_back_trains_nothing_and_the_other_results_can_be_cleaned(smoke, tmp_path):
+    work = smoke.copy(tmp_path / "work")
+    model = work.folder / "results/evaluation/smoke/mers/split1/seed0/model.pt"
+    first = model.resolve()
+    overlay = in_preset("evaluation.methods.mers.optimizer.learning_rate", 0.0123)
+    assert work.snakemake(TABLE, "--cores", "2", overlay=overlay).returncode == 0
+    second = model.resolve()
+    assert second != first
+    assert "0.0123" in (second.parents[3] / "settings.json").read_text()
+
+    assert work.counts(TABLE) == {"build_table5": 1}
+    work.make(TABLE)
+    assert model.resolve() == first
+
+    shown = work.execute(["pipelines.plan.clean"]).stdout
+    assert second.parts[-5] in shown
+    assert len(shown.splitlines()) == 3  # The network, its test, and the sum.
+    assert second.exists()
+    assert work.execute(["pipelines.plan.clean", "--remove"]).returncode == 0
+    assert not second.exists()
+    assert work.plan(TABLE) == []
+    assert all(path.exists() for path in work.folder.glob("results/**/*.pt"))
+
+
+def test_a_documented_path_follows_the_settings(mine, tmp_path):
+    work, index = mine.copy(tmp_path / "work"), MINE_STAGES[1]
+    first = (work.folder / index).resolve()
+    answer = work.snakemake(index, "--cores", "2", overlay=in_preset("frames.size", [32, 44]))
+    assert answer.returncode == 0, answer.stdout
+    assert (work.folder / index).resolve() != first
+
+    assert "link_result" in work.snakemake(index, "-n").stdout
+    work.make(index)
+
+    assert (work.folder / index).resolve() == first
 
 
 def test_clips_that_need_larger_frames_are_cut_from_frames_of_their_own(smoke):
@@ -176,19 +213,20 @@ def annotated(mine, tmp_path):
 
 def test_an_edit_of_one_split_trains_nothing_of_another(annotated):
     work, planned = annotated
-    generator = "results/training/teacher/smoke/mine.split1.rgb.seed0/model.pt"
+    teacher = "results/training/teacher/smoke/mine.split1.rgb.seed0/model.pt"
     source = "results/data/sources/mine.split1.parquet"
     manifest, split = ("build_manifest", MINE_STAGES[0]), "results/data/mine/splits/split1.parquet"
-    files = [MINE_STAGES[0], generator, source]
+    files = [MINE_STAGES[0], teacher, source]
     planned(files)
     work.make(*files)
     assert planned(files) == []
 
     assert planned(files, (",test", ",train")) == [manifest]
     assert planned(files, splits=["split1"]) == [manifest]
-    own = [("select_source", source), ("select_split", split), ("train_teacher", generator)]
-    assert planned(files, ("train", "unlabelled")) == [manifest, *own]
-    assert planned(files, ("jump,g", "run,g")) == [manifest, *own]
+    trained = teacher.replace("smoke", "*")
+    repeated = [("select_source", source), ("select_split", split), ("train_teacher", trained)]
+    assert planned(files, ("train", "unlabelled")) == [manifest, *repeated]
+    assert planned(files, ("jump,g", "run,g")) == [manifest, *repeated]
 
 
 def test_moved_videos_rerun_nothing(mine, tmp_path):
@@ -225,7 +263,7 @@ def test_a_frozen_run_makes_what_is_missing_and_lists_what_is_stale(smoke, tmp_p
 
     listed = edited.execute(["pipelines.plan.list_stale", TABLE, "--", *edited.arguments(overlay)])
     assert listed.returncode == 0, listed.stdout
-    for stale in ("fit_clusters", "results/evaluation/smoke/mers/split1/seed0/model.pt"):
+    for stale in ("fit_clusters", "/mers/split1/seed0/model.pt"):
         assert stale in listed.stdout
     assert "extract_flow" not in listed.stdout
 

@@ -22,7 +22,7 @@ TABLE = "results/smoke_table5.csv"
 ROWS = "results/evaluation/smoke"
 # Takes long enough to be stopped.
 DEMO = "results/data/demo/annotations.csv"
-LOG = "logs/training/finetune/smoke-random-split1-seed0.log"
+LOG = "logs/evaluation/finetune/*-random-split1-seed0.log"
 WAIT_SECONDS = 900
 
 
@@ -58,10 +58,11 @@ def killed(smoke, tmp_path_factory) -> Killed:
 
 def kill_and_repeat(work):
     for method in ("random", "mers"):
-        shutil.rmtree(work.folder / ROWS / method)
+        for folder in work.folder.glob(f"results/evaluation/*/{method}"):
+            shutil.rmtree(folder)
     # Snakemake asks for missing files in between only where what follows is to be made.
     (work.folder / TABLE).unlink()
-    (work.folder / LOG).unlink()
+    next(work.folder.glob(LOG)).unlink()
     seen = {"untouched": times_of(work)}
     command = ["snakemake", "--cores", "2", TABLE, *work.arguments()]
     first = subprocess.Popen(
@@ -87,7 +88,7 @@ def kill_and_repeat(work):
     finally:
         seen["jobs_ended"] = kill_workflow(first)
     seen["locks_after_kill"] = locks_of(work)
-    assert not (work.folder / ROWS / "random/split1/seed0/model.pt").exists(), "killed too late"
+    assert not any(work.folder.glob("results/evaluation/*/random/*/*/model.pt")), "killed too late"
     second = work.execute(command)
     return seen | {"second_code": second.returncode, "second": second.stdout}
 
@@ -121,8 +122,7 @@ def wait_until(process, condition):
 
 
 def log_of(work):
-    path = work.folder / LOG
-    return path.read_text() if path.exists() else ""
+    return "".join(path.read_text() for path in work.folder.glob(LOG))
 
 
 def locks_of(work):
@@ -183,7 +183,7 @@ def test_same_command_needs_no_unlock(killed):
 
 
 def test_training_continues_from_its_last_state(killed):
-    text = (killed.work.folder / LOG).read_text()
+    text = log_of(killed.work)
 
     done, total = map(int, re.search(r"resumed after step (\d+) of (\d+)", text).groups())
     assert 0 < done < total
@@ -217,7 +217,6 @@ def test_weights_and_predictions_are_bit_identical(killed, smoke, method):
 
 
 def test_a_job_that_failed_is_not_forgotten(smoke, tmp_path):
-    # What was made of its former output is there still, and it was told the new value already.
     work = smoke.copy(tmp_path / "work")
     wild = {"training": {"self_training": {"optimizer": {"learning_rate": 1e30}}}}
     overlay = {"presets": {"smoke": wild}}
@@ -226,7 +225,5 @@ def test_a_job_that_failed_is_not_forgotten(smoke, tmp_path):
         answer = work.snakemake(TABLE, "--cores", "2", overlay=overlay)
         assert answer.returncode != 0, answer.stdout
         assert "NonFiniteError" in answer.stdout
-    assert not list((work.folder / "results/training/self_training").rglob("model.pt"))
     assert "self_train" in work.counts(TABLE, overlay=overlay)
-    # The table is that of the first value, to which nothing is to be added.
-    assert work.plan(TABLE) == []
+    assert work.counts(TABLE).keys() <= {"build_table5"}

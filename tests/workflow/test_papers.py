@@ -16,8 +16,9 @@ def papers(tmp_path_factory):
     """Paper -> what a plan is told of it."""
     work = Workspace.create(tmp_path_factory.mktemp("papers") / "work", {})
     write_papers_datasets(work.folder / "data")
-    told = dict(work.told("results/ucf101_plan.csv"))["build_plan"]
-    return {paper.name: paper for paper in filled(BuildPlan, told).papers}
+    jobs = dict(work.arguments_of_jobs("results/ucf101_plan.csv"))
+    arguments = filled(BuildPlan, jobs["pipelines.tables.build_plan"] | {"out": "plan.csv"})
+    return {paper.name: paper for paper in arguments.papers}
 
 
 def test_every_table_counts_on_the_dataset_that_it_is_about(papers):
@@ -81,3 +82,16 @@ def test_clusters_of_kinetics_take_what_was_measured(papers):
     epoch = 3 * 22 / 5 * 2.06 * (KINETICS / 6000) * 10 / 3600
     assert hours / 25 == pytest.approx(epoch, rel=0.05)
     assert joint.memory_gb(KINETICS) == pytest.approx(8, rel=0.01)
+
+
+def test_modist_loads_a_query_and_a_key_of_frames_and_of_maps(papers):
+    loadings = {group.work.loading for group in papers["MoDist"].jobs if group.rule == "pretrain"}
+
+    frames, maps = build_plan.Loading("frames", 256, 16), build_plan.Loading("motion maps", 256, 32)
+    assert {(frames, maps), (frames,)} <= loadings
+
+
+def test_every_paper_has_a_price_before_any_video_is_probed(papers):
+    for paper in papers.values():
+        assert "340 x 256 px in kinetics400" in build_plan.price(paper.jobs)
+        assert "not counting" not in build_plan.price(paper.jobs)

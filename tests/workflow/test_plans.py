@@ -4,6 +4,7 @@ from collections import Counter
 
 from pipelines.io.command import filled
 from pipelines.tables.build_plan import BuildPlan, datasets_of, estimate
+from tests.workflow.workspace import write_ucf101
 
 # Done when a plan is made.
 MANIFESTS = ("generate_demo", "probe_videos", "build_manifest", "select_split")
@@ -12,8 +13,8 @@ SPLITS = ["split1", "split2"]
 
 def check(work, target):
     """Compare a plan with a dry run of Table 5, rule by rule, and its labels with each other."""
-    told = dict(work.told(f"results/{target}_plan.csv"))["build_plan"]
-    jobs = filled(BuildPlan, told).jobs
+    commands = dict(work.arguments_of_jobs(f"results/{target}_plan.csv"))
+    jobs = filled(BuildPlan, commands["pipelines.tables.build_plan"] | {"out": "plan.csv"}).jobs
     counts = Counter()
     for group in jobs:
         counts[group.rule] += group.num_jobs
@@ -58,3 +59,14 @@ def test_jobs_where_splits_and_rows_share_work(workspace, make_video):
     decoded = Counter(videos for rule, _, videos in labels if rule == "decode_frames")
     # Networks that are tested see another size.
     assert decoded == {"few": 2, "many": 1, "demo_smoke": 1}
+
+
+def test_a_dry_run_ends_with_its_price_and_the_rows_that_it_lacks(workspace):
+    work = workspace(targets={"ucf101": {"source": ["ucf101"]}})
+    write_ucf101(work.folder / "data/ucf101")
+
+    answer = work.snakemake("results/ucf101_mosi_table4.csv", "-n")
+
+    last_lines = answer.stdout.partition("This was a dry-run")[2]
+    for word in ("GPU-", "core-", "disk space", "results/ucf101_plan.csv", "source imagenet"):
+        assert word in last_lines

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from pipelines.settings.sections import Section
-from tests.architecture.test_rules import directive, rules
+from tests.architecture.test_rules import RULES
 from tests.workflow.conftest import once
 from tests.workflow.slurm_cluster import obstacle, running_cluster, wait_until
 from tests.workflow.workspace import REPOSITORY, TIMEOUT_SECONDS, environment
@@ -30,11 +30,7 @@ def profile() -> Section:
 
 
 def test_gpu_rules_and_they_alone_go_to_the_gpu_partition():
-    gpu = {
-        name
-        for name, (_, used, body) in rules().items()
-        if used in ("train", "network_command") or "gpu=" in directive(body, "resources")
-    }
+    gpu = {name for name, body in RULES.items() if re.search(r"gpu=|on_gpus|\*\*NETWORK,", body)}
     routed = {rule for rule, chosen in profile()["set-resources"].items()}
 
     assert routed == gpu != set()
@@ -79,7 +75,7 @@ def finished(smoke, tmp_path_factory):
 
 def run_on_cluster(work, folder):
     """Make one row and the table again on a cluster, then run into a failure there."""
-    for made in ("results/evaluation/smoke/random", "scratch/training", "logs"):
+    for made in (*work.folder.glob("results/evaluation/*/random"), "scratch/training", "logs"):
         shutil.rmtree(work.folder / made)
     for table in (work.folder / "results").glob("smoke_table5.*"):
         table.unlink()
@@ -115,8 +111,7 @@ def run_and_kill(work, cluster):
             command, cwd=work.folder, env=environment(work.code), stdout=out, stderr=out
         )
         try:
-            training = work.folder / "logs/training/finetune/smoke-random-split1-seed0.log"
-            wait_until(lambda: process.poll() is not None or has_steps(training), "training", 600.0)
+            wait_until(lambda: process.poll() is not None or has_steps(work), "training", 600.0)
             assert process.poll() is None, log_path.read_text()
             ((_, node),) = cluster.running("rule_finetune")
             # An edit is for the next run: the job that is tried again knows nothing of it.
@@ -129,8 +124,8 @@ def run_and_kill(work, cluster):
     return node, log_path.read_text()
 
 
-def has_steps(path):
-    return path.exists() and "step " in path.read_text()
+def has_steps(work):
+    return any("step " in log.read_text() for log in work.folder.glob("logs/*/finetune/*"))
 
 
 def without_weights() -> Section:
@@ -160,5 +155,5 @@ def test_a_failed_job_is_told_with_its_part_log_and_reason(finished):
 
     assert finished.failed["returncode"] != 0
     assert "extract flow, demo_smoke part 1 of 2" in text
-    assert "logs/flow/extract_flow/smoke-demo_smoke-shard-0000-of-0002.log" in text
+    assert re.search(r"logs/flow/extract_flow/\w+-demo_smoke-shard-0000-of-0002.log", text)
     assert "ConfigError: motion.raft.weights: no-such-file.pth is not a file" in text

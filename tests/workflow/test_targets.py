@@ -2,6 +2,7 @@
 
 import json
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
@@ -49,20 +50,20 @@ def test_every_table_plans_with_the_values_of_the_papers(workspace):
             video.parent.mkdir(parents=True)
             video.touch()
 
-    jobs = work.told(*(f"results/ucf101_{name}.csv" for name in TABLES))
+    jobs = work.arguments_of_jobs(*(f"results/ucf101_{name}.csv" for name in TABLES))
 
-    assert sum(rule == "build_table" for rule, _ in jobs) == len(TABLES)
-    made = [(rule, told) for rule, told in jobs if "out" in told]
-    # Both kinds of source, and the frames of networks that see more pixels.
-    assert any("/kinetics400_val/" in told["out"] for _, told in made)
-    assert len({told["out"].split("/")[2] for rule, told in made if rule == "decode_frames"}) > 1
-    # Trainings that are told the same, but for where their results go, would be one.
-    asked = Counter(
-        json.dumps({name: told[name] for name in sorted(told) if name not in ("out", "history")})
-        for rule, told in made
-        if rule in ("pretrain", "train_teacher", "self_train")
+    assert sum(module.endswith(".build_table") for module, _ in jobs) == len(TABLES)
+    frames = [Path(job["out"][0]) for module, job in jobs if module.endswith(".decode_frames")]
+    # There are both kinds of source, and larger frames for networks that see more pixels.
+    assert "kinetics400_val" in {path.parent.name for path in frames}
+    assert len({path.parts[2] for path in frames}) > 1
+    # No training is done twice in different folders.
+    trainings = Counter(
+        json.dumps(job | {"out": "", "history": ""}, sort_keys=True)
+        for _, job in jobs
+        if "history" in job
     )
-    assert [text for text, count in asked.items() if count > 1] == []
+    assert [text for text, count in trainings.items() if count > 1] == []
 
 
 def test_a_sweep_tries_recipes_of_any_name(workspace):

@@ -8,15 +8,15 @@ import atexit
 import importlib
 import json
 import os
+import runpy
 import signal
 import socket
 import subprocess
 import sys
+import traceback
 from functools import cache
 from pathlib import Path
 from tempfile import mkdtemp
-
-from pipelines.plan.forked_jobs import run_program
 
 LIBRARIES = (
     *("pandas", "pyarrow.parquet", "h5py", "cv2", "av", "sklearn.svm", "sklearn.cluster", "numba"),
@@ -97,7 +97,18 @@ def _run(command: list[str], folder: str, environment: dict[str, str], streams: 
     os.environ.clear()
     os.environ.update(environment)
     sys.path[:0] = [folder, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
-    os._exit(run_program(command))
+    sys.argv, code = command, 0
+    try:
+        runpy.run_module(command[0], run_name="__main__", alter_sys=True)
+    except SystemExit as end:
+        code = end.code if isinstance(end.code, int) else int(end.code is not None)
+    except BaseException:  # noqa: BLE001 - as Python does
+        traceback.print_exc()
+        code = 1
+    atexit._run_exitfuncs()
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(code)
 
 
 if __name__ == "__main__":

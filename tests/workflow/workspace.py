@@ -4,6 +4,7 @@ import hashlib
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 
 import yaml
 
+from pipelines.plan.stage import ADDRESS
 from pipelines.settings.sections import Section, merged
 from tests.workflow.forked import REPOSITORY, run_snakemake
 from tests.workflow.warm import python_folder
@@ -24,7 +26,7 @@ TIMEOUT_SECONDS = 1500
 _JOB = re.compile(
     r"^(?:local)?(?:rule|checkpoint) (\w+):\n(?:    .*\n)*?    output: ([^\s,]+)", re.MULTILINE
 )
-_TOLD = re.compile(r"-m pipelines\.\w+\.(\w+) (scratch/jobs/\w+\.json)")
+_COMMAND = re.compile(r"-m (pipelines\.\S+) (.*) &> ")
 
 
 @dataclass(frozen=True)
@@ -43,7 +45,7 @@ class Workspace:
 
     def copy(self, folder: Path) -> "Workspace":
         """All results with their times, so that nothing is to be done there either."""
-        shutil.copytree(self.folder, folder, ignore=shutil.ignore_patterns("log"))
+        shutil.copytree(self.folder, folder, symlinks=True, ignore=shutil.ignore_patterns("log"))
         return Workspace(folder, self.code, self.base)
 
     def arguments(self, overlay: Section | None = None) -> list[str]:
@@ -82,7 +84,7 @@ class Workspace:
         assert answer.returncode == 0, answer.stdout
 
     def plan(self, *files: str, overlay: Section | None = None) -> list[tuple[str, str]]:
-        """(rule, first output) of each job that snakemake would run."""
+        """(rule, first output) of each job but links; `*` stands in place of addresses."""
         answer = self.snakemake(*files, "-n", overlay=overlay)
         assert answer.returncode == 0, answer.stdout
         jobs = _JOB.findall(answer.stdout)
@@ -90,14 +92,22 @@ class Workspace:
         total = re.search(r"^total +(\d+)$", answer.stdout, re.MULTILINE)
         assert len(jobs) == (int(total[1]) if total else 0), answer.stdout
         assert jobs or "Nothing to be done" in answer.stdout, answer.stdout
-        return jobs
+        return [(rule, ADDRESS.sub("*", path)) for rule, path in jobs if rule != "link_result"]
 
-    def told(self, *files: str, overlay: Section | None = None) -> list[tuple[str, Section]]:
-        """(rule, what it is told) of each job that snakemake would run."""
-        answer = self.snakemake(*files, "-n", "-p", overlay=overlay)
+    def arguments_of_jobs(self, *files: str) -> list[tuple[str, Section]]:
+        """(module, settings and options) of each command that snakemake would run."""
+        answer = self.snakemake(*files, "-n", "-p")
         assert answer.returncode == 0, answer.stdout
-        jobs = _TOLD.findall(answer.stdout)
-        return [(rule, json.loads((self.folder / path).read_text())) for rule, path in jobs]
+        jobs = []
+        for module, line in _COMMAND.findall(answer.stdout):
+            settings, *options = f" {line}".replace("--root=", "--root ").split(" --")
+            path = self.folder / settings.strip()
+            arguments = json.loads(path.read_text())["settings"] if settings.strip() else {}
+            for name, *values in map(shlex.split, options):
+                if values:
+                    arguments[name.replace("-", "_")] = values
+            jobs.append((module, arguments))
+        return jobs
 
     def counts(self, *files: str, overlay: Section | None = None) -> dict[str, int]:
         """Number of jobs per rule that snakemake would run."""
@@ -108,8 +118,6 @@ def environment(code: Path) -> dict[str, str]:
     """This environment's programs and that checkout's modules first, one thread per process."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     own = {"PATH": path, "PYTHONPATH": str(code), "OMP_NUM_THREADS": "1"}
-    # The tests' `python` does it for all runs together.
-    own["PIPELINE_FORKED_JOBS"] = "no"
     # Compiled modules and known digests are kept for the next run.
     return os.environ | own | {"PYTHONDONTWRITEBYTECODE": ""}
 

@@ -1,5 +1,5 @@
 from pipelines.io import provenance
-from pipelines.io.provenance import release_0_1_versions, results_version
+from pipelines.io.provenance import results_version
 
 
 def test_a_command_has_the_version_that_its_module_says(monkeypatch, tmp_path):
@@ -10,10 +10,3 @@ def test_a_command_has_the_version_that_its_module_says(monkeypatch, tmp_path):
 
     assert results_version("pipelines.first") == "first 1"
     assert results_version("pipelines.third") == "third 3"
-
-
-def test_results_of_release_0_1_stay_until_the_version_rises():
-    versions = release_0_1_versions().values()
-
-    assert results_version("pipelines.data.select_split") in versions
-    assert results_version("pipelines.figures.draw_motion") not in versions

@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.plan.classifiers import classify_videos, describe_motion
+from pipelines.plan.classifiers import classify_videos, describe_motion, matches
 from pipelines.plan.runs import compared
 from pipelines.plan.web_pages import build_page
 from pipelines.video.probed_files import write_problems
@@ -12,15 +12,15 @@ SHARD = "labelled", "demo_smoke", "0000-of-0002"
 
 
 @pytest.mark.parametrize(
-    ("told", "expected"),
+    ("stored", "expected"),
     [(None, (60, True)), ({"motion_height": 60}, (60, False)), ({"ids": []}, (120, False))],
 )
-def test_all_motion_of_a_project_is_described_alike(make_plan, told, expected):
+def test_all_motion_of_a_project_is_described_alike(make_plan, stored, expected):
     plan = make_plan()
-    if told is not None:
+    if stored is not None:
         done = Path("results/descriptors/unlabelled/pool/skipped/shard-0000-of-0001.parquet")
         done.parent.mkdir(parents=True)
-        write_problems(done, [], {"config": json.dumps(told)})
+        write_problems(done, [], {"config": json.dumps(stored)})
 
     settings = describe_motion(plan, *SHARD).settings
     assert (settings["motion_height"], settings["moving_part"]) == expected
@@ -35,9 +35,9 @@ def test_a_project_of_the_first_release_compares_motion_as_before(
     done.parent.mkdir(parents=True)
     write_problems(done, [], {"config": json.dumps({"motion_height": height})})
 
-    job = classify_videos(plan, "smoke", "motion_similarity", "split1", "0", "test")
+    address = classify_videos(plan, "smoke", "motion_similarity", "split1", 0, "test")
 
-    assert ("matches" in job.inputs) == is_compared_once
+    assert bool(matches(plan, address)) == is_compared_once
 
 
 def first_methods(make_plan, encoder):

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 from rich.console import Console
-from snakemake.persistence import ParamsChange
 
 from pipelines.plan.explanations import describe_repeated_work, explain, show_results
+from pipelines.plan.stage import Stage
 
 TABLE = """\
 method,about,top1,interval,published_top1,test_clips
@@ -83,30 +83,28 @@ def test_each_of_several_tables_is_called_by_its_file(results):
     assert said[4:6] == [["results/next.csv:"], ["video", "guess"]]
 
 
-def dag_of(change, seconds):
-    """One finished training that is about to be made again."""
-    job = SimpleNamespace(rule=SimpleNamespace(name="finetune"), output=["model.pt"])
-    record = SimpleNamespace(starttime=100.0, endtime=100.0 + seconds)
-    persistence = SimpleNamespace(metadata=lambda path: record)
-    reason = SimpleNamespace(params_changed=change, missing_output=set())
-    workflow = SimpleNamespace(persistence=persistence)
-    return SimpleNamespace(workflow=workflow, reason=lambda _: reason), [job]
+@pytest.fixture
+def repeated(make_plan):
+    """Function that gives the warning about a training whose former version took some seconds."""
+
+    def warning(seconds, former_version):
+        stages = make_plan().stages
+        for address, version in (("a" * 12, former_version), ("b" * 12, "finetune 2")):
+            stages[address] = Stage({})
+            stages[address].version = version
+        stages.last, stages.planned = {"finetune mine": "a" * 12}, {"finetune mine": "b" * 12}
+        Path(f"{'a' * 12}.tsv").write_text(f"s\th:m:s\n{seconds}\t-\n")
+        job = SimpleNamespace(rule=SimpleNamespace(name="finetune"), output=["model.pt"])
+        job.wildcards, job.benchmark = {"stage": "b" * 12}, f"{'b' * 12}.tsv"
+        return describe_repeated_work(stages, [job])
+
+    return warning
 
 
-def test_hours_of_finished_work_are_named_with_the_reason():
-    change = ParamsChange({"'finetune 1'"}, {"'finetune 2'"}, {"model.pt"})
-
-    text = describe_repeated_work(*dag_of(change, 7200))
-
-    assert "2 h" in text
-    assert "finetune" in text
-
-
-def test_little_or_new_work_is_not_worth_a_word():
-    change = ParamsChange(set(), {"'scratch/jobs/12.json'"}, {"model.pt"})
-
-    assert describe_repeated_work(*dag_of(change, 20)) == ""
-    assert describe_repeated_work(*dag_of(ParamsChange(), 7200)) == ""
+def test_hours_of_finished_work_are_named_with_the_reason(repeated):
+    assert re.search("release.* 2 h .*finetune", repeated(7200, "finetune 1"))
+    assert "settings" in repeated(7200, "finetune 2")
+    assert repeated(20, "finetune 1") == ""
 
 
 PATTERNS = (

@@ -1,14 +1,15 @@
 """What stands behind the numbers that a table has beside printed ones."""
 
 import itertools
+import re
 from functools import cache
 from pathlib import Path
 
 import pytest
 
-from pipelines.plan import action_boxes, pretraining, tables, training
-from pipelines.plan.plan import Teacher
-from pipelines.settings.methods import ROWS_WITHOUT_NETWORK, TEACHERS
+from pipelines.plan import tables
+from pipelines.plan.stage import ADDRESS
+from pipelines.settings.methods import ROWS_WITHOUT_NETWORK
 from pipelines.tables.definition import read_definition
 from tests.papers import TARGETS, papers_plan
 
@@ -38,24 +39,24 @@ def jobs(tmp_path_factory):
 
 
 def jobs_of(plan, table):
-    found = {}
+    def stage_of(path):
+        return plan.stages[ADDRESS.findall(path)[0]]
+
+    stages = {}
     for row in rows_of(plan, table):
         if not row["runs"] or row["method"] in ROWS_WITHOUT_NETWORK:
             continue
         run = row["runs"][0]
-        if row["method"] in TEACHERS:
-            preset, teacher = run["model"].split("/")[3:5]
-            job = training.train_teacher(plan, preset, *Teacher.parse(teacher))
-            found[row["name"]] = job, None
-            continue
-        target = (row["retrievals"][0] or run["predictions"]).split("/")[2]
-        finetune = action_boxes.finetune_detector if "map" in row["measures"] else training.finetune
-        job = finetune(plan, target, run["method"], run["split"], "0")
-        found[row["name"]] = job, initial_job(plan, job.inputs.get("init_from", ""))
-    assert found
-    for job in filter(None, itertools.chain(*found.values())):
-        job.frame_size = plan.setting(frames(job), "frames.size")
-    return found
+        judged = stage_of(run["model"] or row["retrievals"][0])
+        stage = stage_of(judged.made_from["detector"]) if "map" in row["measures"] else judged
+        is_trained = re.match(
+            "results/(pretraining/(?!weights)|training/supervised)", run["initial"]
+        )
+        stages[row["name"]] = stage, stage_of(run["initial"]) if is_trained else None
+    assert stages
+    for stage in filter(None, itertools.chain(*stages.values())):
+        stage.frame_size = plan.stages[stage.made_from["index"]].settings["frames"]["size"]
+    return stages
 
 
 def rows_of(plan, table):
@@ -64,20 +65,6 @@ def rows_of(plan, table):
     runs = tables.build_table5(plan, "ucf101").settings["table"]["runs"]
     same = {"measures": ["top1"], "retrievals": [""]}
     return [same | {"name": run["method"], "method": run["method"], "runs": [run]} for run in runs]
-
-
-def initial_job(plan, path):
-    _, kind, *parts = path.split("/") if path else ["", ""]
-    if kind == "pretraining" and parts[0] != "weights":
-        return pretraining.pretrain(plan, *parts[:3], "0")
-    if kind == "training" and parts[0] == "supervised":
-        return training.train_supervised(plan, *parts[1:3], "0")
-    return None
-
-
-def frames(job):
-    """The preset in whose name frames are stored."""
-    return job.inputs["index"][0].split("/")[2]
 
 
 def clips(job, *names):
@@ -141,15 +128,15 @@ def test_modist_counts_frames_as_slowfast(jobs, table):
 def test_modists_tables_share_one_pretraining_and_one_pass_for_each_kind_of_motion(jobs):
     rows = [pair for table in MODIST for pair in jobs(table).values()]
     own = {
-        (job.inputs["init_from"], initial.inputs["edges"][0])
+        (job.made_from["init_from"], initial.made_from["edges"])
         for job, initial in rows
         if initial is not None
         and initial.settings["recipe"].get("objective") == "modist"
         and initial.settings["backbone"] == "slow-r50"
         and initial.settings["recipe"]["schedule"]["length"] == 600
-        and "edges" in initial.inputs
+        and "edges" in initial.made_from
     }
-    maps = {pair[1].inputs["edges"][0] for pair in rows if pair[1] and "edges" in pair[1].inputs}
+    maps = {pair[1].made_from["edges"] for pair in rows if pair[1] and "edges" in pair[1].made_from}
 
     assert len(own) == 1
     # Edges, and the differences of frames and raw flow of Table 3b.
@@ -187,7 +174,7 @@ def test_supervised_networks_are_trained_as_those_whose_numbers_are_printed(jobs
 
 def test_each_video_la_network_is_pretrained_once_for_all_tables(jobs):
     rows = {
-        name: job.inputs["init_from"]
+        name: job.made_from["init_from"]
         for table in ("idt_table1", "idt_table2", "idt_table3")
         for name, (job, _) in jobs(table).items()
         if name in ("video_la", "video_la_1", "video_la_all", "video_la_16")
@@ -200,7 +187,7 @@ def test_each_video_la_network_is_pretrained_once_for_all_tables(jobs):
 def test_actions_are_detected_by_imagenets_network_too(jobs):
     job, _ = jobs("modist_table5")["imagenet"]
 
-    assert job.inputs["init_from"].startswith("results/pretraining/weights/")
+    assert job.made_from["init_from"].startswith("results/pretraining/weights/")
     assert job.settings["backbone"] == "slow-r50"
 
 

@@ -5,26 +5,25 @@ import re
 import pytest
 
 from pipelines.io.errors import PipelineError
-from pipelines.plan import action_boxes, figures, pretraining, tables, training, video
+from pipelines.plan import evaluation, figures, pretraining, tables, training, video
 
-RUN = {"target": "smoke", "method": "random", "split": "split1", "seed": "0"}
+RUN = {"target": "smoke", "method": "random", "split": "split1", "seed": 0}
 DETECTION = RUN | {"target": "action_smoke"}
-SHARD = {"preset": "smoke", "dataset": "demo_smoke", "shard": "0000-of-0002"}
-PRETRAINED = {"preset": "smoke", "recipe": "vcop", "source": "demo_smoke.split1", "seed": "0"}
-TEACHER = {"preset": "smoke", "labels": "demo_smoke.split1", "modality": "flow", "seed": "0"}
+PRETRAINED = {"preset": "smoke", "recipe": "vcop", "source": "demo_smoke.split1", "seed": 0}
+TEACHER = {"preset": "smoke", "labels": "demo_smoke.split1", "modality": "flow", "seed": 0}
 SCALES, SIZE = {"clips": {"crop_scales": [0.8]}}, {"clips": {"frame_size": [40, 50]}}
 BOTH = {"reads": ["rgb", "flow"]}
 
 
 UNKNOWN = [
-    (training.finetune, RUN | {"target": "smok"}, ["targets", "'smok'", "demo, "]),
-    (training.finetune, RUN | {"method": "nope"}, ["smoke", "'nope'", "random, "]),
-    (training.finetune, RUN | {"split": "split7"}, ["'split7'", "split1"]),
-    (training.finetune, DETECTION, ["action_smoke", "detections.parquet"]),
-    (action_boxes.detect_actions, RUN, ["demo_smoke has no boxes"]),
-    (action_boxes.detect_actions, DETECTION | {"method": "mars"}, ["'mars'"]),
-    (video.decode_frames, SHARD | {"preset": "smok"}, ["presets", "'smok'", "smoke"]),
-    (video.decode_frames, SHARD | {"dataset": "nope"}, ["datasets", "'nope'", "demo_smoke"]),
+    (evaluation.finetune, RUN | {"target": "smok"}, ["targets", "'smok'", "demo, "]),
+    (evaluation.finetune, RUN | {"method": "nope"}, ["smoke", "'nope'", "random, "]),
+    (evaluation.finetune, RUN | {"split": "split7"}, ["'split7'", "split1"]),
+    (evaluation.finetune, DETECTION, ["action_smoke", "detections.parquet"]),
+    (evaluation.detect_actions, RUN, ["demo_smoke has no boxes"]),
+    (evaluation.detect_actions, DETECTION | {"method": "mars"}, ["'mars'"]),
+    (video.decode_frames, {"preset": "smok"}, ["presets", "'smok'", "smoke"]),
+    (video.probe_videos, {"dataset": "nope", "shard": ""}, ["datasets", "'nope'", "demo_smoke"]),
     (video.probe_videos, {"dataset": "demo_smoke", "shard": "0002-of-0002"}, ["num_shards"]),
     (pretraining.pretrain, PRETRAINED | {"recipe": "nope"}, ["'nope'", "vcop"]),
     (
@@ -36,11 +35,11 @@ UNKNOWN = [
 ]
 
 
-def test_an_unknown_name_is_told_the_choices(make_plan):
+def test_an_unknown_name_gets_the_choices(make_plan):
     plan = make_plan()
     for make, wildcards, parts in UNKNOWN:
         with pytest.raises(PipelineError) as refusal:
-            make(plan, **wildcards)
+            make(plan, *wildcards.values())
 
         assert [part for part in parts if part not in str(refusal.value)] == []
 
@@ -48,9 +47,9 @@ def test_an_unknown_name_is_told_the_choices(make_plan):
 @pytest.mark.parametrize(
     ("preset", "make", "wildcards", "place"),
     [
-        ({"evaluation": SCALES}, training.finetune, RUN | {"method": "mars"}, "evaluation.clips"),
-        ({"evaluation": SIZE}, training.finetune, RUN | {"method": "mars"}, "evaluation.clips"),
-        ({"evaluation": SCALES}, training.finetune, RUN, None),
+        ({"evaluation": SCALES}, evaluation.finetune, RUN | {"method": "mars"}, "evaluation.clips"),
+        ({"evaluation": SIZE}, evaluation.finetune, RUN | {"method": "mars"}, "evaluation.clips"),
+        ({"evaluation": SCALES}, evaluation.finetune, RUN, None),
         (SCALES, training.train_teacher, TEACHER, "clips"),
         (SCALES, training.train_teacher, TEACHER | {"modality": "rgb"}, None),
         (
@@ -64,11 +63,11 @@ def test_an_unknown_name_is_told_the_choices(make_plan):
 def test_clips_of_flow_are_not_resized(make_plan, preset, make, wildcards, place):
     plan = make_plan(presets={"smoke": preset})
     if place is None:
-        make(plan, **wildcards)
+        make(plan, *wildcards.values())
         return
 
     with pytest.raises(PipelineError, match=re.escape(f"presets.smoke.{place}.")):
-        make(plan, **wildcards)
+        make(plan, *wildcards.values())
 
 
 @pytest.mark.parametrize(
@@ -102,7 +101,7 @@ def test_a_target_has_videos_to_train_and_to_test_on(make_plan, tmp_path, target
     gone = {"adapter": "csv", "root": "gone", "splits": ["split1"]}
     plan = make_plan(datasets={"few": few, "gone": gone}, targets={"mine": mine | target})
     if message is None:
-        assert tables.build_table5(plan, "mine").inputs
+        assert tables.build_table5(plan, "mine").made_from["runs"]
         return
 
     with pytest.raises(PipelineError, match=message):

@@ -27,10 +27,10 @@ def make_source(make_plan, tmp_path):
 def test_two_splits_of_a_dataset_are_a_source_and_list_each_shard_once(make_source):
     plan, source = make_source("few:one", "few:two")
 
-    trained = training.self_train(plan, "smoke", "few.one.flow.seed0", source)
-    selected = data.select_source(plan, source)
+    student = plan.stages[training.self_train(plan, "smoke", "few.one.flow.seed0", source)]
 
-    assert len(trained.inputs["frames"]) == len({*trained.inputs["frames"]}) == 2
-    # One manifest per part, in their order.
-    folder = "results/data/few/splits"
-    assert selected.inputs["manifests"] == [f"{folder}/one.parquet", f"{folder}/two.parquet"]
+    assert student.made_from["dataset"] == ["few"]
+    assert data.select_source(plan, source).made_from["splits"] == [
+        "few/splits/one",
+        "few/splits/two",
+    ]

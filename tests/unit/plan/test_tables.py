@@ -50,11 +50,11 @@ def test_few_labels_are_drawn_several_times_and_all_labels_once(rows_of):
 
 def test_figures_show_the_network_behind_a_row(rows_of, make_plan):
     rows = {row["name"]: row["runs"][0] for row in rows_of("smoke", "mosi_figure7")}
-    shown = "smoke_mosi_figure7", "unmasked", "demo_smoke.split1", "0"
+    shown = "smoke_mosi_figure7", "unmasked", "demo_smoke.split1", 0
 
     for job in (draw_clusters(make_plan(), *shown, "5"), draw_pretext(make_plan(), *shown)):
-        assert job.inputs["model"] == rows["unmasked"]["initial"]
-        assert job.inputs["model"] != rows["random"]["initial"]
+        assert job.made_from["model"] == rows["unmasked"]["initial"]
+        assert job.made_from["model"] != rows["random"]["initial"]
     with pytest.raises(ConfigError, match="smoke_mosi_figure7, row"):
         draw_clusters(make_plan(), "smoke_mosi_figure7", "unknown", *shown[2:], "5")
     with pytest.raises(ConfigError, match="expected a preset or a table"):
@@ -74,6 +74,6 @@ def test_a_rows_change_of_detection_is_made_and_of_labels_is_not(rows_of):
         "action_smoke", "modist_table5", lambda text: f"{text.partition('rows:')[0]}rows:\n{own}"
     )
 
-    targets = [row["retrievals"][0].split("/")[2] for row in rows]
-    assert targets[0] == targets[2] == "action_smoke" != targets[1]
+    addresses = [row["retrievals"][0].split("/")[2] for row in rows]
+    assert addresses[0] == addresses[2] != addresses[1]
     assert [row["max_labels_per_frame"] for row in rows].count(1) == 1

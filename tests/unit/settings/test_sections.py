@@ -5,7 +5,7 @@ import pytest
 
 from pipelines.io.errors import ConfigError
 from pipelines.settings.load import read_settings
-from pipelines.settings.sections import Section, Where, as_given, merged, nested, pick
+from pipelines.settings.sections import Section, as_given, merged, nested
 
 PRESET = {"clips": {"num_frames": 8, "sizes": [1, 2]}, "flow": {"source": "raft"}, "raft": {"n": 3}}
 
@@ -17,14 +17,6 @@ def test_the_upper_one_wins_key_by_key_and_lists_are_replaced():
     assert found["clips"] == {"num_frames": 8, "sizes": [3]}
     assert (found["flow"], found["new"], found["raft"]) == ("none", {"a": 1}, {"n": 3})
     assert before == PRESET
-
-
-def test_picked_sections_hold_under_their_condition_alone():
-    raft = Where("raft", "flow.source", "raft")
-
-    assert pick(PRESET, ("flow", raft)) == {"flow": {"source": "raft"}, "raft": {"n": 3}}
-    assert pick(PRESET, ("flow", Where("raft", "flow.source", "tvl1"))) == pick(PRESET, ("flow",))
-    assert pick(PRESET, ("flow", "missing")) is None
 
 
 def test_commands_are_given_clips_without_the_size_of_their_frames():

@@ -5,5 +5,6 @@ resources: {gpu: 8}
 cores: all
 rerun-incomplete: true
 keep-going: true
+rerun-triggers: [mtime, params, input, software-env]
 show-failed-logs: true
 max-checksum-file-size: 10MB

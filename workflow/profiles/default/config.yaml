@@ -1,13 +1,16 @@
-# Found by itself. Machine habits only; nothing here changes a result.
+# Snakemake finds this profile by itself. Nothing here changes a result.
 cores: all
 rerun-incomplete: true
 keep-going: true
-# The other one starts a program each time that a job ends.
+# Without `code`: a command says by its version when its results change.
+rerun-triggers: [mtime, params, input, software-env]
+# The default scheduler starts a program each time that a job ends.
 scheduler: greedy
 show-failed-logs: true
 max-checksum-file-size: 10MB
-# Snakemake reads UTF-8 alone, and names no file that it can't read. So UTF-16 is decoded for it, and
-# other files are empty here: rules/common.smk says what is wrong with them.
+# Snakemake reads --configfile before any rule, only as UTF-8, and names no file that it can't read.
+# Without this replacement, settings saved by Windows (UTF-16) and YAML with a slip would end in a
+# traceback. Unreadable files count as empty here; rules/common.smk then says what is wrong.
 __use_yte__: true
 __definitions__:
   - |

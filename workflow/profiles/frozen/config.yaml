@@ -1,6 +1,6 @@
 # snakemake --workflow-profile workflow/profiles/frozen results/ucf101_table5.csv
-# For the runs behind a paper: edits of code and of values make nothing anew; only what is missing,
-# or older than what it is made from, is made. What is stale is listed instead:
+# For the runs behind a paper. Stages keep their last addresses whatever you edit, and a job runs
+# only if its output is missing or older than its inputs. This lists what is out of date:
 #     python -m pipelines.plan.list_stale results/ucf101_table5.csv
 rerun-triggers: [mtime, input]
 rerun-incomplete: true

@@ -8,6 +8,7 @@ jobs: 200
 retries: 2
 rerun-incomplete: true
 keep-going: true
+rerun-triggers: [mtime, params, input, software-env]
 show-failed-logs: true
 max-checksum-file-size: 10MB
 latency-wait: 60

@@ -1,0 +1,72 @@
+"""Command: train and test all small classifiers of a small dataset in one process.
+
+Each run takes less time than starting Python does. It writes the same files as a job of
+`classify_videos`, and the list of these files is written last.
+"""
+
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from pipelines.classifiers import classify_videos, compare_motion
+from pipelines.data import report_overlap, select_source
+from pipelines.io.atomic import write_text
+from pipelines.io.command import Arguments, Files, Output, filled, run
+from pipelines.io.progress import Progress
+from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+
+
+class Run(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    settings: dict[str, Any]  # of `ClassifyVideos`
+    out: str  # its predictions
+    sees_looks: bool
+    source: tuple[select_source.PartConfig, ...] = ()  # to learn from without labels
+
+
+class LearnClassifiers(Arguments, kw_only=True):
+    runs: tuple[Run, ...]
+    overlap_settings: dict[str, Any]  # of `ReportOverlap`
+    manifest: Path
+    source_manifests: Files  # one for each entry of the target's source
+    features: Files
+    source_features: Files = ()
+    looks: Files = ()
+    looks_encoder: Path | None = None
+    out: Output
+    overlap: Output
+
+
+def main(args: LearnClassifiers) -> None:
+    manifests = {"target": args.manifest, "sources": args.source_manifests, "out": args.overlap}
+    report_overlap.main(filled(report_overlap.ReportOverlap, args.overlap_settings | manifests))
+    source, matches = (args.out.with_name(name) for name in (".source.parquet", ".matches.h5"))
+
+    @cache
+    def compared_motion() -> Path:
+        everything = tuple(dict.fromkeys([*args.features, *args.source_features]))
+        compare_motion.main(compare_motion.CompareMotion(everything, matches))
+        return matches
+
+    with Progress("learn", len(args.runs), "classifiers") as progress:
+        for planned in args.runs:
+            files: dict[str, Any] = {"manifest": args.manifest, "features": args.features}
+            files |= {"out": planned.out, "model": Path(planned.out).with_suffix(".safetensors")}
+            if planned.source:
+                parts = select_source.SelectSource(args.source_manifests, planned.source, source)
+                select_source.main(parts)
+                files |= {"source": source, "source_features": args.source_features}
+                if planned.settings["motion_height"] != RELEASED_MOTION_HEIGHT:
+                    files["matches"] = compared_motion()
+            if planned.sees_looks:
+                files |= {"looks": args.looks, "looks_encoder": args.looks_encoder}
+            classify_videos.main(filled(classify_videos.ClassifyVideos, planned.settings | files))
+            progress.advance()
+    source.unlink(missing_ok=True)
+    matches.unlink(missing_ok=True)
+    write_text(args.out, "".join(f"{planned.out}\n" for planned in args.runs))
+
+
+if __name__ == "__main__":
+    run(main, LearnClassifiers)

@@ -1,0 +1,254 @@
+"""Takes over the results of versions 0.1 and 0.2, so that an upgrade repeats nothing.
+
+These versions named folders after presets and targets, and kept a record of each output in
+`.provenance/` beside it. The record has a digest of all arguments of the job. Where the present
+settings give the same digest, a stage's files move to their address and leave links behind, and
+any other job gets a settings file that is as old as its outputs.
+"""
+
+import itertools
+import json
+import logging
+import os
+import re
+import shutil
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+
+from snakemake.exceptions import IncompleteCheckpointException
+
+from pipelines.io.atomic import digest_of, write_text
+from pipelines.plan.links import documented, link
+from pipelines.plan.plan import Plan
+from pipelines.plan.rules import Job, Snakemake, is_stored
+from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable
+from pipelines.settings.sections import Section, canonical
+
+log = logging.getLogger(__name__)
+
+# This file maps addresses to the names that their folders had.
+FORMER_NAMES = SETTINGS_FOLDER / "legacy_names.json"
+# These rules have more arguments than they had.
+ADDED = {"learn_events": ["encoder"], "assign_pseudolabels": ["kmeans", "seed"]}
+
+
+def record_path(output: str) -> Path:
+    return Path(output).parent / ".provenance" / f"{Path(output).name}.json"
+
+
+def adopt(plan: Plan, files: Iterable[str]) -> None:
+    """Take over what some files are made from, if an earlier version has left anything."""
+    if not any(Path("results").rglob(".provenance/*.json")):
+        return
+    if not FORMER_NAMES.exists():
+        # Snakemake's own records would compare former rules with today's.
+        shutil.rmtree(".snakemake/metadata", ignore_errors=True)
+        write_text(FORMER_NAMES, "{}")
+    adoption, rules = Adoption(plan), plan.rules
+    was_dry, rules.is_dry, rules.waits_for_comparisons = rules.is_dry, True, False
+    for path in files:
+        adoption.is_current(rules.resolved(path) or path)
+    rules.is_dry, rules.waits_for_comparisons = was_dry, True
+    rules.forget_jobs()
+    if adoption.left_behind:
+        log.warning(
+            f"An earlier version has trained {len(adoption.left_behind)} of the networks with "
+            f"other settings, so they are trained again. First: {adoption.left_behind[0]}. To keep "
+            "them, stop now (Ctrl-C) and go back to those settings"
+        )
+
+
+def record_adopted(workflow: Snakemake) -> None:
+    """After a run, give Snakemake records of adopted files: it needs them to compare checksums."""
+    for job in workflow.dag.jobs if FORMER_NAMES.exists() else ():
+        if not workflow.persistence.has_metadata(job) and all(map(os.path.exists, job.output)):
+            workflow.async_run(workflow.persistence.finished(job))
+
+
+class Adoption:
+    def __init__(self, plan: Plan) -> None:
+        self._plan, self._rules = plan, plan.rules
+        self._names: dict[str, str] = json.loads(FORMER_NAMES.read_bytes())
+        self._times: dict[str, int] = {}  # of files whose time was changed here
+        self.left_behind: list[str] = []
+
+    def is_current(self, path: str) -> bool:
+        """Adopt a file and its inputs; False if it will have to be made again."""
+        job = self._rules.job_of(path)
+        if job and job.name == "link_result":
+            return True  # This is the former path of an input that has an address now.
+        try:
+            return job is None or self._adopt(job)
+        except IncompleteCheckpointException as error:
+            # The former run was stopped before its comparison of methods.
+            self.is_current(str(error.targetfile))
+            return False
+
+    @cache
+    def _adopt(self, job: Job) -> bool:
+        address, settings = job.wildcards.get("stage"), None
+        if not address and job.function:
+            settings = self._rules.settings_path(job.function, job.wildcards)
+            if is_stored(settings, job.stage):
+                return True
+        are_current = all([self.is_current(str(path)) for path in job.inputs])  # noqa: C419
+        if job.name == "learn_classifiers":
+            return self._adopt_classifiers(job) and are_current
+        outputs = [*map(str, job.outputs)]
+        is_made = any(map(os.path.exists, outputs))
+        if settings and settings.exists():
+            return False
+        record = None if address and is_made else self._matching_record(job)
+        if record and address:
+            self._move(job)
+        if settings and (record or not is_made):
+            # A missing file is made only if it is needed, so its settings must not look new.
+            write_text(settings, job.stage.text())
+            os.utime(settings, ns=(1, 1))
+        if not record:
+            return are_current and (is_made if address else not is_made)
+        are_current &= all([self.is_current(path) for path in record["input"]])  # noqa: C419
+        are_current = are_current and self._is_newer_than_inputs(outputs, record)
+        if are_current:
+            self._keep_newer(outputs, job.inputs)
+        for output in outputs:
+            record_path(self._former(output)).unlink(missing_ok=True)
+            with suppress(OSError):
+                record_path(self._former(output)).parent.rmdir()
+        return are_current
+
+    def _former(self, text: str) -> str:
+        return _renamed(text, self._names)
+
+    def _matching_record(self, job: Job) -> Section | None:
+        """The record of a former job with the same arguments, in a folder of any name."""
+        address, last = job.wildcards.get("stage", ""), str(job.outputs[-1])
+        candidates = [record_path(last)]
+        if address:
+            candidates = sorted(Path().glob(str(record_path(last.replace(address, "*")))))
+        for path in candidates:
+            with suppress(OSError, ValueError):
+                record = json.loads(path.read_bytes())
+                output = path.parent.parent / path.stem
+                # Inputs may have been deleted with their records, to save space.
+                lost = [name for name in record["input"] if not Path(name).parent.exists()]
+                names = _names_in([last], [str(output)]) | _names_in(job.inputs, lost)
+                if not output.is_symlink() and self._has_same_arguments(job, record, names):
+                    self._names |= names
+                    return record
+        if address and "history" in job.outputs.keys():  # noqa: SIM118 - it is a list
+            paths = documented(self._plan.stages, address, Path(job.outputs.out))
+            self.left_behind += [str(p) for p in paths if p.exists() and not p.is_symlink()]
+        return None
+
+    def _has_same_arguments(self, job: Job, record: Section, names: dict[str, str]) -> bool:
+        given = set(re.findall(r"{input\.(\w+)", job.rule.shellcmd)) - {"settings"}
+        arguments = {name: files for name, files in job.inputs.items() if files and name in given}
+        arguments |= job.stage.settings | dict(job.outputs.items())
+        if "{params.root" in job.rule.shellcmd and "stored_tracks" not in arguments:
+            arguments["root"] = ""
+        _as_before(self._plan, job, arguments)
+        text = canonical([comparable(arguments), job.stage.made_from.get("content")])
+        digest = digest_of(_renamed(text, self._names | names).encode())[:16]
+        params = [value.strip("'") for value in record["params"]]
+        # Version 0.1 recorded a digest of the code, and all its commands had version 1.
+        version = next((value.split()[1] for value in params if " " in value), "1")
+        command = job.rule.params.get("version") or job.stage.version
+        return f"scratch/jobs/{digest}.json" in params and command.split()[1] == version
+
+    def _move(self, job: Job) -> None:
+        write_text(FORMER_NAMES, json.dumps(self._names))
+        self._plan.stages.save(job.wildcards["stage"])
+        for output in map(str, job.outputs):
+            former = Path(self._former(output))
+            if former.exists():
+                Path(output).parent.mkdir(parents=True, exist_ok=True)
+                former.rename(output)
+                with suppress(OSError):
+                    link(former, Path(output))
+
+    def _adopt_classifiers(self, job: Job) -> bool:
+        """The runs of small classifiers were jobs of their own."""
+        if Path(job.outputs.out).exists():
+            return True
+        runs = [run["out"] for run in job.stage.settings["runs"]]
+        (target, *_) = self._plan.stages.names[job.wildcards["stage"]]
+        overlap = f"results/data/overlap/{target}.parquet"
+        # Only the best method has learned from all labels.
+        are_current = {path: self.is_current(path) for path in [*runs, overlap]}
+        tested = [run["out"] for run in job.stage.settings["runs"] if not _is_final(run)]
+        if not all(are_current[path] and Path(path).exists() for path in [*tested, overlap]):
+            return False
+        self._plan.stages.save(job.wildcards["stage"])
+        shutil.copy2(overlap, job.outputs.overlap)
+        write_text(Path(job.outputs.out), "\n".join(filter(os.path.exists, runs)) + "\n")
+        for output in job.outputs:
+            os.utime(output, ns=(1, 1))
+        self._keep_newer([*map(str, job.outputs)], [*job.inputs, *tested])
+        return True
+
+    def _is_newer_than_inputs(self, outputs: list[str], record: Section) -> bool:
+        """As Snakemake has judged it: a newer input with the recorded checksum is not new."""
+        oldest = min(Path(path).stat().st_mtime_ns for path in outputs if Path(path).exists())
+        for name in record["input"]:
+            path = Path(name)
+            if (
+                path.exists()
+                and self._times.get(str(path.resolve()), path.stat().st_mtime_ns) > oldest
+            ):
+                checksum = (record.get("input_checksums") or {}).get(name)
+                if not checksum or checksum != f"sha256:{digest_of(path.read_bytes())}":
+                    return False
+        return True
+
+    def _keep_newer(self, outputs: list[str], inputs: Iterable[str]) -> None:
+        """Without records, Snakemake compares only the times of files."""
+        paths = [Path(path) for path in inputs if path.startswith("results/")]
+        newest = max((path.stat().st_mtime_ns for path in paths if path.exists()), default=0)
+        for path in map(Path, outputs):
+            if path.exists() and path.stat().st_mtime_ns < newest:
+                self._times[str(path.resolve())] = path.stat().st_mtime_ns
+                os.utime(path, ns=(newest, newest))
+
+
+def _is_final(run: Section) -> bool:
+    return bool(run["settings"]["labels"]["test_clips"])
+
+
+def _renamed(text: str, names: dict[str, str]) -> str:
+    return ADDRESS.sub(lambda match: names.get(match[0], match[0]), text)
+
+
+def _names_in(paths: Iterable[str], former_paths: list[str]) -> dict[str, str]:
+    """The names that stand in former paths where today's have their addresses."""
+    names = {}
+    for path, former in itertools.product(paths, former_paths):
+        before, address, _ = path.partition("".join(ADDRESS.findall(path)[:1]) or "\0")
+        name = former.removeprefix(before).partition("/")[0]
+        if address and path.replace(address, name) == former:
+            names[address] = name
+    return names
+
+
+def _as_before(plan: Plan, job: Job, arguments: Section) -> None:
+    """Undo the changes of commands' arguments since version 0.2."""
+    target = job.wildcards.get("target", "")
+    for name in ("index", "watched_index"):
+        if isinstance(arguments.get(name), str):
+            arguments[name] = [arguments[name]]
+    for name in ADDED.get(job.name, ()):
+        arguments.pop(name, None)
+    if job.name == "compare_methods":
+        folder = f"results/data/{plan.dataset(target)}/splits"
+        arguments["videos"] = [f"{folder}/{split}.parquet" for split in plan.splits(target)]
+    elif job.name == "build_page" and "overlap" in arguments:
+        arguments["overlap"] = f"results/data/overlap/{target}.parquet"
+    elif job.name == "predict_videos":
+        arguments.setdefault("features", [])
+    elif job.name == "learn_events":
+        folder, shards = f"results/recordings/{arguments['dataset']}", arguments["videos"]
+        arguments["features"] = [f"{folder}/{Path(path).stem}.h5" for path in shards]
+    elif job.name == "extract_edges" and "frames" in arguments:
+        del arguments["root"]

@@ -1,0 +1,68 @@
+"""Finished projects of versions 0.1 and 0.2 are taken over, as far as their settings still hold."""
+
+import tarfile
+
+import pytest
+import yaml
+
+from tests.workflow.workspace import REPOSITORY, Workspace
+
+TABLE = "results/smoke_table5.csv"
+MODEL = "results/evaluation/smoke/mers/split1/seed0/model.pt"
+OTHER_RATE = {"presets": {"smoke": {"evaluation": {"methods": {"mers": {"dropout": 0.123}}}}}}
+
+
+@pytest.fixture
+def project(tmp_path, shared_data):
+    """Function that unpacks the finished project of a release."""
+
+    def unpacked(commit):
+        archive = shared_data.parent / f"released/{commit}.tar.xz"
+        if not archive.exists():
+            pytest.skip(f"no finished project at {archive}")
+        with tarfile.open(archive) as files:
+            files.extractall(tmp_path, filter="data")
+        return Workspace(tmp_path, REPOSITORY, yaml.safe_load((tmp_path / "mine.yaml").read_text()))
+
+    return unpacked
+
+
+def test_a_training_with_other_settings_is_named_and_kept_until_they_come_back(project):
+    work = project("f3d9ed1")
+    weights = (work.folder / MODEL).read_bytes()
+
+    answer = work.snakemake(TABLE, "-n", overlay=OTHER_RATE)
+
+    assert f"trained again. First: {MODEL}" in answer.stdout
+    assert work.counts(TABLE, overlay=OTHER_RATE) == {
+        "finetune": 1,
+        "test_model": 1,
+        "build_table5": 1,
+    }
+    assert work.plan(TABLE) == []
+    assert (work.folder / MODEL).is_symlink()
+    assert (work.folder / MODEL).read_bytes() == weights
+
+
+def test_frames_that_were_deleted_to_save_space_cost_no_training(project):
+    work = project("f3d9ed1")
+    for shard in work.folder.glob("results/frames/smoke/demo_smoke/*.h5"):
+        shard.unlink()
+
+    assert work.plan(TABLE) == []
+
+
+@pytest.mark.parametrize("is_adopted_first", [False, True])
+def test_a_label_that_was_changed_is_learned(project, is_adopted_first):
+    work = project("2ea819a")
+    if is_adopted_first:
+        work.make("results/mine.html")
+    table = work.folder / "clips/annotations.csv"
+    header, first, *rows = (line.split(",") for line in table.read_text().splitlines())
+    first[1] = next(row[1] for row in rows if row[1] != first[1])
+    table.write_text("\n".join(map(",".join, [header, first, *rows])))
+
+    counts = work.counts("results/mine.html")
+
+    assert {"learn_classifiers", "export_model", "build_page"} <= counts.keys()
+    assert not {"probe_videos", "describe_motion", "describe_looks"} & counts.keys()

@@ -4,7 +4,7 @@ T frames, P places in time and picture, D numbers for each place.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -89,11 +89,18 @@ class Looks:
 
 def _pooled(patches: FloatArray) -> FloatArray:
     """Means (P, D) of the patches (H, W, D) in each part of a picture; parts may share patches."""
-    for axis, num in enumerate(GRID):
-        size = patches.shape[axis]
-        parts = [range(n * size // num, -(-(n + 1) * size // num)) for n in range(num)]
-        patches = np.stack([patches.take(part, axis).mean(axis) for part in parts], axis)
-    return patches.reshape(-1, patches.shape[-1])
+    down, right = map(_part_means, patches.shape[:2], GRID)
+    return np.asarray(right @ np.tensordot(down, patches, 1)).reshape(-1, patches.shape[-1])
+
+
+@cache
+def _part_means(size: int, num: int) -> FloatArray:
+    """The matrix (num, size) that averages a row of patches in so many parts."""
+    weights = np.zeros((num, size), np.float32)
+    for part, row in enumerate(weights):
+        start, end = part * size // num, -(-(part + 1) * size // num)
+        row[start:end] = 1 / (end - start)
+    return weights
 
 
 def open_frames(path: Path, part_seconds: float | None = None) -> VideoReader:

@@ -41,6 +41,8 @@ MOTION_MOVED = 1
 MIXTURE_REACH = 0.4
 # These beginnings and ends, as shares of the time, are tried for a better match.
 CUTS = ((0.0, 1.0), (0.1, 1.0), (0.0, 0.9), (-0.08, 1.08))
+# A cell is blurred with its neighbours at these distances, which have these weights.
+BLUR = ((-1, 0.25), (0, 0.5), (1, 0.25))
 # Volumes are compared in so many parts of time.
 NUM_PARTS = 8
 # Empty cells pad the picture, so that nothing leaves it on one side and comes in on the other.
@@ -161,12 +163,11 @@ def mixture(volumes: Sequence[FloatArray]) -> FloatArray:
 
 def in_parts(volumes: FloatArray, cuts: Sequence[tuple[float, float]] = CUTS[:1]) -> FloatArray:
     """Eight parts of time, a little blurred over the picture, (cuts, V, 8, 12, 16, 16)."""
-    blurred = volumes
-    for axis in (2, 3):
-        wide = np.pad(blurred, [(int(number == axis),) * 2 for number in range(5)])
-        size = volumes.shape[axis]
-        before, after = (np.take(wide, range(start, start + size), axis) for start in (0, 2))
-        blurred = np.asarray((before + 2 * blurred + after) / 4, np.float32)
+    down, right = (
+        sum(share * np.eye(size, k=k, dtype=np.float32) for k, share in BLUR)
+        for size in volumes.shape[2:4]
+    )
+    blurred = right @ (down @ volumes.reshape(*volumes.shape[:3], -1)).reshape(volumes.shape)
     times, weights = np.arange(NUM_TIMES), []
     for start, end in cuts:
         places = np.linspace(start, end, NUM_TIMES) * (NUM_TIMES - 1)

@@ -13,6 +13,8 @@ motion make results/demo.html                            any other result of the
 """
 
 import argparse
+import atexit
+import gc
 import io
 import logging
 import os
@@ -158,10 +160,27 @@ def _add_videos(parser: argparse.ArgumentParser) -> None:
 def main(args: argparse.Namespace) -> None:
     # Check the paths first: importing PyTorch takes seconds.
     if "model" in args:
+        _check_order(args)
         workflow.check_model(Path(args.model))
+        # Videos get a thread each. Those of OpenBLAS would only wait, and they do that busily.
+        os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     if "videos" in args:
         args.videos = video_paths(args.videos)
     args.command(args)
+
+
+def _is_model(path: str) -> bool:
+    return (Path(path) / workflow.MODEL_CONFIG).is_file()
+
+
+def _check_order(args: argparse.Namespace) -> None:
+    """Refuse a model that stands among the videos."""
+    for video in args.videos:
+        if _is_model(video) and not _is_model(args.model):
+            raise ConfigError(
+                f"expected the model first and then the videos, found {args.model} before the "
+                f"model {video}; exchange them"
+            )
 
 
 def _predict(args: argparse.Namespace) -> None:
@@ -324,6 +343,9 @@ def _answer_line(result: "Prediction") -> str:
 
 
 def motion() -> None:
+    # Imports make many objects that stay, so looking for garbage often would only cost time.
+    gc.set_threshold(100_000)
+    atexit.register(gc.freeze)
     parser = build_parser()
     if sys.argv[1:] in ([], ["help"]):
         parser.print_help()

@@ -47,7 +47,7 @@ def measured_speed(model: Model) -> Speed:
     picture = cv2.resize(blobs, (320, 240))
     with tempfile.TemporaryDirectory() as folder:
         # The answer for the first, very short clip loads code and weights.
-        for num_frames in (4, max(2, round(length * FPS))):
+        for num_frames in (10, max(2, round(length * FPS))):
             path = Path(folder) / f"{num_frames}.avi"
             frames = [np.roll(picture, 2 * number, axis=1) for number in range(num_frames)]
             write_video(path, np.stack(frames), FPS, "")

@@ -5,6 +5,7 @@
 - `README.md`: the model card: what it was taught, how good it is, how to use it.
 """
 
+import hashlib
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -106,12 +107,13 @@ def _read(folder: Path) -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
             "make the folder again"
         ) from error
     try:
-        weights = (folder / WEIGHTS).read_bytes()
+        with (folder / WEIGHTS).open("rb") as file:
+            digest = hashlib.file_digest(file, "sha256").hexdigest()
     except FileNotFoundError as error:
         raise ContractError(f"{folder}: {WEIGHTS} is missing; copy the whole folder") from error
-    if digest_of(weights) != config.weights_sha256:
+    if digest != config.weights_sha256:
         raise ContractError(
             f"{folder / WEIGHTS} is damaged or belongs to another {CONFIG}; copy the whole folder "
             "or make it again"
         )
-    return config, safetensors.numpy.load(weights)
+    return config, safetensors.numpy.load_file(folder / WEIGHTS)

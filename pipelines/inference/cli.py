@@ -2,13 +2,13 @@
 
 motion train clips/                                      clips/wave/1.mp4, clips/point/2.mp4 ...
 motion predict results/mine_model new_clips/             what is seen in each video
-motion predict results/mine_model day.mp4 --every 1s     and when, in a long recording
+motion find results/mine_model day.mp4 -o events.csv     a long recording: events with start and end
+motion predict results/mine_model day.mp4 --every 1s     or the probabilities of every second
 motion embed results/mine_model clips/ -o clips.parquet  vectors that can be compared
 motion search results/mine_model query.mp4 --in clips.parquet
-motion export results/mine_model --format onnx           a network, for other programs
-motion find results/mine_model day.mp4 -o events.csv     what happens when
-motion label clips/                                      label clips in the browser
+motion label clips/ --unlabelled others/                 label clips in the browser
 motion label mine_labels.csv --into clips                take labels from a table
+motion export results/network_model --format onnx        for networks only, not the default model
 motion make results/demo.html                            any other result of the workflow
 """
 
@@ -251,7 +251,6 @@ def _search(args: argparse.Namespace) -> None:
 
 
 def _export(args: argparse.Namespace) -> None:
-    from pipelines.inference.export_onnx import export_onnx
     from pipelines.inference.model_folder import CONFIG, ONNX, joined, load_model, write_model
     from pipelines.inference.trained_run import model_card, read_run, test_score
 
@@ -260,7 +259,12 @@ def _export(args: argparse.Namespace) -> None:
             raise ConfigError("expected one model for an ONNX file; it cannot average several")
         model = Path(args.models[0])
         out = args.out or (model if model.is_dir() else model.parent) / ONNX
-        difference = export_onnx(load_model(args.models[0], "cpu"), out)
+        loaded = load_model(args.models[0], "cpu")
+        # Nobody should install PyTorch only to hear that the model is no network.
+        loaded.only_network()
+        from pipelines.inference.export_onnx import export_onnx
+
+        difference = export_onnx(loaded, out)
         print_line(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
         return
     if args.out is None:

@@ -15,7 +15,7 @@ from pipelines.evaluation.prediction_store import read_class_names, read_predict
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import listed
-from pipelines.settings.methods import FEATURE_ROWS
+from pipelines.settings.methods import FEATURE_ROWS, LEARN_UNLABELLED
 from pipelines.tables.compare_methods import Compared, MethodConfig, read_comparison
 from pipelines.tables.publication import leak_notes
 from pipelines.video.probed_files import Problem, read_problems
@@ -79,7 +79,7 @@ def main(args: BuildPage) -> None:
             **mistakes(found, clips),
             **alike(args, found, clips),
             **data(args, clips, [line for line in leaks if not line.startswith(WARNING)]),
-            "next": next_steps(args, classes[-1]),
+            "next": next_steps(args, chosen.method, classes[-1]),
             "shape": f"{clips.size[1]} / {clips.size[0]}",
             "motion": moving.result(),
         }
@@ -235,11 +235,14 @@ def motionless(problems: Sequence[Problem]) -> list[str]:
     return [f"Clips that methods which look at motion can't tell apart: {named}."]
 
 
-def next_steps(args: BuildPage, worst: findings.ClassResult) -> list[tuple[str, str]]:
+def next_steps(args: BuildPage, method: str, worst: findings.ClassResult) -> list[tuple[str, str]]:
     """What one can do with the result, and the command for it."""
     root = args.datasets[0].root
     again = run_again(args.config_files, args.target, root, args.target)
-    steps = [("Classify new clips.", f"motion predict results/{args.target}_model NEW_CLIPS/")]
+    classify = "Classify new clips."
+    if method in LEARN_UNLABELLED:
+        classify += " A clip that is unlike all labelled ones may get no class."
+    steps = [(classify, f"motion predict results/{args.target}_model NEW_CLIPS/")]
     if args.is_drawn:
         own = (
             "Try it with your own clips: put them into one folder per class, here clips/.",

@@ -121,6 +121,9 @@ def test_the_small_installation_trains_and_uses_a_model(wheel, motion, make_vide
     labelled = motion(core, "label", "labels.csv", "--into", "Clips 1")
     assert labelled.returncode == 0, labelled.stdout
 
+    exported = motion(core, "export", "results/clips_1_model", "--format", "onnx")
+    assert "one network" in exported.stdout
+
     write_model(study / "network", *build_parts(), "")
     refused = motion(core, "predict", "network", "Clips 1/test")
     assert refused.returncode == 1

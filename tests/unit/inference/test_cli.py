@@ -5,6 +5,7 @@ import pandas as pd
 import pytest
 
 from pipelines.inference import cli
+from pipelines.io.errors import ConfigError
 
 
 def test_help_needs_no_pytorch():
@@ -73,3 +74,10 @@ def test_a_wrong_option_shows_the_usage_of_its_command(capsys):
     said = capsys.readouterr().err
     assert "usage: motion train" in said
     assert "--nmae" in said
+
+
+def test_a_model_after_the_videos_is_named(folder, videos):
+    args = cli.build_parser().parse_args(["predict", str(videos / "0.avi"), str(folder)])
+
+    with pytest.raises(ConfigError, match="model first"):
+        cli.main(args)

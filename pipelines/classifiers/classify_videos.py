@@ -80,7 +80,7 @@ def main(args: ClassifyVideos) -> None:
         [*unlabelled.values()],
         np.stack([looks[key] for key in videos.train]) if looks else None,
         _read_matches(args.matches, [*videos.train, *unlabelled]) if args.matches else None,
-        # Release 0.1 compared short waves, too.
+        # Legacy (0.1): it compared short waves, too.
         has_short_waves=args.motion_height == RELEASED_MOTION_HEIGHT,
     )
     classifier = fit(args.method, training)

@@ -53,7 +53,7 @@ class TrainingVideos(NamedTuple):
     looks: NDArray[np.floating] | None = None  # The labelled videos have them, (V, P, D).
     # They cover the labelled videos, then the others, see `motion_match.Compared`.
     matches: FloatArray | None = None
-    has_short_waves: bool = False  # Release 0.1 compared them, see `motion_match`.
+    has_short_waves: bool = False  # Legacy (0.1): it compared them, see `motion_match`.
 
 
 class TrainedClassifier(Protocol):
@@ -162,7 +162,7 @@ def unit(vector: FloatArray) -> FloatArray:
 class SureOfMotionAlone:
     """A classifier of motion; where nothing moves, a class is as likely as it is frequent.
 
-    `class_shares` say how frequent; models of earlier versions have none.
+    `class_shares` say how frequent. Legacy (0.1): its models have none.
     """
 
     def __init__(self, inner: TrainedClassifier, class_shares: FloatArray | None) -> None:

@@ -19,17 +19,17 @@ from pipelines.settings.values import RELEASED_MOTION_HEIGHT
 
 
 class Run(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    settings: dict[str, Any]  # of `ClassifyVideos`
-    out: str  # its predictions
+    settings: dict[str, Any]  # They are those of `ClassifyVideos`.
+    out: str  # The predictions are written here.
     sees_looks: bool
-    source: tuple[select_source.PartConfig, ...] = ()  # to learn from without labels
+    source: tuple[select_source.PartConfig, ...] = ()  # These are learned from without labels.
 
 
 class LearnClassifiers(Arguments, kw_only=True):
     runs: tuple[Run, ...]
-    overlap_settings: dict[str, Any]  # of `ReportOverlap`
+    overlap_settings: dict[str, Any]  # They are those of `ReportOverlap`.
     manifest: Path
-    source_manifests: Files  # one for each entry of the target's source
+    source_manifests: Files  # Each entry of the target's source has one.
     features: Files
     source_features: Files = ()
     looks: Files = ()

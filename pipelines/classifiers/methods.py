@@ -105,7 +105,7 @@ def restore(method: str, arrays: Arrays, num_classes: int) -> TrainedClassifier:
     """Build the classifier of a row again from its arrays."""
     if method not in MOTION_CLASSIFIERS:
         return _probe(method).restore(arrays, num_classes)
-    # Models of earlier versions have none.
+    # Legacy (0.1): its models have none.
     shares = arrays.get("class_shares")
     return SureOfMotionAlone(
         MOTION_CLASSIFIERS[method].restore(arrays, num_classes),

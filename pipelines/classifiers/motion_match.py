@@ -67,7 +67,7 @@ def references_of(
 ) -> References:
     """Videos to compare with, by `in_parts` without cuts, (N, 8, 12, 16, 16), and `mixture`.
 
-    Models of release f3d9ed1 have learned from short waves, too.
+    Legacy (0.1): its models have learned from short waves, too.
     """
     spectra = _spectra(parts, has_short_waves)
     waves = [np.concatenate([spectrum.real, spectrum.imag], axis=1) for spectrum in spectra]

@@ -46,7 +46,7 @@ RIDGES = (0.01, 0.05, 0.2)
 NUM_FOLDS = 5
 # Scores are multiplied by one of these before their softmax: the larger, the surer.
 SHARPNESS = (1.0, 2.0, 3.0, 5.0, 8.0, 12.0, 20.0)
-# This one is used where no video can be held out, and in models of earlier versions.
+# This one is used where no video can be held out, and in legacy (0.1) models.
 USUAL_SHARPNESS = 5.0
 # Videos without a label are given classes and learned from so many times.
 NUM_ROUNDS = 3
@@ -130,7 +130,7 @@ class SimilarityClassifier:
     is_mirrored: bool
     sharpness: float
     has_short_waves: bool = False
-    # Models of earlier versions have none of the following.
+    # Legacy (0.1, 0.2): their models have none of the following.
     supervised: Regression | None = None  # It judges familiarity.
     threshold: float | None = None  # It is the `least_familiarity` of this classifier alone.
     # The last references have no label. They would confirm the class that was guessed for them, so
@@ -215,7 +215,7 @@ class SimilarityClassifier:
             similarities([view], references, self.is_mirrored)
             for view, references in zip(views, self._references, strict=False)
         ]
-        # Models of earlier versions have no weights for mixtures.
+        # Legacy (0.1): its models have no weights for mixtures.
         kernels = _kernel(np.concatenate(similar))[: len(self.weights)]
         scores, parts = _scores(kernels, self.weights), in_parts(views[:1])[0, 0]
         if self.unlabelled_scores is not None:
@@ -251,7 +251,7 @@ class SimilarityClassifier:
     def restore(
         cls, arrays: Mapping[str, NDArray[Any]], num_classes: int
     ) -> "SimilarityClassifier":
-        # Models of earlier versions have the whole picture alone.
+        # Legacy (0.1): its models have the whole picture alone.
         volumes = arrays["known"].reshape(len(arrays["known"]), -1, NUM_PARTS, *SHAPE[1:])
         mixtures = np.asarray(arrays.get("mixture", np.zeros((len(volumes), 4))), np.float32)
         supervised = below("supervised.", arrays)

@@ -13,8 +13,6 @@ motion make results/demo.html                            any other result of the
 """
 
 import argparse
-import atexit
-import gc
 import io
 import logging
 import os
@@ -30,6 +28,7 @@ from pipelines.inference import own_clips, recording_commands, workflow
 from pipelines.inference.command_line import output_file, print_line, seconds, video_paths
 from pipelines.io.atomic import explained_full_disk
 from pipelines.io.errors import ConfigError, PipelineError
+from pipelines.io.exiting import exit_quickly
 
 # PyTorch is imported by the commands that need it: `motion --help` answers at once.
 if TYPE_CHECKING:
@@ -347,9 +346,7 @@ def _answer_line(result: "Prediction") -> str:
 
 
 def motion() -> None:
-    # Imports make many objects that stay, so looking for garbage often would only cost time.
-    gc.set_threshold(100_000)
-    atexit.register(gc.freeze)
+    exit_quickly()
     parser = build_parser()
     if sys.argv[1:] in ([], ["help"]):
         parser.print_help()

@@ -225,7 +225,7 @@ def _network(
     return NetworkConfig(
         backbone=model.meta.backbone,
         architecture=architecture(model.meta.backbone),
-        # Of earlier versions the section alone.
+        # Legacy (0.1): the stamp holds the section alone.
         frames=msgspec.convert(decoded.get("frames", decoded), FramesConfig),
         clips=msgspec.convert(config["clips"], ClipConfig),
         # Random clips would depend on a video's name in its dataset.

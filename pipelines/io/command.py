@@ -17,6 +17,7 @@ import msgspec
 
 from pipelines.io.atomic import explained_full_disk
 from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, PipelineError
+from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import git_revision, library_versions, module_of, results_version
 
 # What commands tell of their work.
@@ -160,6 +161,7 @@ def run(main: Callable[[Any], None], takes: type[Arguments] | argparse.ArgumentP
     A `PipelineError` becomes one readable line and exit code 1. Anything else is a bug and
     keeps its traceback.
     """
+    exit_quickly()
     if opencv := sys.modules.get("cv2"):
         # The pipeline runs several processes instead.
         opencv.setNumThreads(1)

@@ -37,7 +37,7 @@ def seen(tmp_path_factory, make_video):
 def test_methods_share_what_the_encoder_has_seen(seen):
     assert sorted(pd.read_csv(seen.folder / "results/mine.csv")["method"]) == sorted(METHODS)
     assert len([*seen.folder.glob("results/looks/*/labelled/mine/*.h5")]) == 1
-    assert len([*seen.folder.glob("results/matches/*.h5")]) == 1
+    assert len([*seen.folder.glob("scratch/matches/*/*.npz")]) == 1
     assert seen.plan("results/mine.html") == []
 
 

@@ -18,6 +18,7 @@ from pipelines.classifiers.motion_grid import (
     EDGES,
     MOTION,
     NUM_COLUMNS,
+    NUM_DIRECTIONS,
     NUM_ROWS,
     NUM_TIMES,
     SHAPE,
@@ -155,9 +156,10 @@ def mixture(volumes: Sequence[FloatArray]) -> FloatArray:
     """
     mixtures = []
     for volume in volumes:
-        roots = np.sqrt(volume[..., MOTION])
-        turned = [(roots * np.roll(roots, turn, axis=-1)).sum() for turn in range(1, 5)]
-        mixtures.append(np.array(turned) / ((roots**2).sum() + 1e-6))
+        roots = np.sqrt(volume[..., MOTION]).reshape(-1, NUM_DIRECTIONS)
+        pairs = (roots.T @ roots).astype(np.float64)
+        turned = [np.trace(np.roll(pairs, turn, axis=1)) for turn in range(1, 5)]
+        mixtures.append(np.array(turned) / (np.trace(pairs) + 1e-6))
     return np.array(mixtures, np.float32)
 
 

@@ -57,16 +57,17 @@ MemberConfig = NetworkConfig | MotionConfig | EncoderConfig | EventsConfig | Loo
 
 
 class ModelConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """All that is needed to feed a model: its `config.json`."""
+    """A model's `config.json` holds all that is needed to feed it."""
 
-    classes: tuple[str, ...]  # names in the order of the probabilities
-    # Median length of the labelled clips: so much of a long recording is shown to the model at
+    classes: tuple[str, ...]  # Class names, in the order of the probabilities.
+    # Median length of the labelled clips, in seconds. The model sees so much of a long recording at
     # once.
     clip_seconds: float
-    members: tuple[MemberConfig, ...]  # whose probabilities are averaged
-    weights_sha256: str = ""  # checksum of `model.safetensors`
-    power: float = 1.0  # to which the mean is raised: more than 1 makes answers surer
-    # Below this a video is unlike anything that was learned, see `classifiers.familiarity`.
+    members: tuple[MemberConfig, ...]  # The classifiers whose probabilities are averaged.
+    weights_sha256: str = ""  # Checksum of `model.safetensors`.
+    power: float = 1.0  # The mean is raised to this power. More than 1 makes answers surer.
+    # A video that is less familiar than this gets no class, see `classifiers.familiarity`. With
+    # null every video gets one.
     least_familiarity: float | None = None
 
 

@@ -4,6 +4,7 @@ import json
 from collections.abc import Mapping, Sequence
 from itertools import count
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -15,21 +16,31 @@ from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.csv_rows import as_cell, write_csv_rows
 from pipelines.io.errors import ConfigError, ContractError, MachineError
 from pipelines.io.features_store import read_features
-from pipelines.io.parquet import read_stamp, read_table, schema, write_table
+from pipelines.io.parquet import read_stamp, read_table, schema_of, write_table
 from pipelines.io.progress import Progress
 from pipelines.video.probed_files import read_probed
 from pipelines.video.video_files import path_cell
 
 REMARK = "remark"
-RESULTS_SCHEMA = schema(
-    video_id=str,
-    video=str,
-    start=float,
-    end=float,
-    predicted=str,
-    probabilities=list[float],
-    embedding=list[float],
-)
+
+
+class ResultRow(NamedTuple):
+    """What a target's model sees in the videos of a dataset. `motion embed` writes the same table.
+
+    The stamp also has `classes`, a JSON list of the class names; `model`, the digest of the
+    weights, since embeddings of two models can't be compared; and `folder`, where paths begin.
+    """
+
+    video_id: str  # Id of the video, or its path if it belongs to no dataset.
+    video: str  # Path of the file, relative to the stamp's `folder`.
+    start: float  # Start of a part of a recording, in seconds; null for whole videos.
+    end: float  # End of that part, in seconds.
+    predicted: str  # The most probable class; empty for a video unlike all that was learned.
+    probabilities: list[float]  # Probability of each class; they sum to 1.
+    embedding: list[float]  # A vector of length 1. Similar videos have a large dot product.
+
+
+RESULTS_SCHEMA = schema_of(ResultRow)
 
 
 def write_results(
@@ -117,13 +128,22 @@ def _from_here(folder: Path, video: str) -> str:
     return str(path.relative_to(here) if path.is_relative_to(here) else path)
 
 
-def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
-    """Video, its class and a column per class; start and end for parts of recordings.
+class ClassRow(NamedTuple):
+    """Predictions for spreadsheets. `motion predict` writes the same table.
 
-    If some answers mean little, a remark stands at the end. An unfamiliar video has neither a class
-    nor a probability of it.
+    A column with the probability of each class follows. If some answers mean little, the last
+    column is `remark`.
     """
-    fixed = ["video", "start", "end", "predicted", "probability"]
+
+    video: str  # Path of the file.
+    start: float  # Start of a part of a recording, in seconds; whole videos lack this column.
+    end: float  # End of that part, in seconds; whole videos lack this column too.
+    predicted: str  # The most probable class; empty for a video unlike all that was learned.
+    probability: float  # Probability of that class; empty if there is none.
+
+
+def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
+    fixed = ClassRow._fields
     rows = [
         [
             *(row.video, row.start, row.end, row.answer),

@@ -27,19 +27,24 @@ class MethodConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Compared(msgspec.Struct, frozen=True):
-    """One method, a line of the table; shares are in percent."""
+    """A target's methods side by side, one row for each, the best on test clips first.
 
-    name: str
-    # Share of right predictions on test clips. Each clip counts once: what splits and seeds predict
-    # for it is averaged.
-    top1: float
-    low: float  # lower end of the 95 % interval, which follows from the clips and recordings
-    high: float
-    test_clips: int  # number of clips behind it
-    # The same on clips held out from training; None without such clips.
+    Each clip counts once: what splits and seeds predict for it is averaged.
+    """
+
+    name: str  # Name of the method for people.
+    top1: float  # Accuracy on test clips, in percent.
+    # Lower end of its 95 % interval (Wilson), which follows from the number of clips and from how
+    # alike the clips of one recording are.
+    low: float
+    high: float  # Upper end of the interval.
+    test_clips: int  # Number of test clips.
+    # Accuracy on clips held out from training, in percent; empty without such clips.
     validation_top1: float | None = None
+    # The file says "yes" for the first method of `compare`, unless another is clearly better on
+    # validation clips.
     chosen: bool = False
-    method: str = ""
+    method: str = ""  # The method's name in `compare` of the configuration.
 
 
 def method_name(method: str) -> str:

@@ -10,6 +10,22 @@ datasets:
     root: results/data/demo_smoke/videos
     num_shards: 2
     demo_videos: {num_train_per_class: 2, num_test_per_class: 1, num_unlabelled: 12, num_frames: 24}
+  demo_claims: # for the papers' claims: a fixed camera, one sprite, and looks that partly agree with its motion
+    adapter: demo
+    root: results/data/demo_claims/videos
+    num_shards: 2
+    demo_videos:
+      seed: 1
+      typical_looks: 0.6
+      num_train_per_class: 20
+      num_test_per_class: 50
+      num_unlabelled: 1300
+      num_frames: 20
+      fps: 12.5
+      height: 96
+      width: 96
+      difficulty:
+        {sprite_radius_px: [28, 32], active_fraction: [1, 1], num_distractors: [0, 0], pan_px_per_second: 0, shake_px: 0, zoom_per_second: 0, noise_levels: 2}
   action_demo: # generated, in the form of AVA's files
     adapter: ava_demo
     root: results/data/action_demo/videos
@@ -65,6 +81,7 @@ views:
 targets:
   demo: {preset: demo}
   demo_3seeds: {preset: demo, dataset: demo, seeds: [0, 1, 2]}
+  demo_claims: {preset: demo_claims, seeds: [0, 1, 2]}
   # Seconds per job; proves the plumbing, its numbers mean nothing.
   smoke: {preset: smoke, dataset: demo_smoke}
   ucf101:

@@ -40,8 +40,8 @@ from pipelines.settings.datasets import DemoConfig, Difficulty
 # What the frames of the demo videos look like.
 #
 # One textured sprite performs the video's motion anywhere in the picture. Smaller ones move
-# otherwise behind it, and the camera pans, zooms and shakes. What the sprites and the scene look
-# like says nothing about the motion.
+# otherwise behind it, and the camera pans, zooms and shakes. The scene says nothing about the
+# motion, and neither do the sprite's looks unless `typical_looks` is set.
 
 Frames = NDArray[np.uint8]
 # RGB in [0, 255], row index downward. A sprite is RGBA with colour already multiplied by alpha,
@@ -138,9 +138,13 @@ def _draw_sprites(motion: str, config: DemoConfig, rng: np.random.Generator) -> 
         radius = size * rng.uniform(*difficulty.sprite_radius_px)
         active = rng.uniform(*difficulty.active_fraction)
         room = np.maximum(np.array([config.width, config.height]) / 2 - radius, 0)
+        family = int(rng.integers(NUM_FAMILIES))
+        # At 0 no number is drawn, which would change everything that is drawn after it.
+        if name in ACTIONS and config.typical_looks and rng.random() < config.typical_looks:
+            family = ACTIONS.index(name)
         sprites.append(
             _Sprite(
-                image=draw_sprite(int(rng.integers(NUM_FAMILIES)), rng),
+                image=draw_sprite(family, rng),
                 trajectory=draw_trajectory(
                     name, radius, config.num_frames, config.fps, active, rng
                 ),
@@ -319,6 +323,8 @@ def video_digest(config: DemoConfig) -> str:
     settings = msgspec.to_builtins(config)
     content = {key: value for key, value in settings.items() if not key.startswith("num_")}
     content["num_frames"] = config.num_frames
+    if not config.typical_looks:  # Videos that were drawn without this setting stay valid.
+        del content["typical_looks"]
     text = msgspec.json.encode(content, order="sorted").decode() + results_version(MODULE)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from pipelines.data import generate_demo
-from pipelines.data.demo import PlannedVideo
+from pipelines.data.demo import ACTIONS, PlannedVideo
 from pipelines.data.generate_demo import render_video
 from pipelines.settings.datasets import DemoConfig, Difficulty
 from tests.commands import run_command
@@ -99,3 +99,19 @@ def test_same_video_same_pixels_and_other_seed_other_pixels():
     np.testing.assert_array_equal(first, render(video("spin"), 3, 32, 48, Difficulty()))
     other = render(video("spin", index=1), 3, 32, 48, Difficulty())
     assert np.abs(first.astype(int) - other).mean() > 3
+
+
+@pytest.mark.parametrize("share", [0.0, 0.6, 1.0])
+def test_a_share_of_the_sprites_has_the_looks_of_its_class(monkeypatch, share):
+    families, sprite = [], generate_demo.draw_sprite(0, np.random.default_rng(0))
+    monkeypatch.setattr(
+        generate_demo, "draw_sprite", lambda family, rng: families.append(family) or sprite
+    )
+    config = DemoConfig(num_frames=2, height=16, width=16, difficulty=CLEAN, typical_looks=share)
+    classes = np.arange(300) % len(ACTIONS)
+
+    for number, index in enumerate(classes):
+        render_video(PlannedVideo("v", ACTIONS[index], "", "train", (number,), (0,)), config)
+
+    # A tenth of the other sprites looks typical by chance.
+    assert np.mean(families == classes) == pytest.approx(share + (1 - share) / 10, abs=0.07)

@@ -1,4 +1,4 @@
-# Your own clips on a computer without a GPU: some hundred clips take about 20 minutes on 2 cores.
+# Your own clips on a computer without a GPU: the default needs less than a second for a short clip.
 # To compare others, name them in a target's `compare`: [motion_and_looks, motionfit, random].
 base: demo
 compare: [motion_and_looks, motion_histogram]

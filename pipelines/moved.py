@@ -1,4 +1,4 @@
-"""Modules that lie elsewhere than in release f3d9ed1, whose names users' programs may hold.
+"""Legacy (0.1): modules that have moved still import under their former names.
 
 >>> import pipelines.motion.edge_store  # is pipelines.flow.edge_store
 """
@@ -11,7 +11,7 @@ from importlib.abc import InspectLoader, MetaPathFinder
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from types import CodeType, ModuleType
 
-# Folders whose modules have kept their names.
+# These folders were renamed, and their modules kept their names.
 FOLDERS = {
     "descriptors": "classifiers",
     "detection": "action_boxes",
@@ -21,8 +21,7 @@ FOLDERS = {
     "motion": "flow",
     "page": "web_pages",
 }
-# Modules that have another name: the former one, and today's; several where what it held lies in
-# several modules.
+# This maps a module's former name to today's, or to several names if the module was split.
 MODULES = {
     "clustering.assignment_store": "clustering.cluster_vectors",
     "clustering.cluster_store": "clustering.fit_clusters",
@@ -78,18 +77,18 @@ MODULES = {
 
 
 def names_today(name: str) -> list[str]:
-    """Dotted names of all modules that hold what a module held."""
+    """Dotted names of the modules that now hold the contents of a former module."""
     package, _, rest = name.partition(".")
     folder, _, module = rest.partition(".")
     if package != "pipelines" or not module:
         return [name]
     usual = f"{FOLDERS.get(folder, folder)}.{module}"
-    found = MODULES.get(rest) or MODULES.get(usual, usual)
-    return [f"{package}.{today}" for today in found.split()]
+    modules = MODULES.get(rest) or MODULES.get(usual, usual)
+    return [f"{package}.{today}" for today in modules.split()]
 
 
 class MovedModules(MetaPathFinder):
-    """Finds a module under its name of release f3d9ed1: by `import` and by `python -m`."""
+    """Finds a module under its name in version 0.1, for `import` and for `python -m`."""
 
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
@@ -103,42 +102,42 @@ class MovedModules(MetaPathFinder):
             is_moved = folder in FOLDERS or folder == "objectives"
             return ModuleSpec(name, None, is_package=True) if is_moved else None
         today = names_today(name)
-        found = importlib.util.find_spec(today[0]) if today != [name] else None
-        return found and ModuleSpec(name, _Alias(today), origin=found.origin)
+        spec = importlib.util.find_spec(today[0]) if today != [name] else None
+        return spec and ModuleSpec(name, _Alias(today), origin=spec.origin)
 
 
 class _Alias(InspectLoader):
-    """Loads a module as another one, or as what several others define."""
+    """Loads a former module as today's, or as the union of several."""
 
     def __init__(self, names: list[str]) -> None:
-        self._name, *self._others = names
+        self._name, *self._more_names = names
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        """The module itself, so that its classes exist once."""
+        """Return today's module itself, so that its classes exist only once."""
         module = importlib.import_module(self._name)
-        if self._others:
-            parts = [vars(importlib.import_module(name)) for name in self._others]
-            known, module = vars(module), ModuleType(spec.name)
-            for part in (*parts, known):
+        if self._more_names:
+            parts = [vars(importlib.import_module(name)) for name in self._more_names]
+            main_part, module = vars(module), ModuleType(spec.name)
+            for part in (*parts, main_part):
                 vars(module).update({key: part[key] for key in part if not key.startswith("__")})
         self._spec = module.__spec__ or spec
         return module
 
     def exec_module(self, module: ModuleType) -> None:
-        """It has run already; give back what the import system has changed."""
+        """Restore the spec that the import system replaced; the module has already run."""
         module.__spec__ = self._spec
 
     def get_code(self, fullname: str) -> CodeType | None:
-        """For `python -m`."""
+        """Give `python -m` the code of today's module."""
         spec = importlib.util.find_spec(self._name)
         loader = spec and spec.loader
         return loader.get_code(self._name) if isinstance(loader, SourceFileLoader) else None
 
     def get_source(self, fullname: str) -> str | None:
-        """For tracebacks."""
+        """Tracebacks ask for this; an alias has no source."""
         return None
 
 
 def install() -> None:
-    """Let imports find moved modules, after all others."""
+    """Let imports find moved modules when every other finder has failed."""
     sys.meta_path.append(MovedModules())

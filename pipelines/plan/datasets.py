@@ -1,6 +1,6 @@
 """Videos, splits, shards and sources, as far as they are known before any job.
 
-A source is named in paths by its parts, ``kinetics400.all+ucf101.split1``; labels by dataset and
+Paths name a source by its parts, ``kinetics400.all+ucf101.split1``, and labels by their dataset and
 split, ``ucf101.split1``.
 """
 
@@ -35,41 +35,41 @@ log = logging.getLogger(__name__)
 
 _SHARD = re.compile(r"shard-\d{4}-of-(\d{4})\.\w+")
 
-# Some ten minutes of work each; few videos are divided so that several cores have work.
+# A shard is about ten minutes of work. Small datasets get smaller shards, to keep all cores busy.
 VIDEOS_PER_SHARD = 500
 VIDEOS_PER_SMALL_SHARD = 100
 NUM_CORES = 8
-# A dataset that was tried with a few videos first is divided anew once it is so many times larger.
+# A dataset that was tried with a few videos first is divided again when it grows by this factor.
 MAX_GROWTH = 4
 
 
 def choose_shard_count(dataset: str, num_videos: int, results: Path) -> int:
-    """The number of shards of a dataset that names none.
+    """The number of shards for a dataset without `num_shards`.
 
-    It follows from the number of videos and then stays, since another one makes everything anew.
+    It follows from the number of videos and then stays, since changing it repeats all jobs.
     """
     few = min(NUM_CORES, math.ceil(num_videos / VIDEOS_PER_SMALL_SHARD))
     wanted = max(1, few, math.ceil(num_videos / VIDEOS_PER_SHARD))
-    known = max(_present_counts(dataset, results), default=0)
-    return known if known and wanted <= MAX_GROWTH * known else wanted
+    present = max(_present_counts(dataset, results), default=0)
+    return present if present and wanted <= MAX_GROWTH * present else wanted
 
 
 def _present_counts(dataset: str, results: Path) -> set[int]:
-    """Numbers of shards in which a dataset was probed."""
+    """The shard counts of a dataset's probed files on disk."""
     paths = (results / "data" / dataset / "probed").glob("shard-*")
     matches = (_SHARD.fullmatch(path.name) for path in paths)
     return {int(match[1]) for match in matches if match}
 
 
 def check_shard_count(dataset: str, num_shards: int, results: Path) -> None:
-    """Explain a changed number of shards before it makes everything of a dataset anew."""
-    found = sorted(_present_counts(dataset, results))
-    # Where shards of the present number are there as well, the change was made on purpose.
-    if not found or num_shards in found:
+    """Refuse a changed number of shards, which would repeat all jobs of a dataset."""
+    counts = sorted(_present_counts(dataset, results))
+    # If shards with the new count exist too, the change was made on purpose.
+    if not counts or num_shards in counts:
         return
-    old = ", ".join(map(str, found))
+    old = ", ".join(map(str, counts))
     probed = results / "data" / dataset / "probed"
-    stale = sorted(results.rglob(f"{dataset}/shard-*-of-{found[-1]:04d}.h5"))
+    stale = sorted(results.rglob(f"{dataset}/shard-*-of-{counts[-1]:04d}.h5"))
     size = sum(path.stat().st_size for path in stale) / 1e9
     raise ConfigError(
         f"datasets.{dataset}.num_shards is {num_shards}, but {probed} holds shards of {old}. "
@@ -81,28 +81,28 @@ def check_shard_count(dataset: str, num_shards: int, results: Path) -> None:
 
 
 RESULTS = Path("results")
-# Annotation tables as a run that is only planned would write them.
+# A dry run writes annotation tables here and leaves the user's own alone.
 PLANNED_TABLES = Path("scratch/annotations")
-# Of videos without labels so many have their motion compared with that of the others.
+# At most this many unlabelled videos have their motion compared with the other videos.
 MAX_UNLABELLED = 200
-# File systems allow 255 letters, and something is added.
+# File systems allow names of 255 characters, and prefixes and suffixes need some of them.
 MAX_SOURCE_NAME = 200
 
 
 class PlannedLists(NamedTuple):
-    """Who is in a dataset, in files that jobs are given."""
+    """The files that tell jobs which videos a dataset has."""
 
-    files: list[str]  # path of each shard's list of files; it knows nothing of labels and splits
-    splits: dict[str, str]  # split -> path of the list of its videos
-    digest: str  # of all that annotations and folders say
-    roles: Counter[tuple[str, str]]  # number of videos by split and role
+    files: list[str]  # Each shard has a list of its files, without labels and splits.
+    splits: dict[str, str]  # This maps each split to the path of its list of videos.
+    digest: str  # It covers everything that annotations and folders say.
+    roles: Counter[tuple[str, str]]  # This counts the videos by split and role.
 
 
 class Datasets:
     """Datasets and sources of a configuration.
 
-    The main process, which plans the run, draws missing splits and says what it finds. The
-    processes of single jobs use what that one has written. If the run `is_planned_only`, the user's
+    The main process, which plans the run, draws missing splits and reports what it finds. The
+    processes of single jobs read what it has written. If the run `is_planned_only`, the user's
     tables stay as they are, and splits are drawn into copies.
     """
 
@@ -119,7 +119,7 @@ class Datasets:
 
     @cache
     def _with_splits(self, dataset: str) -> Section:
-        """What the configuration says, once the splits of the user's own clips are drawn."""
+        """The dataset's settings, after drawing any splits that the user's own clips lack."""
         entry = self._settings.datasets[dataset]
         if entry["adapter"] == "csv" and self._is_main_process:
             self.check(dataset)
@@ -152,38 +152,38 @@ class Datasets:
             raise ConfigError(f"{error}{self.unnamed_splits(dataset)}") from error
 
     def unnamed_splits(self, dataset: str) -> str:
-        """End of a message on an unknown split: columns that the configuration does not name."""
+        """A hint for an unknown split: the table's split columns that the configuration lacks."""
         columns = catalog.split_columns(dataset, self._with_splits(dataset))
-        others = ", ".join(sorted(set(columns) - set(self.splits(dataset))))
+        unnamed = ", ".join(sorted(set(columns) - set(self.splits(dataset))))
         where = f"which datasets.{dataset}.splits does not name"
-        return f"; its table has columns {others} as well, {where}" if others else ""
+        return f"; its table has columns {unnamed} as well, {where}" if unnamed else ""
 
     @cache
     def videos(self, dataset: str) -> Listing:
         entry = self._with_splits(dataset)
-        found = catalog.list_videos(dataset, entry)
+        listing = catalog.list_videos(dataset, entry)
         limit = self._settings.limits["max_skipped_fraction"]
         try:
-            check_skipped_share(found.problems, len(found.videos), limit=limit, least=1)
+            check_skipped_share(listing.problems, len(listing.videos), limit=limit, least=1)
         except PipelineError as error:
             raise type(error)(f"datasets.{dataset}: {error}") from error
-        unused = [problem for problem in found.problems if problem.kind == "unlisted"]
+        unused = [problem for problem in listing.problems if problem.kind == "unlisted"]
         if unused and entry["adapter"] == "csv" and self._is_main_process:
-            # Snakemake shows a message without its arguments.
+            # This is an f-string because Snakemake's logger ignores a message's arguments.
             log.info(
                 f"Dataset {dataset}: {len(unused)} of its videos have no row or no split in its "
                 f"table and are not used. First: {unused[0].video_id}. Where one clip is in two "
                 "classes, keep it in one. To use the others, add rows with their class, and "
                 "delete the split columns to have the splits drawn anew"
             )
-        others = catalog.told_others(dataset, entry) if self._is_main_process else ""
-        if others:
-            log.info(f"Dataset {dataset}: {others}")
-        return found
+        remark = catalog.told_others(dataset, entry) if self._is_main_process else ""
+        if remark:
+            log.info(f"Dataset {dataset}: {remark}")
+        return listing
 
     @cache
     def recordings(self, dataset: str) -> Sequence[Recording]:
-        """Recordings with what happens in them; none where the dataset has clips."""
+        """The dataset's recordings with their events; empty for a dataset of clips."""
         _, options = catalog.options_of(dataset, self._with_splits(dataset))
         if not isinstance(options, CsvOptions):
             return ()
@@ -214,40 +214,40 @@ class Datasets:
 
     @cache
     def lists(self, dataset: str) -> PlannedLists:
-        """Who is in each shard and split, so that an added video re-runs its own shard only."""
-        found = self.videos(dataset)
+        """List the videos of each shard and split, so that a new video re-runs only its shard."""
+        listing = self.videos(dataset)
         is_generated = self.adapter(dataset).is_generated
         root = None if is_generated else self._settings.datasets[dataset]["root"]
-        shards = shard_files(found.videos, root, len(self.shards(dataset)))
-        splits = split_videos(found.videos, self.splits(dataset))
+        shards = shard_files(listing.videos, root, len(self.shards(dataset)))
+        splits = split_videos(listing.videos, self.splits(dataset))
         return PlannedLists(
             [scratch_file(encode_list(files)) for files in shards],
             {name: scratch_file(encode_list(rows)) for name, rows in splits.items()},
-            catalog.listing_digest(found),
-            Counter(item for video in found.videos for item in video.roles.items()),
+            catalog.listing_digest(listing),
+            Counter(item for video in listing.videos for item in video.roles.items()),
         )
 
     @cache
     def described_videos(self, dataset: str) -> Mapping[str, list[list[str]]]:
         """Ids of the videos whose motion is compared, by shard.
 
-        They are all that some split trains or tests on, "labelled", and some of the others.
+        "labelled" has all that some split trains or tests on, and "unlabelled" some of the rest.
         """
         videos = {
             video.video_id: set(video.roles.values()) for video in self.videos(dataset).videos
         }
         labelled = [key for key, roles in videos.items() if {"train", "test"} & roles]
-        others = sorted(videos.keys() - labelled, key=percent_of)[:MAX_UNLABELLED]
+        unlabelled = sorted(videos.keys() - labelled, key=percent_of)[:MAX_UNLABELLED]
         num_shards = len(self.shards(dataset))
-        found: dict[str, list[list[str]]] = {}
-        for known, keys in (("labelled", labelled), ("unlabelled", sorted(others))):
-            found[known] = [[] for _ in range(num_shards)]
+        shard_ids: dict[str, list[list[str]]] = {}
+        for kind, keys in (("labelled", labelled), ("unlabelled", sorted(unlabelled))):
+            shard_ids[kind] = [[] for _ in range(num_shards)]
             for key in keys:
-                found[known][shard_of(key, num_shards)].append(key)
-        return found
+                shard_ids[kind][shard_of(key, num_shards)].append(key)
+        return shard_ids
 
     def num_described(self, dataset: str) -> int:
-        return sum(len(ids) for known in self.described_videos(dataset).values() for ids in known)
+        return sum(len(ids) for kind in self.described_videos(dataset).values() for ids in kind)
 
     @cache
     def box_digest(self, dataset: str) -> str:
@@ -258,7 +258,7 @@ class Datasets:
         return catalog.annotation_digest(dataset, self._settings.datasets[dataset])
 
     def can_hold_out(self, dataset: str, splits: Iterable[str]) -> bool:
-        """Whether each split has training videos to hold out: of a single recording it has none."""
+        """Whether each split has training videos to hold out; a single recording has none."""
         videos = self.videos(dataset).videos
         trained = (videos_in_role(videos, split, ["train"]) for split in splits)
         return all(hold_out(part, 0.5, seed=0)[1] for part in trained)
@@ -281,15 +281,15 @@ class Datasets:
         counts = self.lists(dataset).roles
         for role in roles:
             if not counts[split, role]:
-                found = ", ".join(f"{counts[split, other]} {other}" for other in ROLES)
+                present = ", ".join(f"{counts[split, other]} {other}" for other in ROLES)
                 raise DatasetError(
                     f"{place}: expected {role} videos in split {split} of dataset {dataset}, found "
-                    f"{found} among those whose files are there; give some videos the role {role} "
-                    "in its annotations, or name another split"
+                    f"{present} among those whose files are there; give some videos the role "
+                    f"{role} in its annotations, or name another split"
                 )
 
     def dataset_of_view(self, name: str) -> str:
-        """The dataset of a view; a dataset is its own."""
+        """The dataset behind a view; a dataset's own name is returned as it is."""
         views = self._settings.views
         return str(views[name]["dataset"]) if name in views else name
 
@@ -310,34 +310,34 @@ class Datasets:
     def excluded_classes(self, name: str) -> Sequence[str]:
         """Classes that a view leaves out, from the configuration or the file named there."""
         views = self._settings.views
-        found: str | list[str] = views[name]["exclude_classes"] if name in views else []
-        if not isinstance(found, str):
-            return found
+        classes: str | list[str] = views[name]["exclude_classes"] if name in views else []
+        if not isinstance(classes, str):
+            return classes
         try:
-            return read_classes(Path(found))
+            return read_classes(Path(classes))
         except PipelineError as error:
             raise ConfigError(f"views.{name}.exclude_classes: {error}") from error
 
     @cache
     def source(self, target: str, split: str) -> str:
         """Name of a target's source for one split: which splits of which datasets."""
-        found = []
+        named = []
         for text in self._settings.targets[target]["source"]:
             entry = parse_entry(text)
             dataset = self.dataset_of_view(entry.name)
-            known = self.splits(dataset)
-            wanted = source_split(known, split, entry.split)
-            if wanted not in known:
+            splits = self.splits(dataset)
+            wanted = source_split(splits, split, entry.split)
+            if wanted not in splits:
                 raise ConfigError(
                     f"targets.{target}.source: {entry.name} has no split {wanted or split!r}; "
-                    f"write {entry.name}:SPLIT with one of {', '.join(known)}"
+                    f"write {entry.name}:SPLIT with one of {', '.join(splits)}"
                     f"{self.unnamed_splits(dataset)}"
                 )
-            found.append(entry._replace(split=wanted).part())
-        name = "+".join(found)
+            named.append(entry._replace(split=wanted).part())
+        name = "+".join(named)
         if len(name) > MAX_SOURCE_NAME:
             raise ConfigError(
-                f"targets.{target}.source: {len(found)} datasets are too many for the name of a "
+                f"targets.{target}.source: {len(named)} datasets are too many for the name of a "
                 "file; put their folders, or links to them, into one folder, and name that as one "
                 "dataset"
             )
@@ -350,7 +350,7 @@ def parts(source: str) -> list[SourceEntry]:
 
 
 def whole_source(source: str) -> str:
-    """The source that gives all of its videos where this one gives shares of them.
+    """The same source with all of its videos in place of shares of them.
 
     >>> whole_source("many.all.57pc+few.one")
     'many.all+few.one'

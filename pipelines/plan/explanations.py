@@ -20,15 +20,15 @@ from pipelines.io.errors import ConfigError, did_you_mean, listed
 from pipelines.plan.stage import Stages
 from pipelines.plan.terminal import duration
 
-# Columns with longer cells are for the file alone.
+# The terminal leaves out columns with longer cells.
 LONGEST_CELL = 16
 MAX_FILES = 5
-# The description of a page stands in so many of its first letters.
+# A page's description lies within this many characters of its start.
 HEAD_LETTERS = 2000
 
 
 def show_results(console: Console, files: Iterable[str]) -> None:
-    """Print what pages say of themselves, or else tables; where all is, and the next command."""
+    """Print each page's summary, or else its table; then the paths and the next command."""
     made = sorted(map(Path, files))
     described = {path: text for path in made if (text := _description(path))}
     for text in described.values():
@@ -59,7 +59,7 @@ def show_results(console: Console, files: Iterable[str]) -> None:
 
 
 def _description(page: Path) -> str:
-    """What a page says in its head that it has found; "" for other files."""
+    """The summary in the head of a page; "" for other files."""
     if page.suffix != ".html":
         return ""
     with page.open(encoding="utf-8") as text:
@@ -73,16 +73,16 @@ def _as_text(path: Path, width: int) -> Table:
     columns = [(name, *(row.values[name] for row in table.rows)) for name in table.columns]
     fitting: list[Sequence[str]] = []
     # The first column is always shown.
-    for column in sorted(columns, key=lambda each: (each != columns[0], not _is_numeric(each))):
+    for column in sorted(columns, key=lambda cells: (cells != columns[0], not _is_numeric(cells))):
         needed = max(map(len, column)) + 2
         if not fitting or (any(column[1:]) and needed <= min(width, LONGEST_CELL + 2)):
             fitting.append(column)
             width -= needed
-    chosen = [column for column in columns if column in fitting]
+    in_order = [column for column in columns if column in fitting]
     shown = Table.grid(padding=(0, 2))
-    for column in chosen:
+    for column in in_order:
         shown.add_column(justify="right" if _is_numeric(column) else "left", no_wrap=True)
-    names, *rows = zip(*chosen, strict=True)
+    names, *rows = zip(*in_order, strict=True)
     shown.add_row(*map(Text, names), style="bold")
     for row in rows:
         shown.add_row(*map(Text, row))
@@ -123,10 +123,8 @@ def describe_repeated_work(stages: Stages, jobs: Iterable[Any]) -> str:
     )
 
 
-# A *pattern* is the path of a rule's output with wildcards in braces,
-# `results/frames/{preset}/...`.
-
-# What these stand for may have slashes itself.
+# A pattern is a rule's output with wildcards in braces, such as `results/frames/{preset}/...`.
+# The values of these two wildcards may contain slashes.
 SPANNING = ("{run}", "{video}")
 MAX_PATTERNS = 5
 MAX_GUESSES = 3
@@ -139,23 +137,23 @@ def explain(
 ) -> str:
     """Why there is no such file, with the choices and the one that was likely meant.
 
-    `patterns` are those of all outputs. `names` has all that a wildcard may stand for, where that
-    is known; `page` has all tables. Rows of tables derive more `targets`.
+    `patterns` are the outputs of all rules. `names` lists the values of the wildcards that have a
+    fixed set, such as all tables for `page`. `targets` leaves out those that table rows derive.
     """
     if path.startswith("/"):
         return f"{path}: files are named from the working folder on, as results/TARGET_TABLE.csv"
-    known = sorted(set(_filled(patterns, names)))
+    candidates = sorted(set(_filled(patterns, names)))
     asked = path.split("/")
-    is_folder = any(pattern.startswith(f"{path}/") for pattern in known)
+    is_folder = any(pattern.startswith(f"{path}/") for pattern in candidates)
     if not is_folder and (len(asked) == 1 or (asked[0] == "results" and len(asked) == 2)):
-        results = [each for each in known if re.fullmatch(r"results/[^/]+\.(html|csv)", each)]
+        results = [file for file in candidates if re.fullmatch(r"results/[^/]+\.(html|csv)", file)]
         return f"{path}: no such file or rule{_meant(asked[-1], results, targets)}"
     for depth, name in enumerate(asked):
-        fitting = [pattern for pattern in known if _fits(name, pattern.split("/"), depth)]
+        fitting = [pattern for pattern in candidates if _fits(name, pattern.split("/"), depth)]
         if not fitting:
-            return _no_such_name(asked, depth, known)
-        known = fitting
-    return _no_such_file(path, known)
+            return _no_such_name(asked, depth, candidates)
+        candidates = fitting
+    return _no_such_file(path, candidates)
 
 
 def _meant(name: str, patterns: Iterable[str], targets: Sequence[str]) -> str:
@@ -165,7 +163,7 @@ def _meant(name: str, patterns: Iterable[str], targets: Sequence[str]) -> str:
     hint = "" if owners else ". A target of your own needs --configfile"
     owners = sorted(owners, key=len)[-1:] or difflib.get_close_matches(stem, targets, n=1)
     files = [file for file in _filled(patterns, {"target": owners or targets}) if "{" not in file]
-    # Those of the target itself have the shortest names; a page says more than its table.
+    # A target's main results have the shortest names. A page comes before its table.
     files.sort(key=lambda file: (len(file.partition(".")[0]), not file.endswith(".html"), file))
     near = difflib.get_close_matches(f"results/{name}", files, n=MAX_GUESSES, cutoff=0.8)
     guesses = files if stem in owners else [*near, *files] if owners else near
@@ -174,9 +172,9 @@ def _meant(name: str, patterns: Iterable[str], targets: Sequence[str]) -> str:
             f"; ask for results/TARGET.csv, where TARGET is one of {', '.join(targets)}; a target "
             "of your own needs --configfile"
         )
-    first, *others = list(dict.fromkeys(guesses))[:MAX_GUESSES]
+    first, *more = list(dict.fromkeys(guesses))[:MAX_GUESSES]
     return f"; did you mean {first}?" + (
-        f" There are also {', '.join(others)}{hint}" if others else hint.removeprefix(".")
+        f" There are also {', '.join(more)}{hint}" if more else hint.removeprefix(".")
     )
 
 
@@ -186,7 +184,7 @@ def _no_such_file(path: str, patterns: Sequence[str]) -> str:
 
 
 def _no_such_name(asked: Sequence[str], depth: int, patterns: Sequence[str]) -> str:
-    """Names that stand where the asked path has none of them: folders, or files at its end."""
+    """A message with the valid folder or file names at the place where a path goes wrong."""
     parts = [pattern.split("/") for pattern in patterns]
     is_last = depth == len(asked) - 1
     choices = {p[depth] for p in parts if len(p) > depth and (is_last or len(p) > depth + 1)}
@@ -201,7 +199,7 @@ def _no_such_name(asked: Sequence[str], depth: int, patterns: Sequence[str]) -> 
 
 
 def _fits(name: str, pattern: Sequence[str], depth: int) -> bool:
-    """Whether one part of a path may be what stands there in a pattern."""
+    """Whether one part of a path matches the part of a pattern at the same depth."""
     if any(wildcard in part for part in pattern[: depth + 1] for wildcard in SPANNING):
         return True
     if depth >= len(pattern):
@@ -211,9 +209,9 @@ def _fits(name: str, pattern: Sequence[str], depth: int) -> bool:
 
 
 def _filled(patterns: Iterable[str], names: Mapping[str, Sequence[str]]) -> list[str]:
-    """Patterns with every name in the place of the wildcards that it may stand for."""
-    found = [*patterns]
+    """The patterns with the wildcards in `names` replaced by each of their values."""
+    paths = [*patterns]
     for wildcard, values in names.items():
         mark = f"{{{wildcard}}}"
-        found = [p.replace(mark, v) for p in found for v in (values if mark in p else [""])]
-    return found
+        paths = [p.replace(mark, v) for p in paths for v in (values if mark in p else [""])]
+    return paths

@@ -1,4 +1,4 @@
-"""Plain values into the structures of this package, with messages for the person who typed them.
+"""Converts plain values to this package's structures, with messages for the person who typed them.
 
 Each message names the key, what was found and what is allowed.
 """
@@ -25,7 +25,7 @@ WORDS = {
     dict: "a section of keys",
     types.NoneType: "null",
 }
-# Patterns in words.
+# Messages describe patterns with these words.
 PATTERNS = {
     "^[a-z][a-z0-9_]*$": "small letters, digits and underscores, a letter first",
     "^[a-z0-9_]+$": "small letters, digits and underscores",
@@ -34,16 +34,18 @@ LIMITS = {"ge": "of at least", "gt": "above", "le": "of at most", "lt": "below"}
 
 
 def converted(value: Any, kind: type[T], place: str) -> T:  # noqa: ANN401 - any value of YAML
-    """A value as `kind`; text is taken for a number where one is wanted.
+    """Convert a value to `kind`, accepting text where a number is wanted.
 
-    The command line gives every value as text, and so does YAML where somebody writes 1e-3. `place`
-    is that of the value in the configuration, with dots; "" for all of it.
+    The command line gives every value as text, and so does YAML for a number such as 1e-3. `place`
+    is the value's dotted path in the configuration, or "" for the whole configuration.
     """
     try:
         return msgspec.convert(value, kind, strict=False)
     except msgspec.ValidationError as error:
-        found = _mistakes(value, kind, place)[:MAX_REPORTED]
-        raise ConfigError("config: " + "\n        ".join(found or [f"{place}: {error}"])) from error
+        mistakes = _mistakes(value, kind, place)[:MAX_REPORTED]
+        raise ConfigError(
+            "config: " + "\n        ".join(mistakes or [f"{place}: {error}"])
+        ) from error
 
 
 def as_plain(value: Any) -> Any:  # noqa: ANN401 - a structure, or anything in one
@@ -82,9 +84,9 @@ def _either(parts: list[str]) -> str:
 
 
 def _mistakes(value: Any, kind: Any, place: str) -> list[str]:  # noqa: ANN401
-    """A message for each wrong key; a section is checked as a whole where its keys are right."""
-    if found := [*_inner_mistakes(value, kind, place)]:
-        return found
+    """A message for each wrong key; a section is checked as a whole if its keys are right."""
+    if inner := [*_inner_mistakes(value, kind, place)]:
+        return inner
     try:
         msgspec.convert(value, kind, strict=False)
     except msgspec.ValidationError as error:
@@ -97,29 +99,29 @@ def _inner_mistakes(value: Any, kind: Any, place: str) -> Iterator[str]:  # noqa
     if isinstance(value, list) and part:
         entries = get_args(part)
         entries = entries[:1] * len(value) if entries[-1] is ... else entries
-        for number, (entry, own) in enumerate(zip(value, entries, strict=False)):
-            yield from _mistakes(entry, own, f"{place}.{number}")
+        for number, (entry, entry_type) in enumerate(zip(value, entries, strict=False)):
+            yield from _mistakes(entry, entry_type, f"{place}.{number}")
     elif get_origin(part) is dict:
-        names, own = get_args(part)
+        names, entry_type = get_args(part)
         for key, entry in value.items():
             yield from _mistakes(key, names, f"{place}: the name {key!r}")
-            yield from _mistakes(entry, own, f"{place}.{key}".strip("."))
+            yield from _mistakes(entry, entry_type, f"{place}.{key}".strip("."))
     elif part:
-        known = {field.encode_name: field.type for field in msgspec.structs.fields(part)}
-        names = [*filter(None, [part.__struct_config__.tag_field]), *known]
+        field_types = {field.encode_name: field.type for field in msgspec.structs.fields(part)}
+        names = [*filter(None, [part.__struct_config__.tag_field]), *field_types]
         if unknown := [key for key in value if key not in names]:
             hints = "".join(did_you_mean(key, names) for key in unknown)
             yield (
                 f"{place or 'top level'}: unknown key {', '.join(map(repr, unknown))}{hints}; "
                 f"choices: {', '.join(names)}"
             )
-        for key in known:
+        for key in field_types:
             if key in value:
-                yield from _mistakes(value[key], known[key], f"{place}.{key}".strip("."))
+                yield from _mistakes(value[key], field_types[key], f"{place}.{key}".strip("."))
 
 
 def members(kind: Any) -> list[Any]:  # noqa: ANN401
-    """What a value may be, without limits: those of a union, or the kind alone."""
+    """The members of a union, or else the type itself, without `Annotated` limits."""
     if get_origin(kind) is Annotated:
         return members(get_args(kind)[0])
     if get_origin(kind) in UNIONS:
@@ -128,7 +130,7 @@ def members(kind: Any) -> list[Any]:  # noqa: ANN401
 
 
 def _suits(value: Any, part: Any) -> bool:  # noqa: ANN401
-    """Whether a section or a list was written for a member of a union."""
+    """Whether a section or a list is meant for this member of a union."""
     if isinstance(value, dict) and is_structure(part):
         config = part.__struct_config__
         return config.tag is None or value.get(config.tag_field) == config.tag
@@ -137,7 +139,7 @@ def _suits(value: Any, part: Any) -> bool:  # noqa: ANN401
 
 
 def _reason(value: Any, kind: Any, error: msgspec.ValidationError) -> str:  # noqa: ANN401
-    """Why a value is refused whose entries are right."""
+    """Why a value is refused although its entries are right."""
     parts = members(kind)
     if isinstance(value, dict) and any(map(is_structure, parts)):
         tags = {str(part.__struct_config__.tag): part for part in parts if is_structure(part)}

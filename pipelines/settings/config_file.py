@@ -36,44 +36,42 @@ class LabelSource(Config):
     """Whose labels train the network that makes pseudo-labels."""
 
     dataset: str
-    # same is the split that is tested, so that no label of a test video is ever seen; a split's
-    # name trains one network for all splits, as in MotionFit's Table 4, which is much cheaper on
-    # Kinetics.
+    # `same` means the tested split, so that no label of a test video is ever seen. A split's name
+    # trains one network for all splits, as in MotionFit's Table 4; on Kinetics that is far cheaper.
     split: str = "same"
 
 
 class TargetConfig(Config):
     """What to make: results/{target}.html, results/{target}_table5.csv ...
 
-    Labelled videos of your own need no target: they are one.
+    A dataset of your own labelled videos is a target already, and needs no entry here.
     """
 
     preset: str = "cpu"  # How to train and test: a file of workflow/presets/.
-    # Its training labels fine-tune, and its test videos are scored; null: that of the target's
-    # name.
+    # The dataset to fine-tune and test on. With null it has the target's name.
     dataset: str | None = None
-    splits: Splits | None = None  # Of the dataset, the table's mean is over them; null for all.
-    seeds: Seeds = (0,)  # Every run is repeated with each.
-    # Unlabelled videos for self-training: names of datasets or of `views`; null: the dataset
-    # itself. Training and unlabelled videos of the same split are used, their labels by row
-    # supervised alone. `dataset:split` names the split where the source has several and none is
-    # called like the target's. `dataset/unlabelled` leaves out the training videos, whose labels
-    # fine-tuning learns. `dataset@57%` is a share of the videos, chosen by their ids: a larger one
-    # holds the smaller one.
+    splits: Splits | None = None  # The splits that tables average over; null means all.
+    seeds: Seeds = (0,)  # Every run is repeated with each seed.
+    # Unlabelled videos for self-training: names of datasets or `views`; null means the dataset
+    # itself. The training and unlabelled videos of the same split are used, and only the row
+    # supervised reads their labels. `dataset:split` picks a split if the source has several and
+    # none is named like the target's. `dataset/unlabelled` leaves out the training videos, whose
+    # labels fine-tuning learns. `dataset@57%` takes a share of the videos by their ids; a larger
+    # share contains every smaller one.
     source: Annotated[tuple[str, ...], Meta(min_length=1)] | None = None
-    teacher_labels: LabelSource | None = None  # null: the dataset and the same split.
-    # What results/{target}_model is taught: train, or all: the chosen method is trained once more
-    # with the test clips.
+    teacher_labels: LabelSource | None = None  # With null it is the dataset and the same split.
+    # The labels that results/{target}_model learns from. With `all` the chosen method is trained
+    # once more, on the test clips too.
     final_labels: Literal["train", "all"] = "train"
     # A published encoder to compare with, frozen and under small classifiers: a name on
     # huggingface.co (facebook/vjepa2-vitl-fpc64-256) or a folder with its files.
     encoder: str = ""
-    # Methods that results/{target}.csv compares; null: the preset's `compare`.
+    # Methods that results/{target}.csv compares; null means the preset's `compare`.
     compare: Rows | None = None
     # Rows of results/{target}_table5.csv.
     methods: Rows = ("random", "appearance", "mers", "mars", "supervised", "motionfit")
-    # Rows of results/{target}_leaderboard.csv; null: all there are, with the recipes of the
-    # preset's `pretraining` and the names of its `weights`.
+    # Rows of results/{target}_leaderboard.csv. With null it has all rows, including the preset's
+    # `pretraining` recipes and `weights`.
     leaderboard: Rows | None = None
 
     def __post_init__(self) -> None:
@@ -86,11 +84,11 @@ class TargetConfig(Config):
 class ViewConfig(Config):
     """A part of a dataset as a source: write its name in a target's `source`.
 
-    Whatever is made of it is kept under its name; frames, flow and features are the dataset's own.
+    Its results are stored under its name, but it shares the dataset's frames, flow and features.
     """
 
     dataset: str
-    # Classes to leave out, or a text file with one per line; labels are read for this alone. The
+    # Classes to leave out, or a text file with one per line; labels are read only for this. The
     # view kinetics400_without_ucf101 is built in (MotionFit, section 4.4).
     exclude_classes: Annotated[str, Meta(min_length=1)] | tuple[str, ...]
 
@@ -102,55 +100,54 @@ class SweepConfig(Config):
     videos; no test video is touched. Keys are paths in a preset.
     """
 
-    target: str  # Whose dataset and preset are tried.
-    # Row -> path in the preset -> values to try.
+    target: str  # The target whose dataset and preset are used.
+    # For each row, this maps paths in the preset to the values to try.
     grids: dict[Name, dict[str, Annotated[tuple[Any, ...], Meta(min_length=1)]]]
-    overrides: dict[str, Any] = {}  # Path -> value, for all trials.
-    seeds: Seeds | None = None  # null: the target's.
-    splits: Splits | None = None  # null: the target's.
+    overrides: dict[str, Any] = {}  # Values by path that all trials share.
+    seeds: Seeds | None = None  # With null the target's seeds are used.
+    splits: Splits | None = None  # With null the target's splits are used.
 
 
 class LimitsConfig(Config):
     """What stops a run."""
 
-    # More unusable videos than this stop a stage. A dataset of fewer than 100 videos may lose as
-    # many as one of 100, up to a fifth of its own. It decides nothing else: a changed limit re-runs
-    # nothing that is finished.
+    # A stage stops if a larger share of its videos is unusable. A dataset with fewer than 100
+    # videos may lose as many as a dataset of 100 may, but at most a fifth. Changing the limit
+    # re-runs nothing that is finished.
     max_skipped_fraction: Share = MAX_SKIPPED_FRACTION
 
 
 class ComputeConfig(Config):
-    """The machine. No effect on what is recomputed."""
+    """The machine. Changing these settings re-runs nothing."""
 
-    # Of one training, joined by torchrun; on GPUs as many as each job has of them.
+    # Processes per training, which torchrun joins. On GPUs, give the number of GPUs of a job.
     num_processes: Count = 1
-    # Of every process. Results are bit-identical for equal counts of threads and processes on one
-    # machine.
+    # Threads per process. On one machine, equal numbers of threads and processes give bit-identical
+    # results.
     num_threads: Count = 1
     # Loader processes per training process; 8 suits a GPU with 16 cores.
     num_workers: Annotated[int, Meta(ge=0)] = 0
-    device: Literal["auto", "cpu", "cuda"] = "auto"  # auto takes a GPU where there is one.
-    # Without Slurm each job has a GPU of its own; 2 lets two small ones share it.
+    device: Literal["auto", "cpu", "cuda"] = "auto"  # `auto` takes a GPU if there is one.
+    # Without Slurm each job has a GPU of its own; 2 lets two small jobs share one.
     jobs_per_gpu: Count = 1
-    checkpoint_seconds: Positive = 60.0  # A killed training loses at most this.
+    checkpoint_seconds: Positive = 60.0  # A killed training loses at most this much work.
     # Decoded frames are removed after the last job of a run that reads them. Ask for all tables in
-    # one command: a later run that needs frames decodes them again, and then all that its tables
-    # need and that reads them is made again as well, finished trainings too.
+    # one command: a later run that needs frames decodes them again, and then repeats every job
+    # of its tables that reads them, even finished trainings.
     temporary_frames: bool = False
-    tensorboard: bool = False  # Event files beside each history.parquet.
-    # Batch norm where torchrun starts a training in several processes. auto: over the samples of
-    # all on GPUs, over its own in each on CPU; always: refused on CPU; never: over its own.
+    tensorboard: bool = False  # Whether to write event files beside each history.parquet.
+    # Whether batch norm uses the samples of all processes of a training, or each process only its
+    # own. `auto` uses all on GPUs but not on a CPU, where `always` is refused.
     sync_batch_norm: Literal["auto", "always", "never"] = "auto"
-    # PyTorch compiles networks when a training begins: half a minute, then up to half as many clips
-    # again per second on a GPU in bfloat16 (docs/speed.md). Rounds otherwise than the plain
-    # network.
+    # PyTorch compiles networks when a training begins. That takes half a minute, and gives up to
+    # 50 % more clips per second on a GPU in bfloat16 (docs/speed.md). Rounding errors differ.
     compile_networks: bool = False
 
 
 class ProtocolConfig(Config, kw_only=True):
     """How a network is judged."""
 
-    # accuracy, or retrieval of the network as pretrained.
+    # What is measured: accuracy, or retrieval with the pretrained network.
     measures: Literal["accuracy", "retrieval"] = "accuracy"
     evaluation: EvaluationConfig  # What it sets in a preset's `evaluation`.
 
@@ -159,32 +156,32 @@ class ConfigFile(Config):
     """config.yaml, or a file of your own: `snakemake ... --configfile mine.yaml`."""
 
     targets: dict[Name, TargetConfig] = {}
-    datasets: dict[Name, AnyDataset] = {}  # Where videos are. Your own need `root` alone.
+    datasets: dict[Name, AnyDataset] = {}  # Where the videos are. Your own need only `root`.
     views: dict[Name, ViewConfig] = {}  # Parts of datasets.
-    presets: dict[Name, dict[str, Any]] = {}  # Changes of presets, and presets of your own.
+    presets: dict[Name, dict[str, Any]] = {}  # Changes to presets, and presets of your own.
     # Ways to judge networks, beside those of workflow/protocols.yaml.
     protocols: dict[Name, ProtocolConfig] = {}
     sweeps: dict[Name, SweepConfig] = {}
     limits: LimitsConfig = LimitsConfig()
     compute: ComputeConfig = ComputeConfig()
-    # Changes of all presets, for the command line: `--config
+    # Changes to all presets, for the command line: `--config
     # set=evaluation.finetuning.optimizer.learning_rate=0.01`.
     set: str = ""
 
 
-# The text of configuration files, checked before Snakemake reads them.
+# The functions below check the text of configuration files before Snakemake reads them.
 
 
 def is_own_config(path: Path) -> bool:
-    """Whether a file is there and for this project: many programs read a config.yaml."""
+    """Whether a file exists and is meant for this project; many programs read a config.yaml."""
     if not path.exists():
         return False
     check_config_file(path)
-    found = list(yaml.load(path.read_bytes(), Loader=yaml.CSafeLoader) or {})
-    known = [field.name for field in msgspec.structs.fields(ConfigFile)]
-    if not found or any(key in known or nearest(key, known) for key in found):
+    keys = list(yaml.load(path.read_bytes(), Loader=yaml.CSafeLoader) or {})
+    sections = [field.name for field in msgspec.structs.fields(ConfigFile)]
+    if not keys or any(key in sections or nearest(key, sections) for key in keys):
         return True
-    log.warning(f"{path} is another program's and not read: it has {listed(found)}")
+    log.warning(f"{path} is another program's and not read: it has {listed(keys)}")
     return False
 
 
@@ -201,7 +198,7 @@ def check_config_file(path: Path) -> None:
         ) from error
     text, _ = decoded(path, content, ConfigError)
     with suppress(ValueError):
-        # It may have tabs, which YAML forbids.
+        # JSON may contain tabs, which YAML forbids.
         if isinstance(json.loads(text), dict):
             return
     try:
@@ -209,8 +206,8 @@ def check_config_file(path: Path) -> None:
     except yaml.YAMLError as error:
         raise ConfigError(f"{path}{_reason(error, text)}") from error
     if root is not None and not isinstance(root, yaml.MappingNode):
-        found = repr(root.value) if isinstance(root, yaml.ScalarNode) else "a list"
-        raise ConfigError(f"{path}: expected sections such as `datasets:`, found {found}")
+        value = repr(root.value) if isinstance(root, yaml.ScalarNode) else "a list"
+        raise ConfigError(f"{path}: expected sections such as `datasets:`, found {value}")
     _check_repeated_keys(path, root)
 
 
@@ -220,18 +217,18 @@ def _reason(error: yaml.YAMLError, text: str) -> str:
         return f": {error}"
     number = error.problem_mark.line
     line = "".join(text.splitlines()[number : number + 1])
-    found = f" line {number + 1} ({line.strip()[:60]!r}): {error.problem}"
+    message = f" line {number + 1} ({line.strip()[:60]!r}): {error.problem}"
     if error.context and error.context_mark:
-        found += f" {error.context}, which begins in line {error.context_mark.line + 1}"
+        message += f" {error.context}, which begins in line {error.context_mark.line + 1}"
     if "\t" in line:
-        return f"{found}; put blanks where there are tabs"
-    return found + (
+        return f"{message}; put blanks where there are tabs"
+    return message + (
         "; write paths with / and without quotes" if '"' in line and "\\" in line else ""
     )
 
 
 def _check_repeated_keys(path: Path, root: yaml.Node | None) -> None:
-    """Refuse a file that has a key twice: YAML forgets the first one without a word."""
+    """Refuse a file that has a key twice: YAML would silently drop the first."""
     waiting = [root]
     while waiting:
         node = waiting.pop()

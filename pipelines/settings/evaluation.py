@@ -16,30 +16,30 @@ from pipelines.settings.training import (
 from pipelines.settings.values import Config, Count, Name, Positive
 
 Distance = Literal["cosine", "l2", "centred_cosine"]
-# Whose classes are predicted.
+# Classes are predicted for the videos of one of these roles.
 ScoredRole = Literal["test", "validation"]
 
 
 class ViewsConfig(Config):
     """The views of a video that a network is tested on, and how its scores become one."""
 
-    num_clips: Count = 10  # Clips of a video.
-    num_crops: Count = 1  # Windows of each clip, spread over the longer side; 1 is in the centre.
-    # Evenly spaced, or random from the run's seed and the video's id.
+    num_clips: Count = 10  # Clips per video.
+    num_crops: Count = 1  # Windows per clip, along the longer side. A single one is centred.
+    # Clips are evenly spaced, or placed at random by the run's seed and the video's id.
     placement: Literal["uniform", "random"] = "uniform"
-    # crop is the middle crop_px; short_side the whole shorter side, resized to crop_px;
-    # short_side_unresized that side as it is, so that the network sees more pixels than in
-    # training, as SlowFast's does.
+    # `crop` takes the middle crop_px. `short_side` takes the whole shorter side and resizes it to
+    # crop_px. `short_side_unresized` keeps its size, so that the network sees more pixels than in
+    # training, as in SlowFast.
     window: Literal["crop", "short_side", "short_side_unresized"] = "crop"
-    # Of the views' probabilities, or of their logits as in VCOP's code.
+    # The views' probabilities are averaged, or their logits as in VCOP's code.
     average: Literal["softmax", "logits"] = "softmax"
 
 
 class SvmConfig(Config):
     """Row idt_svm: a linear support vector machine on the vectors of trajectories."""
 
-    cost: Positive = 100.0  # C of Wang and Schmid (2013).
-    # fisher takes those before the sketch, which needs `encoding.fisher.keep_unsketched`.
+    cost: Positive = 100.0  # The C of Wang and Schmid (2013).
+    # `fisher` takes the vectors before the sketch, and needs `encoding.fisher.keep_unsketched`.
     vectors: Literal["sketched", "fisher"] = "sketched"
 
 
@@ -49,12 +49,12 @@ class RetrievalConfig(Config):
     Ask for results/evaluation/{target}/{method}/{split}/seed{seed}/retrieval.parquet.
     """
 
-    # video looks for videos, by the mean of their clips; clip looks for single clips.
+    # `video` searches for videos by the mean of their clips, and `clip` for single clips.
     unit: Literal["clip", "video"] = "video"
-    num_clips: Count = 10  # Evenly spaced clips of a video, centre crop.
-    # Maxima of the last map (T, H, W), or gap, the network's own features.
+    num_clips: Count = 10  # Clips per video. They are evenly spaced and cropped in the centre.
+    # Features are maxima over (T, H, W) parts of the last map, or with `gap` the network's own.
     pooling: Literal["gap", "max_1x2x2", "max_2x2x2"] = "max_1x2x2"
-    distance: Distance = "cosine"  # centred_cosine takes each split's mean away first, as CoCLR.
+    distance: Distance = "cosine"  # `centred_cosine` first subtracts each split's mean, like CoCLR.
     # R@k is measured for these k.
     ranks: Annotated[tuple[Count, ...], Meta(min_length=1)] = (1, 5, 10, 20, 50)
 
@@ -83,15 +83,14 @@ class DetectionConfig(Config):
     """
 
     recipe: DetectorRecipe = DetectorRecipe()
-    # The last stage's spatial stride becomes a dilation, as in SlowFast: its cells have 16 px, not
-    # 32.
+    # As in SlowFast, the last stage's spatial stride becomes a dilation: cells have 16 px, not 32.
     widen_last_stage: bool = True
-    # Whose actions are scored in tests: annotated, or the path of a detector's boxes, as in the
-    # paper: a CSV file with rows video, timestamp, x1, y1, x2, y2, action (ignored), score.
+    # The boxes whose actions are tested: `annotated`, or a detector's boxes as in the paper. Give
+    # those as a CSV file with columns video, timestamp, x1, y1, x2, y2, action (ignored), score.
     boxes: Annotated[str, Meta(min_length=1)] = "annotated"
-    min_box_score: float = 0.9  # Such boxes with less are left out.
-    # Pairs of box and class that count in frame-mAP: 50 in the official evaluation, null (all) in
-    # SlowFast's copy of it.
+    min_box_score: float = 0.9  # A detector's boxes with a lower score are left out.
+    # How many pairs of box and class count in frame-mAP. The official evaluation takes 50, and
+    # SlowFast's copy of it takes all (null).
     max_labels_per_frame: Count | None = 50
 
 
@@ -100,7 +99,7 @@ class EvaluationConfig(Config):
 
     clips: ClipConfig = ClipConfig()  # Clips of fine-tuning, test and retrieval.
     labels: LabelsConfig = LabelsConfig()
-    finetuning: FinetuningRecipe = FinetuningRecipe()  # All rows.
+    finetuning: FinetuningRecipe = FinetuningRecipe()  # It applies to all rows.
     methods: dict[Name, FinetuningRecipe] = {}  # What differs for one row.
     svm: SvmConfig = SvmConfig()
     test: ViewsConfig = ViewsConfig()
@@ -118,9 +117,9 @@ class MotionFigure(Config):
     # `motion.edges`. difference shows how the two frames differ from which edges are found. If
     # RAFT's weights are missing, a message stands in place of the pictures.
     rows: Annotated[tuple[RowName, ...], Meta(min_length=1)] = get_args(RowName)
-    num_pictures: Count = 6  # Of each row.
-    picture_px: Annotated[int, Meta(ge=32)] = 240  # Longer side.
-    # Looks at no more than this many stored frames from the start; null for all.
+    num_pictures: Count = 6  # Pictures per row.
+    picture_px: Annotated[int, Meta(ge=32)] = 240  # Longer side of a picture.
+    # At most this many stored frames from the start are used; null means all.
     max_frames: Annotated[int, Meta(ge=2)] | None = 300
 
 
@@ -133,11 +132,11 @@ class FiguresConfig(Config):
 class CurveDefinition(Config):
     """A table's rows as curves: results/figures/curves/{target}/{table}.png."""
 
-    x: str  # what changes along a curve, with its unit
-    measures: tuple[str, ...]  # one plot each, of the rows' measures
-    curves: dict[str, dict[str, float]]  # name -> row -> its place on the x-axis
-    levels: dict[str, str] = {}  # name -> row without a place, a line across the plot
-    scale: Literal["linear", "log"] = "linear"  # of the x-axis
+    x: str  # The x-axis shows this quantity; give its unit too.
+    measures: tuple[str, ...]  # Each of these measures of the rows gets a plot.
+    curves: dict[str, dict[str, float]]  # Each named curve maps rows to their x.
+    levels: dict[str, str] = {}  # Each named level draws a row as a line across the plot.
+    scale: Literal["linear", "log"] = "linear"  # It applies to the x-axis.
 
     def rows(self) -> list[str]:
         points = [row for places in self.curves.values() for row in places]

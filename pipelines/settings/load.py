@@ -1,4 +1,4 @@
-"""The configuration: config.yaml over what comes with the project, checked and resolved."""
+"""Merges config.yaml with the settings that come with the project, then checks and resolves it."""
 
 import functools
 import itertools
@@ -18,9 +18,9 @@ from pipelines.settings.preset import Preset
 from pipelines.settings.presets import Presets, resolved
 from pipelines.settings.sections import KnownNames, Section, merged, present_path, with_present_keys
 
-# As release f3d9ed1 called it.
+# Legacy (0.1): this was the function's name.
 check_repeated_keys = check_config_file
-# What every preset is based on that names no other.
+# A preset without a `base` is based on this one.
 FIRST = "paper"
 
 
@@ -35,36 +35,37 @@ class Trial:
 
 @dataclass(frozen=True)
 class Settings:
-    """The validated configuration, as plain dictionaries."""
+    """The validated configuration, as plain dictionaries by name."""
 
-    targets: dict[str, Section]  # Name -> complete target; sweeps add derived ones.
-    datasets: dict[str, Section]  # Name -> dataset.
-    # Name -> view of a dataset: which of its videos are left out of a source.
+    targets: dict[str, Section]  # They are complete, and include those that sweeps derive.
+    datasets: dict[str, Section]
     views: dict[str, Section]
-    presets: Presets  # Name -> complete preset, every row's recipe written out; variants too.
-    bases: dict[str, str]  # Preset name -> the name of its base, if it has one.
-    trials: dict[str, list[Trial]]  # Sweep name -> its trials.
-    limits: Section  # The `limits` section.
-    compute: Section  # The `compute` section.
+    presets: Presets  # They are complete, with every row's recipe written out.
+    bases: dict[str, str]  # This maps a preset to its base, if it has one.
+    trials: dict[str, list[Trial]]  # This maps a sweep to its trials.
+    limits: Section
+    compute: Section
 
     def methods(self, preset: str) -> tuple[str, ...]:
         """Every row that can be measured: built-in ones, controls, the preset's own."""
-        chosen = self.presets[preset]
-        controls = [row for row in ROWS_WITHOUT_NETWORK if chosen["looks"] or row not in LOOKS_ROWS]
-        return (*METHODS, *controls, *chosen["pretraining"], *chosen["weights"])
+        settings = self.presets[preset]
+        controls = [
+            row for row in ROWS_WITHOUT_NETWORK if settings["looks"] or row not in LOOKS_ROWS
+        ]
+        return (*METHODS, *controls, *settings["pretraining"], *settings["weights"])
 
     def bases_of(self, preset: str) -> list[str]:
-        """The presets that a preset differs from, the nearest first."""
-        found: list[str] = []
+        """A preset's base, the base of that, and so on."""
+        chain: list[str] = []
         while preset in self.bases:
             preset = self.bases[preset]
-            found.append(preset)
-        return found
+            chain.append(preset)
+        return chain
 
 
 def read_settings(config: Section, folder: Path) -> Settings:
-    """Lay a configuration over what comes with the project; check and resolve both."""
-    # With all its entries commented out a section is nothing.
+    """Merge a configuration with the shipped settings in a folder; check and resolve both."""
+    # YAML gives None for a section whose entries are all commented out.
     config = {name: section for name, section in config.items() if section is not None}
     config = {"presets": {}, **with_present_keys(config, ConfigFile, "")}
     files = {path.stem: [_read(path)] for path in sorted(folder.glob("presets/*.yaml"))}
@@ -80,15 +81,15 @@ def read_settings(config: Section, folder: Path) -> Settings:
             name: _completed(name, raw) for name, raw in written["datasets"].items()
         }
         if isinstance(written["targets"], dict):
-            # Labelled videos of one's own are a target without being called one.
-            own: Section = {
+            # Each dataset of the user's own labelled videos is a target too.
+            implied: Section = {
                 name: {}
                 for name, raw in written["datasets"].items()
                 if isinstance(raw, dict) and raw["adapter"] == "csv"
             }
-            written["targets"] = own | written["targets"]
+            written["targets"] = implied | written["targets"]
     file = as_plain(converted(written, ConfigFile, ""))
-    # As written: a protocol sets what it names, and leaves the rest.
+    # Protocols get no defaults, since a protocol changes only the keys that it names.
     protocols = written["protocols"]
     for name, raw in file["presets"].items():
         files.setdefault(name, []).append(raw)
@@ -103,10 +104,10 @@ def read_settings(config: Section, folder: Path) -> Settings:
         limits=file["limits"],
         compute=file["compute"],
     )
-    # Bases first, so that a mistake is told of the preset that has it.
+    # Bases come first, so that an error names the preset that has the mistake.
     for name in sorted(files, key=lambda name: len(settings.bases_of(name))):
         chain = [*reversed(settings.bases_of(name)), name]
-        layers = [layer for each in chain for layer in _layers(each, files[each], protocols)]
+        layers = [layer for base in chain for layer in _layers(base, files[base], protocols)]
         presets.add(name, resolved(layers, f"presets.{name}"))
     changes = _changes(file["set"], objectives)
     for name in files if changes else ():
@@ -123,10 +124,10 @@ def read_settings(config: Section, folder: Path) -> Settings:
 
 
 def _shipped_datasets(folder: Path) -> Section:
-    found = _read(folder / "datasets.yaml")
-    for view in found["views"].values():
+    shipped = _read(folder / "datasets.yaml")
+    for view in shipped["views"].values():
         view["exclude_classes"] = str(folder / view["exclude_classes"])
-    return found
+    return shipped
 
 
 def _check_datasets(datasets: Any, shipped: Section) -> None:  # noqa: ANN401 - what was written
@@ -134,7 +135,7 @@ def _check_datasets(datasets: Any, shipped: Section) -> None:  # noqa: ANN401 - 
     for name, dataset in datasets.items() if isinstance(datasets, dict) else ():
         if not isinstance(dataset, dict):
             continue
-        if "labels_from_folders" in dataset:
+        if "labels_from_folders" in dataset:  # Legacy: this key was removed before 0.1.
             raise ConfigError(
                 f"datasets.{name}: labels_from_folders is gone. A folder per class needs `root` "
                 "alone, without labels_from_folders and adapter; videos without labels need "
@@ -149,13 +150,13 @@ def _check_datasets(datasets: Any, shipped: Section) -> None:  # noqa: ANN401 - 
 
 
 def _read(path: Path) -> Section:
-    # The parser in C takes a tenth of the time.
+    # The C parser takes a tenth of the time of the Python one.
     section: Section | None = yaml.load(path.read_bytes(), Loader=yaml.CSafeLoader)
     return section or {}
 
 
 def _bases(files: Mapping[str, list[Section]]) -> dict[str, str]:
-    """Preset -> its base."""
+    """The base of each preset."""
     bases = {}
     for name, layers in files.items():
         written = functools.reduce(merged, layers)
@@ -174,7 +175,7 @@ def _bases(files: Mapping[str, list[Section]]) -> dict[str, str]:
 def _layers(
     name: str, files: Iterable[Section], protocols: Mapping[str, Section]
 ) -> Iterator[Section]:
-    """What a preset says itself, a protocol that it names before the rest."""
+    """A preset's own layers; a protocol that a file names comes before the file's other keys."""
     for written in files:
         layer = {key: value for key, value in written.items() if key not in ("base", "protocol")}
         if protocol := written.get("protocol"):
@@ -190,19 +191,19 @@ def _entries(section: Any) -> list[Section]:  # noqa: ANN401 - what was written
 
 
 def _objectives(presets: Iterable[Section]) -> dict[str, str]:
-    """By the name of each recipe for pretraining what it learns by."""
-    found = {}
+    """The objective of each pretraining recipe, by the recipe's name."""
+    objectives = {}
     for preset in presets:
         recipes = preset.get("pretraining")
         for name, recipe in recipes.items() if isinstance(recipes, dict) else ():
             if isinstance(recipe, dict) and "objective" in recipe:
-                found[name] = str(recipe["objective"])
-    return found
+                objectives[name] = str(recipe["objective"])
+    return objectives
 
 
 def _changes(text: str, objectives: Mapping[str, str]) -> Section:
     """Dotted paths and values of `path=value path=value`, as the command line gives them."""
-    found = {}
+    changes = {}
     for part in text.split():
         path, equals, value = part.partition("=")
         if not equals:
@@ -210,21 +211,21 @@ def _changes(text: str, objectives: Mapping[str, str]) -> Section:
                 f"set: expected KEY=VALUE with a key of presets, found {part!r}; for example "
                 "--config set=evaluation.finetuning.optimizer.learning_rate=0.01"
             )
-        found[present_path(path, Preset, "set", objectives)] = yaml.safe_load(value)
-    return found
+        changes[present_path(path, Preset, "set", objectives)] = yaml.safe_load(value)
+    return changes
 
 
 def _completed(name: str, written: Any) -> Any:  # noqa: ANN401 - what was written
-    """A dataset with its adapter, and with its root spelled in one way.
+    """A dataset with its adapter filled in and its root normalised, so that spelling is ignored.
 
-    Another spelling re-runs nothing so: `~` is written out, `./` and a last `/` are left out, and
-    what lies in the present folder is relative to it. `..` stays: it may lead out of a link.
+    `~` is expanded, `./` and a final `/` are dropped, and a path in the working folder becomes
+    relative. `..` stays, since it may lead out of a link.
     """
     if not isinstance(written, dict):
         return written
     dataset = dict(written)
     if "labels" in dataset:
-        # YAML takes `no` and `null` for other values.
+        # YAML reads `no` and `null` as values that are not text.
         if str(dataset["labels"]).lower() != "none":
             raise ConfigError(
                 f"datasets.{name}.labels: expected none, found {dataset['labels']!r}; labelled "
@@ -265,10 +266,10 @@ def _check_target(name: str, target: Section, settings: Settings) -> None:
         target["encoder"] = str(Path(target["encoder"]).expanduser())
     place = f"targets.{name}"
     check_one_of(f"{place}.preset", target["preset"], settings.presets)
-    known = settings.methods(target["preset"])
+    methods = settings.methods(target["preset"])
     for key in ("compare", "leaderboard", "methods"):
         for method in target[key] or ():
-            check_one_of(f"{place}.{key}", method, known)
+            check_one_of(f"{place}.{key}", method, methods)
     for method in target["methods"]:
         if method not in METHODS:
             raise ConfigError(
@@ -309,7 +310,7 @@ def _expand(
 
     def present(values: Section, key: str) -> Section:
         at = f"{place}.{key}"
-        return {present_path(path, Preset, at, objectives): each for path, each in values.items()}
+        return {present_path(path, Preset, at, objectives): value for path, value in values.items()}
 
     check_one_of(f"{place}.target", sweep["target"], settings.targets)
     target = settings.targets[sweep["target"]]
@@ -320,7 +321,7 @@ def _expand(
     for method, grid in sweep["grids"].items():
         check_one_of(f"{place}.grids", method, settings.methods(common))
         grid = present(grid, f"grids.{method}")
-        # Sorted, so that the order of keys in the file names no trial anew.
+        # Paths are sorted, so that reordering the keys in the file renames no trial.
         paths = sorted(grid)
         for number, values in enumerate(itertools.product(*(grid[path] for path in paths))):
             overrides = dict(zip(paths, values, strict=True))

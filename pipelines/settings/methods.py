@@ -2,18 +2,18 @@
 
 from typing import Literal, NamedTuple
 
-# Rows of tables that every preset has: fine-tuned networks, beside its `pretraining` and `weights`.
+# Every preset has these rows of fine-tuned networks, beside its `pretraining` and `weights`.
 METHODS = ("random", "appearance", "mers", "mars", "supervised", "motionfit")
 
 
 class FeatureMethod(NamedTuple):
     """A small classifier of cached features; `pipelines.classifiers.methods` has its code."""
 
-    label: str  # What pages and tables call it.
-    # The features that it is given of each video: of its motion, of its motion and looks (`fit`
-    # finds them in `videos.looks`), or of a target's published `encoder`.
+    label: str  # Pages and tables call it by this name.
+    # Its features describe a video's motion, or motion and looks (`fit` finds the looks in
+    # `videos.looks`), or they come from the target's published `encoder`.
     sees: Literal["motion", "motion and looks", "encoder"] = "motion"
-    learns_unlabelled: bool = False  # Whether it learns from videos without a label, too.
+    learns_unlabelled: bool = False  # If set, it also learns from videos without a label.
 
 
 FEATURE_METHODS = {
@@ -25,16 +25,18 @@ FEATURE_METHODS = {
     "encoder_neighbours": FeatureMethod("Frozen encoder and nearest neighbours", "encoder"),
 }
 FEATURE_ROWS = tuple(FEATURE_METHODS)
-ENCODER_ROWS = tuple(name for name, each in FEATURE_METHODS.items() if each.sees == "encoder")
+ENCODER_ROWS = tuple(name for name, method in FEATURE_METHODS.items() if method.sees == "encoder")
 LOOKS_ROWS = tuple(
-    name for name, each in FEATURE_METHODS.items() if each.sees == "motion and looks"
+    name for name, method in FEATURE_METHODS.items() if method.sees == "motion and looks"
 )
-LEARN_UNLABELLED = tuple(name for name, each in FEATURE_METHODS.items() if each.learns_unlabelled)
+LEARN_UNLABELLED = tuple(
+    name for name, method in FEATURE_METHODS.items() if method.learns_unlabelled
+)
 ROWS_WITHOUT_NETWORK = ("idt_svm", *FEATURE_ROWS)
-# Rows that test a network which makes pseudo-labels, on flow and on RGB, as it was trained.
+# These rows test the networks that make pseudo-labels, on flow and on RGB, without fine-tuning.
 TEACHERS = ("motion_teacher", "appearance_teacher")
 
-# What people read in place of a row's name.
+# People read these names in place of a row's.
 METHOD_NAMES = {
     "random": "Trained from scratch",
     "appearance": "Pretrained on looks",

@@ -37,7 +37,7 @@ AnyRecipe = (
     | MosiRecipe
     | PseudoLabelRecipe
 )
-# By objective.
+# This maps each objective to its recipe.
 RECIPES: dict[str, type[AnyRecipe]] = {
     str(kind.__struct_config__.tag): kind for kind in get_args(AnyRecipe)
 }
@@ -50,7 +50,7 @@ class StudentRecipe(SelfTrainingRecipe, kw_only=True):
 
 
 class BaselineRecipe(SupervisedRecipe, kw_only=True):
-    """The upper bound: trained with the labels of a source that is labelled throughout."""
+    """The upper bound: a network trained with the labels of a fully labelled source."""
 
     clips: ClipConfig = ClipConfig()  # How its clips are cut.
     validation: ValidationConfig = ValidationConfig()  # Videos of the source that are held out.
@@ -59,19 +59,19 @@ class BaselineRecipe(SupervisedRecipe, kw_only=True):
 class BackbonesConfig(Config):
     """The networks."""
 
-    motion: BackboneName = "r2plus1d-18"  # On flow.
-    # On RGB: one of the same names, or `encoder:` and the name of a published V-JEPA 2 or VideoMAE.
+    motion: BackboneName = "r2plus1d-18"  # The network on flow.
+    # The network on RGB: one of the same names, or `encoder:NAME` of a V-JEPA 2 or VideoMAE.
     appearance: str = "r2plus1d-18"
 
 
 class TrainingsConfig(Config):
     """The trainings of MotionFit and of what it is compared with."""
 
-    # What all trainings share, `pretraining` and `evaluation` included. Whatever is set here holds
-    # for each of them, unless the same file says otherwise for it.
+    # Settings here apply to all trainings, including `pretraining` and `evaluation`, unless the
+    # same file overrides them for one training.
     common: RecipeConfig = RecipeConfig()
     motion_teacher: MotionTeacherRecipe = MotionTeacherRecipe()
-    # The control that trains on RGB: what differs from `motion_teacher`.
+    # This control trains on RGB. Give only what differs from `motion_teacher`.
     appearance_teacher: AppearanceTeacherRecipe = AppearanceTeacherRecipe()
     self_training: StudentRecipe = StudentRecipe()
     distillation: DistillationRecipe = DistillationRecipe()
@@ -81,20 +81,20 @@ class TrainingsConfig(Config):
 class WeightsConfig(Config):
     """Weights of `backbones.appearance` that others published.
 
-    The name is a row of the leaderboard, fine-tuned as all others, and may stand as `init_from`
-    wherever a recipe's name may. Give clips.rgb_mean and rgb_std the values that the weights were
+    The name becomes a row of the leaderboard, which is fine-tuned like all others. `init_from`
+    takes it like a recipe's name. Give clips.rgb_mean and rgb_std the values that the weights were
     trained with. Example: `{vcop_official: {path: vcop.pt, layout: vcop}}`
     """
 
     path: Annotated[str, Meta(min_length=1)]  # The file.
-    # torchvision: torchvision.models.video (r2plus1d-18, s3d, s3d-slow, mvit-v2-s, swin3d-t); vcop:
-    # the official code of VCOP (r2plus1d-10); mosi: of MoSI (r2plus1d-10-mosi, r2d3d-18); hara:
-    # 3D-ResNets-PyTorch and the official code of Video LA (r3d-18, r3d-34); slowfast:
-    # projects/contrastive_ssl of SlowFast, MoCo, BYOL, SimCLR and SwAV (slow-r50); severe: eight
-    # methods as in SEVERE-BENCHMARK (r2plus1d-18); imagenet: 2D ResNets of torchvision.models,
-    # inflated (r3d-18, r3d-34, slow-r18, slow-r50); ours: a model.pt of this project; transformers:
-    # a published encoder, its folder or its name on huggingface.co (backbones.appearance:
-    # encoder:NAME).
+    # The program that saved the file. `torchvision` is torchvision.models.video (r2plus1d-18, s3d,
+    # s3d-slow, mvit-v2-s, swin3d-t). `vcop` is VCOP's official code (r2plus1d-10), and `mosi` is
+    # MoSI's (r2plus1d-10-mosi, r2d3d-18). `hara` is 3D-ResNets-PyTorch or Video LA's official code
+    # (r3d-18, r3d-34). `slowfast` is SlowFast's projects/contrastive_ssl with MoCo, BYOL, SimCLR
+    # and SwAV (slow-r50). `severe` covers the eight methods of SEVERE-BENCHMARK (r2plus1d-18).
+    # `imagenet` inflates 2D ResNets of torchvision.models (r3d-18, r3d-34, slow-r18, slow-r50).
+    # `ours` is a model.pt of this project. `transformers` is a published encoder, by its folder or
+    # its name on huggingface.co (with `backbones.appearance: encoder:NAME`).
     layout: Literal[
         "torchvision",
         "vcop",
@@ -121,8 +121,8 @@ class Preset(Config):
         "mars",
         "random",
     )
-    # Published encoder that shows method motion_and_looks how clips look: a DINOv2, by its name on
-    # huggingface.co, such as facebook/dinov2-small, or its folder; "" for none.
+    # The DINOv2 encoder with which the method motion_and_looks sees how clips look: its name on
+    # huggingface.co, such as facebook/dinov2-small, or its folder; "" means none.
     looks: str = ""
     frames: FramesConfig = FramesConfig()
     motion: MotionConfig = MotionConfig()
@@ -133,7 +133,7 @@ class Preset(Config):
     training: TrainingsConfig = TrainingsConfig()
     encoding: EncodingConfig = EncodingConfig()
     clustering: ClusteringConfig = ClusteringConfig()
-    # Self-supervised recipes by name: a row of the leaderboard each.
+    # Self-supervised recipes by name. Each is a row of the leaderboard.
     pretraining: dict[Name, AnyRecipe] = {}
     weights: dict[Name, WeightsConfig] = {}  # Published weights by name.
     evaluation: EvaluationConfig = EvaluationConfig()
@@ -141,11 +141,11 @@ class Preset(Config):
 
 
 def check_whole(preset: Preset, place: str) -> None:
-    """Check what several sections decide together."""
-    own = (*preset.pretraining, *preset.weights)
-    trained = (*METHODS, *own)
-    for name in own:
-        if name in (*METHODS, *ROWS_WITHOUT_NETWORK) or own.count(name) > 1:
+    """Check the constraints that involve several sections."""
+    added = (*preset.pretraining, *preset.weights)
+    trained = (*METHODS, *added)
+    for name in added:
+        if name in (*METHODS, *ROWS_WITHOUT_NETWORK) or added.count(name) > 1:
             raise ConfigError(f"{place}: two rows are called {name!r}; give one another name")
     for row in preset.evaluation.methods:
         check_one_of(f"{place}.evaluation.methods", row, trained)
@@ -154,7 +154,7 @@ def check_whole(preset: Preset, place: str) -> None:
     for name in ("appearance_teacher", "self_training"):
         init_from = getattr(preset.training, name).init_from
         if init_from is not None:
-            check_one_of(f"{place}.training.{name}.init_from", init_from, own)
+            check_one_of(f"{place}.training.{name}.init_from", init_from, added)
     backbone = preset.backbones.appearance
     if not backbone.startswith(ENCODER_PREFIX):
         check_one_of(f"{place}.backbones.appearance", backbone, get_args(BackboneName))
@@ -164,7 +164,7 @@ def check_whole(preset: Preset, place: str) -> None:
 
 
 def _check_initial(name: str, preset: Preset, place: str) -> None:
-    """Check that a recipe starts from another one or from published weights, if from any."""
+    """Check that a recipe's `init_from` names another recipe or published weights."""
     trail = [name]
     while (recipe := preset.pretraining.get(trail[-1])) and recipe.init_from is not None:
         where = f"{place}.pretraining.{trail[-1]}.init_from"
@@ -211,9 +211,9 @@ def _check_crops(preset: Preset, place: str) -> None:
             )
     mosi = {n: recipe for n, recipe in preset.pretraining.items() if isinstance(recipe, MosiRecipe)}
     for name, recipe in mosi.items():
-        found, crop_px = recipe.options.motion.source_px, recipe.clips.crop_px
-        if found <= crop_px:
+        source_px, crop_px = recipe.options.motion.source_px, recipe.clips.crop_px
+        if source_px <= crop_px:
             raise ConfigError(
                 f"{place}.pretraining.{name}.options.motion.source_px: expected more than the "
-                f"{crop_px} px of a crop, which moves over it, found {found}"
+                f"{crop_px} px of a crop, which moves over it, found {source_px}"
             )

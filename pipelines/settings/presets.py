@@ -1,13 +1,13 @@
-"""Presets: layers that say what differs, laid over the papers' values and checked.
+"""Presets are layers of changes, which are merged into the papers' values and checked.
 
-A layer is a file of `workflow/presets/`, what the user's own files say of a preset, a protocol, a
+A layer is a file of `workflow/presets/`, a preset's section in the user's files, a protocol, a
 row of a table or a trial of a sweep.
 
-Two rules spare single trainings what they have in common:
+Two rules save trainings from repeating what they have in common:
 
-- What a layer says of all trainings or of all rows holds for each of them, unless the same layer
-  says otherwise for it (`FOLLOWERS`).
-- Clips and validation of a recipe hold what differs from those of the preset (`PARTS`).
+- What a layer sets for all trainings or all rows applies to each of them, unless the same layer
+  overrides it for one (`FOLLOWERS`).
+- A recipe's `clips` and `validation` hold only what differs from the preset's (`PARTS`).
 """
 
 import functools
@@ -33,7 +33,7 @@ from pipelines.settings.sections import (
     replaced,
 )
 
-# * stands for every entry.
+# A * in a path stands for every entry.
 FOLLOWERS = {
     "training.common": (
         "training.motion_teacher",
@@ -57,7 +57,7 @@ PARTS = {
     "validation": ("training.supervised.validation", "pretraining.*.validation"),
 }
 DIGEST_LETTERS = 8
-# Variants in memory; each has a few hundred kilobytes.
+# At most this many variants stay in memory; each takes a few hundred kilobytes.
 MAX_KEPT = 256
 
 
@@ -69,17 +69,17 @@ def changed(preset: Section, layer: Section) -> Section:
         preset = replaced(preset, "evaluation.methods", rows)
     for leader, followers in FOLLOWERS.items():
         said = _section(layer, leader)
-        for path in _each(preset, followers) if said else ():
+        for path in _expanded(preset, followers) if said else ():
             layer = merged(layer, nested({path: merged(said, _section(layer, path))}))
     return merged(preset, layer)
 
 
 def checked(preset: Section, place: str) -> Section:
-    """A preset with complete recipes, and with its numbers as numbers."""
+    """A checked preset with complete recipes, and with numbers in place of their texts."""
     try:
         typed = converted(_completed(preset), Preset, place)
     except ConfigError:
-        # Told of the preset's own clips and not of all that follow them.
+        # A mistake in the preset's `clips` is reported once, not for each recipe that inherits it.
         converted(preset, Preset, place)
         raise
     check_whole(typed, place)
@@ -90,19 +90,19 @@ def _completed(preset: Section) -> Section:
     """A preset whose recipes have all their parts."""
     complete = preset
     for name, path in _parts(preset):
-        own = at_path(preset, path) if is_known(preset, path) else {}
-        if isinstance(preset[name], dict) and isinstance(own, dict):
-            complete = replaced(complete, path, merged(preset[name], own))
+        part = at_path(preset, path) if is_known(preset, path) else {}
+        if isinstance(preset[name], dict) and isinstance(part, dict):
+            complete = replaced(complete, path, merged(preset[name], part))
     return complete
 
 
 def resolved(layers: Sequence[Section], place: str) -> Section:
-    """The papers' values with layers over them, recipes holding what differs in them."""
+    """The papers' values with layers merged in; recipes hold only the `PARTS` that differ."""
     try:
         preset = _laid_over(layers, changed)
         checked(preset, place)
-    except (ConfigError, TypeError):  # the latter where a value stands for a section
-        # A mistake is told of the key that has it, and not of all that follow.
+    except (ConfigError, TypeError):  # A value in place of a section gives a TypeError.
+        # The error names the key that has the mistake, not every key that inherits it.
         written = _laid_over(layers, merged)
         converted(written, Preset, place)
         checked(written, place)
@@ -120,24 +120,26 @@ def _laid_over(layers: Sequence[Section], lay: Callable[[Section, Section], Sect
     )
     for name, path in _parts(preset):
         usual = preset[name]
-        own = {key: value for key, value in _section(preset, path).items() if value != usual[key]}
-        preset = replaced(preset, path, own)
+        differing = {
+            key: value for key, value in _section(preset, path).items() if value != usual[key]
+        }
+        preset = replaced(preset, path, differing)
     return functools.reduce(lay, layers, preset)
 
 
 def _defaults(recipe: Any) -> Section:  # noqa: ANN401 - what was written
-    """The paper's values of a recipe's objective; none where it has no such objective."""
+    """The paper's values for a recipe's objective; empty if the objective is unknown."""
     kind = RECIPES.get(str(recipe.get("objective"))) if isinstance(recipe, dict) else None
     return as_plain(kind()) if kind else {}
 
 
 def _section(section: Section, path: str) -> Section:
-    """The section at a dotted path; an empty one where there is none."""
-    found = at_path(section, path) if is_known(section, path) else None
-    return found if isinstance(found, dict) else {}
+    """The section at a dotted path; an empty one if there is none."""
+    value = at_path(section, path) if is_known(section, path) else None
+    return value if isinstance(value, dict) else {}
 
 
-def _each(preset: Section, followers: Sequence[str]) -> Iterator[str]:
+def _expanded(preset: Section, followers: Sequence[str]) -> Iterator[str]:
     for path in followers:
         before, star, after = path.partition("*")
         names = _section(preset, before[:-1]) if star else [""]
@@ -145,17 +147,17 @@ def _each(preset: Section, followers: Sequence[str]) -> Iterator[str]:
 
 
 def _parts(preset: Section) -> Iterator[tuple[str, str]]:
-    """The preset's own section and the dotted path of each section that differs from it."""
+    """Pairs of a preset's section and the dotted path of a section that inherits from it."""
     for name, followers in PARTS.items():
-        yield from ((name, path) for path in _each(preset, followers))
+        yield from ((name, path) for path in _expanded(preset, followers))
 
 
 class Variant(NamedTuple):
     """A preset that differs from one of the configuration."""
 
-    root: str  # names that preset
-    changes: Section  # maps dotted paths to values that differ from the root's
-    protocol: str = ""  # names an entry of `protocols`, unless the root's own evaluation holds
+    root: str  # It names that preset.
+    changes: Section  # It maps dotted paths to values that differ from the root's.
+    protocol: str = ""  # It names an entry of `protocols`; "" keeps the root's evaluation.
 
 
 class Presets(KnownNames):
@@ -167,11 +169,11 @@ class Presets(KnownNames):
 
     def __init__(self, protocols: Mapping[str, Section]) -> None:
         super().__init__("presets", {})
-        self._variants: dict[str, Variant] = {}  # By name.
+        self._variants: dict[str, Variant] = {}
         self._protocols = protocols
-        # As `resolved` gives them.
+        # These are the presets as `resolved` returns them, before `checked` completes them.
         self._texts: dict[str, Section] = {}
-        # Rows of many tables ask for the same ones.
+        # Rows of many tables ask for the same variants.
         self._made = functools.lru_cache(MAX_KEPT)(self._make)
 
     def add(self, name: str, preset: Section) -> None:
@@ -180,15 +182,15 @@ class Presets(KnownNames):
 
     def overridden(self, name: str, changes: Section, place: str) -> Section:
         """A preset with other values at some dotted paths, not checked."""
-        known = self[name]
+        preset = self[name]
         for path in changes:
-            if not is_known(known, path):
-                likely = nearest(path, paths(known))
+            if not is_known(preset, path):
+                likely = nearest(path, paths(preset))
                 raise ConfigError(f"{place}: found {path}, which is no key of a preset{likely}")
         return changed(self._texts[name], nested(changes))
 
     def name(self, root: str, changes: Mapping[str, Any], protocol: str = "") -> str:
-        """Name of a variant, which is known from then on; the root itself where nothing changes.
+        """Register a variant and return its name, or the root's name if nothing changes.
 
         The root is a preset of the configuration, whose values change by their dotted paths. The
         protocol is an entry of `protocols`, or "" for the root's own way of judging.
@@ -206,8 +208,8 @@ class Presets(KnownNames):
         }
         if not differing and not protocol:
             return root
-        told = [differing, protocol and self._protocols[protocol]["evaluation"]]
-        digest = hashlib.sha256(canonical(told).encode()).hexdigest()[:DIGEST_LETTERS]
+        identity = [differing, protocol and self._protocols[protocol]["evaluation"]]
+        digest = hashlib.sha256(canonical(identity).encode()).hexdigest()[:DIGEST_LETTERS]
         derived = f"{root}-{digest}"
         self._variants[derived] = Variant(root, differing, protocol)
         return derived
@@ -224,7 +226,7 @@ class Presets(KnownNames):
         return self._made(variant.root, canonical(variant.changes), variant.protocol)
 
     def _make(self, root: str, changes: str, protocol: str) -> Section:
-        """A variant's preset; the changes are canonical text, by which it is remembered."""
+        """A variant's preset; the changes are canonical JSON, so that they can be a cache key."""
         preset = self._texts[root]
         if protocol:
             preset = changed(preset, {"evaluation": self._protocols[protocol]["evaluation"]})

@@ -1,4 +1,4 @@
-"""Plain sections of a configuration: laid over each other, and looked up by dotted paths."""
+"""Merges plain sections of a configuration, and looks up values by dotted paths."""
 
 import json
 import logging
@@ -17,25 +17,25 @@ Section = dict[str, Any]
 
 
 class KnownNames(dict[str, Section]):
-    """Entries of a section by name; names in paths that are asked for may be wrong."""
+    """A section's entries by name, with a helpful error for a wrong name in a requested path."""
 
     def __init__(self, place: str, entries: Mapping[str, Section]) -> None:
         super().__init__(entries)
         self._place = place
 
     def __missing__(self, name: str) -> Section:
-        """Raise a ConfigError with the names that users gave: derived ones have a dash."""
-        check_one_of(self._place, name, [known for known in self if "-" not in known])
+        """Raise a ConfigError that lists the user's names; derived names have a dash."""
+        check_one_of(self._place, name, [key for key in self if "-" not in key])
         raise KeyError(name)
 
 
 def merged(base: Section, change: Section) -> Section:
-    """`base` with `change` laid over it, key by key; lists are replaced whole. Both stay as is."""
+    """A copy of `base` with `change` merged in, key by key; lists are replaced whole."""
     result = dict(base)
     for key, value in change.items():
-        own = result.get(key)
-        if isinstance(value, dict) and isinstance(own, dict):
-            value = merged(own, value)
+        old = result.get(key)
+        if isinstance(value, dict) and isinstance(old, dict):
+            value = merged(old, value)
         result[key] = value
     return result
 
@@ -51,7 +51,7 @@ def nested(changes: Section) -> Section:
 
 
 def replaced(section: Section, path: str, value: Any) -> Section:  # noqa: ANN401 - any value
-    """The section with another value at a dotted path; it stays as it is."""
+    """A copy of the section with another value at a dotted path."""
     key, _, rest = path.partition(".")
     return {**section, key: replaced(section.get(key, {}), rest, value) if rest else value}
 
@@ -86,10 +86,8 @@ def as_given(value: Any) -> Any:  # noqa: ANN401 - any config value
     return {key: as_given(item) for key, item in value.items() if key != "frame_size"}
 
 
-# Keys of configurations by names that they had before, which are still taken.
-
-# Former key -> its present name; where there are several, the one that its section knows. A section
-# may have another key of the former name.
+# Legacy (0.1): renamed keys still work under their former names. If a key has several present names
+# here, its section decides. A section may also have an unrelated key with the former name.
 RENAMED = {
     "accumulate": ("grad_accum_steps",),
     "embedding_size": ("embedding_dim",),
@@ -109,10 +107,10 @@ def with_present_keys(
     place: str,
     tags: Mapping[str, str] = MappingProxyType({}),
 ) -> Any:  # noqa: ANN401 - as written
-    """What was written, right or wrong, its former keys under their present names.
+    """Rename the legacy keys in a value that has not been checked yet.
 
-    `kind` is the structure that it is for, or an annotation with structures in it; for `place` see
-    `checks.converted`. Of entries that may have several structures `tags` names the one, by entry.
+    `kind` is the value's structure, or an annotation with structures in it; for `place` see
+    `checks.converted`. If an entry may have several structures, `tags` maps its name to one's tag.
     """
     if not isinstance(value, dict):
         return value
@@ -123,32 +121,34 @@ def with_present_keys(
             entries = get_args(part)[1]
         elif is_structure(part):
             for field in msgspec.structs.fields(part):
-                known = fields.get(field.name)
-                fields[field.name] = known | field.type if known else field.type
-    found: Section = {}
+                earlier = fields.get(field.name)
+                fields[field.name] = earlier | field.type if earlier else field.type
+    renamed: Section = {}
     for key, entry in value.items():
-        own = f"{place}.{key}".strip(".")
+        path = f"{place}.{key}".strip(".")
         former = () if key in fields else RENAMED.get(key, ())
         name = next((new for new in former if new in fields), key)
         if name != key and name in value:
-            raise ConfigError(f"{own} is called {name} now, which stands there, too: leave one out")
+            raise ConfigError(
+                f"{path} is called {name} now, which stands there, too: leave one out"
+            )
         if name != key:
-            log.warning(f"config: {own} is called {name} now")
+            log.warning(f"config: {path} is called {name} now")
         inner = fields.get(name) or _tagged(entries, tags.get(name))
-        found[name] = with_present_keys(entry, inner, own, tags)
-    return found
+        renamed[name] = with_present_keys(entry, inner, path, tags)
+    return renamed
 
 
 def _tagged(kind: Any, tag: str | None) -> Any:  # noqa: ANN401 - any annotation
-    """Of several structures the one with a tag; all of them where none has it."""
+    """The structure in a union that has this tag, or the whole union if none has."""
     parts = [part for part in members(kind) if is_structure(part)]
     return next((part for part in parts if part.__struct_config__.tag == tag), kind)
 
 
 def present_path(path: str, kind: Any, place: str, tags: Mapping[str, str]) -> str:  # noqa: ANN401
-    """A dotted path of a key in a structure, by the present names; see `with_present_keys`."""
-    found: Section = with_present_keys(nested({path: None}), kind, place, tags)
-    return [*paths(found)][-1]
+    """A dotted path in a structure with its legacy keys renamed; see `with_present_keys`."""
+    renamed: Section = with_present_keys(nested({path: None}), kind, place, tags)
+    return [*paths(renamed)][-1]
 
 
 def canonical(section: Any) -> str:  # noqa: ANN401 - any JSON value

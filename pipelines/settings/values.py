@@ -18,24 +18,24 @@ PositiveShare = Annotated[float, Meta(gt=0, le=1)]
 JpegQuality = Annotated[int, Meta(ge=1, le=100)]
 MIN_SIDE_PX = 8
 SidePx = Annotated[int, Meta(ge=MIN_SIDE_PX)]
-# Height and width, or the shorter side of pictures that keep their shape. Constraints inside this
-# union crash msgspec 0.22 at the next garbage collection: `check_size` has them.
+# A size is height and width, or the shorter side of pictures that keep their shape. `check_size`
+# checks it: constraints inside this union crash msgspec 0.22 at the next garbage collection.
 Size = tuple[int, int] | int
-# K-means takes 32 bits.
+# K-means takes seeds of 32 bits.
 Seed = Annotated[int, Meta(ge=0, le=2**32 - 1)]
 
-# Of rows, datasets and so on, which stand in paths.
+# Names of rows, datasets and so on are restricted because they appear in paths.
 Name = Annotated[str, Meta(pattern="^[a-z][a-z0-9_]*$")]
 SplitName = Annotated[str, Meta(pattern="^[a-z0-9_]+$")]
 
-# Share of unusable videos that does not stop a stage.
+# A stage goes on if at most this share of its videos is unusable.
 MAX_SKIPPED_FRACTION = 0.05
 
-# What a network sees.
+# A network sees one of these.
 Modality = Literal["flow", "rgb"]
-# Height of the frames between which the default method finds motion, px: in new projects, and in
-# those of release f3d9ed1, whose files don't name it.
+# The default method measures motion in frames of this height, in px.
 MOTION_HEIGHT = 60
+# Legacy (0.1): its projects used this height, and their files don't say so.
 RELEASED_MOTION_HEIGHT = 120
 
 
@@ -66,11 +66,10 @@ def check_size(name: str, size: Size | None) -> None:
         raise ValueError(f"{name}: expected at least {MIN_SIDE_PX} px, found {size}")
 
 
-# Names of the networks; `pipelines.models.backbones` builds them.
-
-# Before a published encoder's name where a network's is expected.
+# This prefix marks the name of a published encoder where a backbone is expected.
 ENCODER_PREFIX = "encoder:"
 
+# `pipelines.models.backbones` builds these networks.
 BackboneName = Literal[
     "r2plus1d-18",
     "r2plus1d-10",

@@ -26,7 +26,7 @@ INTRODUCTION = """\
 # Settings
 
 The first part is for `config.yaml` and files of your own, the second for presets, the files of
-`workflow/presets/`. Write what you change of a preset into your own file, or give one value on the
+`workflow/presets/`. Write your changes to a preset into your own file, or give one value on the
 command line:
 
 ```yaml
@@ -38,12 +38,12 @@ presets:
 snakemake ... --config set=evaluation.finetuning.schedule.length=4000
 ```
 
-What a file says in `training.common` holds for all trainings, and what it says in
-`evaluation.finetuning` for all rows of tables, unless the same file says otherwise for one of them.
-`clips` and `validation` of a single training hold what differs from those of the preset.
+`training.common` applies to all trainings and `evaluation.finetuning` to all rows of tables, unless
+the same file overrides it for one of them. A training's `clips` and `validation` hold only what
+differs from the preset's.
 
-A preset lies over its `base`, by default `paper`, and that over the defaults below, which are those
-of the papers. Where a paper is silent, the text says whose value it is.
+A preset inherits from its `base`, by default `paper`, which inherits the defaults below. They are
+the papers' values. Where a paper is silent, the text says whose value it is.
 
 This page is written by `python -m pipelines.settings.write_reference`. An editor with a YAML server
 explains and checks the keys of a file that begins with
@@ -69,14 +69,14 @@ def main(args: argparse.Namespace) -> None:
 
 
 class Reference:
-    """The page for people. Each key is explained once; later only another default is told."""
+    """The page for people. Each key is explained once; a repeat shows only a new default."""
 
     def __init__(self) -> None:
-        # (meaning, key) -> its last default.
-        self._told: dict[tuple[str, str], Any] = {}
+        # This maps (meaning, key) to the default that was shown last.
+        self._last_defaults: dict[tuple[str, str], Any] = {}
 
     def text(self) -> str:
-        # Presets first: protocols hold parts of them.
+        # Presets are explained first, since protocols repeat parts of them.
         presets, file = self._chapter("Presets", Preset), self._chapter("config.yaml", ConfigFile)
         return "\n".join([INTRODUCTION, *file, *presets]).rstrip("\n") + "\n"
 
@@ -111,14 +111,14 @@ class Reference:
         for field in msgspec.structs.fields(kind):
             key, text = f"{before}{field.encode_name}", meaning(kind, field.name)
             default = _default(field) if value is None else getattr(value, field.name)
-            is_known = (text, field.name) in self._told
-            is_other = self._told.get((text, field.name)) != default
-            self._told[text, field.name] = default
+            is_known = (text, field.name) in self._last_defaults
+            is_other = self._last_defaults.get((text, field.name)) != default
+            self._last_defaults[text, field.name] = default
             kinds = structures(field.type)
             inner: list[tuple[str, str, str]] = []
             if len(kinds) == 1 and get_origin(field.type) is not dict:
-                own = default if isinstance(default, msgspec.Struct) else None
-                inner = list(self._rows(kinds[0], own, f"{key}."))
+                section = default if isinstance(default, msgspec.Struct) else None
+                inner = list(self._rows(kinds[0], section, f"{key}."))
                 text = f"{introduction(kinds[0])} {text}".strip()
             if inner or is_other or not is_known:
                 yield key, _shown(default), "" if is_known else _with_choices(text, field.type)
@@ -126,7 +126,7 @@ class Reference:
 
 
 def structures(kind: Any) -> list[Structure]:  # noqa: ANN401 - any annotation
-    """Those among what a value may be."""
+    """The structures among the members of a type."""
     return [part for part in members(kind) if is_structure(part)]
 
 
@@ -135,7 +135,7 @@ def introduction(kind: Structure) -> str:
 
 
 def meaning(kind: Structure, name: str) -> str:
-    """What the comments of a structure, or of one that it extends, say of a key."""
+    """The comment of a key in a structure or in one of its bases."""
     return _comments(kind).get(name, "")
 
 
@@ -152,7 +152,7 @@ def _default(field: msgspec.structs.FieldInfo) -> Any:  # noqa: ANN401 - any val
 
 
 def _shown(default: Any) -> str:  # noqa: ANN401 - any value
-    """A default as YAML has it; that of a section is told by its keys."""
+    """A default as YAML writes it. A section shows none, since its keys do."""
     if isinstance(default, msgspec.Struct) or default in ("", {}, NEEDED):
         return NEEDED if default == NEEDED else ""
     return f"`{default if isinstance(default, str) else json.dumps(as_plain(default))}`"
@@ -161,15 +161,15 @@ def _shown(default: Any) -> str:  # noqa: ANN401 - any value
 def schema() -> str:
     """JSON schema of config.yaml, a line for each structure.
 
-    Nothing is required: what a file leaves out stands in the files below it.
+    No key is required, since a file inherits what it leaves out.
     """
-    (top, preset), found = msgspec.json.schema_components((ConfigFile, Preset))
+    (top, preset), definitions = msgspec.json.schema_components((ConfigFile, Preset))
     waiting: list[Structure] = [ConfigFile, Preset]
     while waiting:
         kind = waiting.pop()
-        definition = found[kind.__name__]
+        definition = definitions[kind.__name__]
         if definition.pop("title", None) is None:
-            continue  # It was seen.
+            continue  # This structure is done already.
         del definition["required"]
         definition["description"] = introduction(kind)
         for field in msgspec.structs.fields(kind):
@@ -179,10 +179,15 @@ def schema() -> str:
                 del entry["default"]
             for part in (field.type, *get_args(field.type)):
                 waiting += structures(part)
-    found["Preset"]["properties"] |= {"base": {"type": "string"}, "protocol": {"type": "string"}}
-    found["FolderOptions"]["properties"]["labels"] = {"const": "none"}
-    found["ConfigFile"]["properties"]["presets"]["additionalProperties"] = preset
-    lines = ",\n".join(f"{json.dumps(name)}: {json.dumps(part)}" for name, part in found.items())
+    definitions["Preset"]["properties"] |= {
+        "base": {"type": "string"},
+        "protocol": {"type": "string"},
+    }
+    definitions["FolderOptions"]["properties"]["labels"] = {"const": "none"}
+    definitions["ConfigFile"]["properties"]["presets"]["additionalProperties"] = preset
+    lines = ",\n".join(
+        f"{json.dumps(name)}: {json.dumps(part)}" for name, part in definitions.items()
+    )
     return f'{{"$ref": {json.dumps(top["$ref"])}, "$defs": {{\n{lines}\n}}}}\n'
 
 

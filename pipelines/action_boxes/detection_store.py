@@ -1,4 +1,4 @@
-"""Detected actions beside the true ones: all that frame-mAP needs; see docs/artifacts.md."""
+"""Detected actions beside the true ones: all that frame-mAP needs."""
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
@@ -116,17 +116,20 @@ CORNERS = ["x1", "y1", "x2", "y2"]
 
 
 class DetectionRow(NamedTuple):
-    """One box, annotated or detected, with its actions."""
+    """Detected actions beside the true ones of the same frames, for `average_precisions`.
+
+    Each box has a row, sorted by video and time. Actions that are not evaluated are left out.
+    """
 
     video_id: str
-    timestamp: int
-    is_true: bool
-    x1: float
-    y1: float
-    x2: float
-    y2: float
-    actions: list[str]
-    scores: list[float]
+    timestamp: int  # Second of the annotated frame, as in the action boxes.
+    is_true: bool  # Whether the box was annotated and not detected.
+    x1: float  # Left side, as a share of the width.
+    y1: float  # Top side, as a share of the height.
+    x2: float  # Right side, as a share of the width.
+    y2: float  # Bottom side, as a share of the height.
+    actions: list[str]  # A true box lists the actions of its person, a detected box all actions.
+    scores: list[float]  # Probability of each action; 1 in a true box.
 
 
 def write_detections(path: Path, rows: Iterable[DetectionRow], stamp: Mapping[str, str]) -> None:

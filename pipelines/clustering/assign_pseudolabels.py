@@ -12,15 +12,35 @@ from pipelines.clustering.fit_clusters import read_clusters, source_units
 from pipelines.clustering.kmeans import assign, describe_clusters
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import ContractError, remedy
-from pipelines.io.parquet import Float32, Int64, read_stamp, read_table, schema, write_table
+from pipelines.io.parquet import Float32, Int64, read_stamp, read_table, schema_of, write_table
 from pipelines.settings.clustering import UnitsConfig
 
 RULE = "assign_pseudolabels"
 
-PSEUDOLABEL_SCHEMA = schema(
-    video_id=str, first_frame=Int64, last_frame=Int64, label=int, distance=Float32
-)
-DIAGNOSTICS_SCHEMA = schema(cluster=int, measure=str, value=float)
+
+class PseudoLabel(NamedTuple):
+    """One row for each unit. The rows of a video stand together, in temporal order.
+
+    The stamp also has `num_clusters`.
+    """
+
+    video_id: str
+    first_frame: Int64  # First stored frame of the unit.
+    last_frame: Int64  # Last stored frame of the unit.
+    label: int  # Number of its cluster, from 0.
+    distance: Float32  # Euclidean distance to the cluster's centre.
+
+
+class Diagnostic(NamedTuple):
+    """How units spread over clusters."""
+
+    cluster: int  # Number of the cluster, or -1 for the whole clustering.
+    # One of size, num_videos and mean_distance. The whole also has entropy_bits, inertia and more.
+    measure: str
+    value: float  # Value of the measure.
+
+
+PSEUDOLABEL_SCHEMA, DIAGNOSTICS_SCHEMA = schema_of(PseudoLabel), schema_of(Diagnostic)
 
 
 class LabelledUnits(NamedTuple):

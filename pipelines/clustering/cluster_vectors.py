@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Annotated, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -14,7 +15,7 @@ from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import ConfigError, ContractError, remedy
 from pipelines.io.hdf5 import create, fixed_length_text
-from pipelines.io.parquet import Float32, read_table, schema, write_table
+from pipelines.io.parquet import Float32, read_table, schema_of, write_table
 from pipelines.io.progress import counted
 from pipelines.settings.clustering import VectorsConfig
 from pipelines.trajectories.encode_fisher import stream_vectors
@@ -24,8 +25,42 @@ ARTIFACT = "vector clusters"
 VERSION = 1
 RULE = "cluster_vectors"
 
-ASSIGNMENT_SCHEMA = schema(video_id=str, clustering=int, cluster=int, distance=Float32)
-VECTOR_DIAGNOSTICS_SCHEMA = schema(clustering=int, cluster=int, measure=str, value=float)
+
+class VectorClustersLayout:
+    """Several K-means clusterings of a source's videos by their vectors."""
+
+    centres: Annotated[np.float32, "clusterings, clusters, sketch_size"]  # Cluster centres.
+    seeds: Annotated[np.int64, "clusterings"]  # Random seeds of the starts.
+    # Sum of the squared distances of the videos to their centres.
+    inertia: Annotated[np.float64, "clusterings"]
+    num_iterations: Annotated[np.int64, "clusterings"]  # Number of Lloyd iterations.
+    num_videos: int  # Number of videos that the centres were fitted to.
+    method: str  # The library, faiss or sklearn.
+    init: str  # The start, k-means++ or random.
+
+
+class Assignment(NamedTuple):
+    """One row for each video and clustering, sorted by clustering and video id."""
+
+    video_id: str
+    clustering: int  # Number of the clustering, from 0.
+    cluster: int  # Number of the cluster, from 0.
+    distance: Float32  # Euclidean distance to the cluster's centre.
+
+
+class VectorDiagnostic(NamedTuple):
+    """How videos spread over clusters, and how clusterings agree with each other and labels."""
+
+    clustering: int  # Number of the clustering, from 0.
+    cluster: int  # Number of the cluster, or -1 for the whole clustering.
+    # A cluster has size and mean_distance. The whole has num_videos, num_empty, inertia,
+    # entropy_bits and more, nmi_labels if there are labels, and nmi_clustering_j for every other
+    # clustering j.
+    measure: str
+    value: float  # Value of the measure.
+
+
+ASSIGNMENT_SCHEMA, VECTOR_DIAGNOSTICS_SCHEMA = schema_of(Assignment), schema_of(VectorDiagnostic)
 
 
 def write_vector_clusters(
@@ -149,10 +184,10 @@ def _assign(
     ids: list[str] = []
     clusters, distances = [], []
     for video_ids, vectors in shards:
-        found = [assign(vectors, run.centres) for run in runs]
+        assigned = [assign(vectors, run.centres) for run in runs]
         ids += video_ids
-        clusters.append(np.stack([part for part, _ in found]))
-        distances.append(np.stack([part for _, part in found]))
+        clusters.append(np.stack([part for part, _ in assigned]))
+        distances.append(np.stack([part for _, part in assigned]))
     order = sorted(range(len(ids)), key=ids.__getitem__)
     return (
         [ids[place] for place in order],

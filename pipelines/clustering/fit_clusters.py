@@ -4,7 +4,7 @@ import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import cast
+from typing import Annotated, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -22,6 +22,17 @@ from pipelines.settings.clustering import Granularity, KmeansConfig, UnitsConfig
 ARTIFACT = "clusters"
 VERSION = 1
 RULE = "fit_clusters"
+
+
+class ClustersLayout:
+    """The centres of a K-means run, and how its units were made."""
+
+    centres: Annotated[np.float32, "clusters, features"]  # Cluster centres.
+    granularity: str  # One of clip, segment-actionbytes, segment-thirds and video.
+    percentile: float  # The p of MotionFit's Equation 4, 0 to 100.
+    num_units: int  # Number of units that the centres were fitted to.
+    inertia: float  # Sum of the squared distances of these units to their centres.
+    num_iterations: int  # Number of Lloyd iterations.
 
 
 @dataclass(frozen=True)

@@ -11,23 +11,27 @@ from pipelines.io.parquet import read_rows, write_rows
 from pipelines.video.probed_files import Problem
 from pipelines.video.video_files import VIDEOS, Medium, find_video_files
 
-# Of a person who does nothing that has a name.
+# This is the action of a person who does nothing that has a name.
 NO_ACTION = ""
 
 
 class ActionBox(NamedTuple):
-    """One action of one person at one time; a person who does several has several."""
+    """Boxes of people with their actions, for datasets that have them (`ava`, `ava_demo`).
+
+    A person who does several things at once has a row for each. Rows are sorted by video and time.
+    Excluded timestamps are left out.
+    """
 
     video_id: str
-    timestamp: int  # second of the annotated frame, as officially counted
-    at_seconds: float  # the same from the first frame of the video's file on
-    x1: float  # left side, share of the frame's width
-    y1: float  # upper side, share of its height
-    x2: float
-    y2: float
-    action: str
-    is_evaluated: bool  # by the official evaluation
-    person_id: int  # number of the person in the video; -1 where it is not known
+    timestamp: int  # Second of the annotated frame in the film, as officially counted.
+    at_seconds: float  # The same moment in seconds from the first frame of the video file.
+    x1: float  # Left side, as a share of the width.
+    y1: float  # Top side, as a share of the height.
+    x2: float  # Right side, as a share of the width.
+    y2: float  # Bottom side, as a share of the height.
+    action: str  # What the person does; "action" and its number if the label map has no name.
+    is_evaluated: bool  # Whether the official evaluation covers the action.
+    person_id: int  # Number of the person in the video, or -1 if it is not known.
 
 
 def write_action_boxes(path: Path, boxes: Iterable[ActionBox], stamp: Mapping[str, str]) -> None:

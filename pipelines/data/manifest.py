@@ -16,7 +16,7 @@ from pathlib import Path
 from pipelines.io.parquet import read_rows, write_rows
 from pipelines.video.probed_files import ProbedFile
 
-# Users' programs know these by this module, too.
+# Legacy (0.1): users' programs import these two from here.
 from pipelines.video.probed_files import read_probed as read_probed
 from pipelines.video.probed_files import read_problems as read_problems
 
@@ -33,16 +33,20 @@ class Video:
 
     video_id: str
     path: str  # file, relative to the dataset's root or absolute
-    label: str | None
-    # Videos of one group are recordings of one scene or source and must not be divided between
-    # training and validation; None if not known.
+    label: str | None  # Its class, if it is known.
+    # Its recording or scene, if it is known. Videos of one group are never divided between training
+    # and validation.
     group: str | None
-    roles: Mapping[str, str]  # by split
+    roles: Mapping[str, str]  # Its role in each split: train, test or unlabelled.
 
 
 @dataclass
 class ProbedVideo(ProbedFile, Video):
-    """A video of the manifest: what annotations say of it, and what its file does."""
+    """One row for each video, sorted by id, with its annotations and the facts of its file.
+
+    A dataset has a manifest, and so has each split, with its own roles only. Trainings and tests
+    read the split's, so editing another split does not repeat them.
+    """
 
 
 def video_id_of(path: str) -> str:

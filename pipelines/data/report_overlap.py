@@ -19,13 +19,13 @@ TRAINING = "training"
 
 
 class Overlap(NamedTuple):
-    """A test video of a target that a source offers for training."""
+    """Test videos of a target that a source, or its own training split, offers for training."""
 
-    split: str  # the target's
-    target_video_id: str
-    source: str  # as config.yaml has it
-    source_video_id: str  # the same content there
-    checksum: str  # SHA-256 of both files
+    split: str  # The target's split.
+    target_video_id: str  # Id of the test video.
+    source: str  # The source as the configuration names it, or `training` for the target's own.
+    source_video_id: str  # Id of the video there that has the same content.
+    checksum: str  # SHA-256 of both files.
 
 
 OVERLAP_SCHEMA = schema_of(Overlap)

@@ -31,10 +31,14 @@ def read_classes(path: Path) -> list[str]:
 
 
 class SourceVideo(NamedTuple):
-    """A video of a source. Only the supervised baseline reads its label."""
+    """The training and unlabelled videos of a source's splits, sorted by id.
+
+    If the source names a view of a dataset (`views` in the configuration), the videos of the
+    classes that the view leaves out are missing, and the stamp's `config` lists those classes.
+    """
 
     video_id: str
-    label: str | None
+    label: str | None  # Its class, if it is known. Only the supervised baseline reads it.
 
 
 def write_source(path: Path, labels: Mapping[str, str | None], stamp: Mapping[str, str]) -> None:

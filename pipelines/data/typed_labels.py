@@ -4,6 +4,7 @@ import os
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import (
     Annotation,
@@ -129,6 +130,17 @@ def typed_labels(table: Path) -> dict[str, str]:
     return {clip: row["label"] for clip, row in rows.items() if is_class(row["label"])}
 
 
+class ClipToLabel(NamedTuple):
+    """The clips whose labels would help most, the best first.
+
+    Type labels into the table, then give it to `motion label`.
+    """
+
+    video: str  # Path of the clip, relative to the project's folder.
+    label: str  # It is empty, for you to fill in.
+    guess: str  # The most probable class; empty if the model has no guess.
+
+
 def write_label_table(
     path: Path, rows: Iterable[Mapping[str, str]], taken: Collection[str]
 ) -> None:
@@ -141,7 +153,7 @@ def write_label_table(
     def update() -> None:
         table = read_annotations(Path(), path) if path.exists() else None
         typed = _typed(table.rows) if table else {}
-        columns = dict.fromkeys(["video", "label", "guess", *(table.columns if table else ())])
+        columns = dict.fromkeys([*ClipToLabel._fields, *(table.columns if table else ())])
         kept = {clip: row for clip, row in typed.items() if clip in new or clip not in taken}
         written = [{**kept.pop(clip, {"label": ""}), **row} for clip, row in new.items()]
         # Spreadsheets keep umlauts that are typed into a file with a byte-order mark.

@@ -17,9 +17,15 @@ CLASSES = "classes"
 
 
 class Prediction(NamedTuple):
+    """One row for each tested video, sorted by id.
+
+    The stamp also has `classes`, a JSON list of the class names in the order of the probabilities.
+    """
+
     video_id: str
-    label: str
-    predicted: str
+    label: str  # Its true class.
+    predicted: str  # The most probable class.
+    # Probability of each class. For idt_svm it is the softmax of the SVM's margins.
     probabilities: list[float]
 
 
@@ -62,13 +68,19 @@ RETRIEVAL_RULE = "retrieve"
 
 
 class Retrieved(NamedTuple):
-    video_id: str
-    clip: int
-    label: str
-    neighbours: list[str]
-    neighbour_clips: list[int]
-    neighbour_labels: list[str]
-    distances: list[float]
+    """The training videos or clips nearest to each test video or clip, by pretrained features.
+
+    Rows are sorted by video and clip. Lists begin with the nearest, and are as long as the largest
+    wanted rank or as the gallery.
+    """
+
+    video_id: str  # Id of the query.
+    clip: int  # Number of its clip, from 0; always 0 if whole videos are compared.
+    label: str  # Its class.
+    neighbours: list[str]  # Ids of the training videos.
+    neighbour_clips: list[int]  # Numbers of their clips.
+    neighbour_labels: list[str]  # Their classes.
+    distances: list[float]  # Their distances, 1 - cosine or Euclidean.
 
 
 def write_retrieved(path: Path, rows: Sequence[Retrieved], stamp: Mapping[str, str]) -> None:

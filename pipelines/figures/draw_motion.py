@@ -11,6 +11,7 @@ from functools import cache, cached_property
 from itertools import islice, takewhile
 from pathlib import Path
 from textwrap import wrap
+from typing import NamedTuple
 
 import numpy as np
 import torch
@@ -48,6 +49,15 @@ NUM_EXAMPLES = 5
 COUNTING_SIZE = (8, 8)
 
 
+class SheetTexts(NamedTuple):
+    """A motion sheet has four more chunks. Its `{video}` is the id without the dataset's name."""
+
+    video_id: str
+    frames: str  # The stored frames that are shown, as a JSON list.
+    weights: str  # Name, sha256 and licence of RAFT's weights, as JSON; empty if there are none.
+    people: str  # What found the people, as JSON with the fields that the stamp of boxes adds.
+
+
 RESULTS_VERSION = 2
 
 
@@ -76,14 +86,9 @@ def main(args: DrawMotion) -> None:
         )
     sheet = Sheet(videos[args.video_id], args)
     figure = sheet.drawn()
-    texts = {
-        "artifact": "motion sheet",
-        "video_id": args.video_id,
-        "frames": json.dumps(sheet.moments),
-        "weights": sheet.weights,
-        "people": json.dumps(origin(args.people), sort_keys=True),
-    }
-    plotting.write_figure(figure, args, **texts)
+    people = json.dumps(origin(args.people), sort_keys=True)
+    texts = SheetTexts(args.video_id, json.dumps(sheet.moments), sheet.weights, people)
+    plotting.write_figure(figure, args, artifact="motion sheet", **texts._asdict())
     log.info("%s: frames %s", args.png, sheet.moments)
 
 

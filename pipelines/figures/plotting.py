@@ -152,6 +152,19 @@ VERSION = "1"
 PNG_DPI = 150
 
 
+class FigureTexts(NamedTuple):
+    """A figure; docs/figures.md says which there are.
+
+    The PNG file has these text chunks. The SVG file holds title and stamp as `dc:title` and
+    `dc:description`.
+    """
+
+    artifact: str  # The text "figure", or "motion sheet".
+    version: str  # Version of these chunks.
+    title: str  # What is shown. A motion sheet gives the video's id, size, length and frame rate.
+    stamp: str  # Provenance, as JSON.
+
+
 class FigureArguments(Arguments, kw_only=True):
     """What a command takes that draws a figure."""
 
@@ -165,12 +178,12 @@ def write_figure(figure: Figure, args: FigureArguments, title: str = "", **texts
 
     `title` replaces that of `args` in the files' own texts; `texts` are more of the PNG's.
     """
-    told, title = json.dumps(args.stamp()), title or args.title
+    stamp, title = json.dumps(args.stamp()), title or args.title
     with house_style():
         with atomic_path(args.svg) as partial:
             # No date: the same figure gives the same bytes.
-            about = {"Title": title, "Description": told, "Date": None}
+            about = {"Title": title, "Description": stamp, "Date": None}
             figure.savefig(partial, format="svg", metadata=about)
         with atomic_path(args.png) as partial:
-            chunks = {"artifact": "figure", "version": VERSION, "title": title, "stamp": told}
+            chunks = FigureTexts("figure", VERSION, title, stamp)._asdict()
             figure.savefig(partial, format="png", dpi=PNG_DPI, metadata=chunks | texts)

@@ -4,6 +4,7 @@ import json
 import zipfile
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import TypedDict
 
 import cv2
 import numpy as np
@@ -30,6 +31,27 @@ ZERO_CODE = 128
 NUM_STEPS = 255
 
 
+class Description(TypedDict):
+    """Flow as 8-bit grey images for other programs. Nothing here reads them.
+
+    Unpacked, the archive looks like the output of denseflow: `{video_id}/flow_x_00001.jpg` is
+    rightward and `flow_y_00001.jpg` downward flow, with T - 1 pairs for T frames. Flow is
+    (code - 128) * 2 * bound / 255 px. The usual (code / 255 - 0.5) * 2 * bound differs by 0.08 px
+    at a bound of 20. The archive's `flow_images.json` has these keys:
+    """
+
+    artifact: str  # The text "flow images".
+    version: int  # Version of this format.
+    bound_px: float  # Components are clipped to this, in px.
+    zero_code: int  # The code of no motion.
+    px_per_code: float  # Step between two codes, in px.
+    axes: str  # Directions and unit in words.
+    source: str  # The method that computed the flow.
+    weights: str  # Its weights, as in the flow shard.
+    format: str  # Ending of the images, jpg or png.
+    stamp: dict[str, str]  # Provenance.
+
+
 def to_codes(flow: FlowArray, bound_px: float) -> NDArray[np.uint8]:
     """Map px in ``[-bound_px, bound_px]`` to 0..255 with zero at 128; any shape."""
     steps = np.rint(np.asarray(flow, np.float64) * (NUM_STEPS / (2 * bound_px)))
@@ -47,14 +69,15 @@ def write_flow_images(
 
     The ids of `videos` are folders in the archive; fields are ``(2, H, W)`` in px.
     """
-    description = {
+    description: Description = {
         "artifact": ARTIFACT,
         "version": VERSION,
         "bound_px": config.bound_px,
         "zero_code": ZERO_CODE,
         "px_per_code": 2 * config.bound_px / NUM_STEPS,
         "axes": "flow_x rightward, flow_y downward, px per stored frame",
-        **origin,
+        "source": origin["source"],
+        "weights": origin["weights"],
         "format": config.format,
         "stamp": dict(stamp),
     }

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 import numpy as np
 import safetensors.numpy
@@ -22,8 +22,35 @@ ARTIFACT = "features"
 VERSION = 1
 RULE = "extract_features"
 
-# 1 MB at 512 features: a read touches few chunks and a checksum covers little.
+# A chunk has 1 MB at 512 features, so a read touches few chunks and a checksum covers little.
 _CHUNK_ROWS = 512
+
+
+class FeaturesLayout(hdf5.VideoRowsLayout):
+    """Rows of features for each video. What a row is depends on the folder in `results/`.
+
+    - `clustering/features/`: a densely sampled clip, as the global average pool of the backbone,
+      not normalised.
+    - `descriptors/`: one of 24 equal parts of the video's time, with optical flow and edges of what
+      moves in 12 x 16 parts of the picture (`pipelines.classifiers.motion_volume`). 24 more rows
+      hold the same for the part of the picture with most motion, cut out and enlarged
+      (`pipelines.classifiers.moving_part`). Motion is measured in frames 60 px high. A project that
+      has motion from frames of 120 px, or without that part, keeps making it that way until you
+      delete the folder, so that all of it can be compared.
+    - `encoders/`: what a published encoder sees in one of up to 8 x 4 x 4 parts of time, height and
+      width, as float16 (`pipelines.classifiers.frozen_encoder`).
+    - `looks/`: the same in one of 4 x 4 x 4 parts, from four frames
+      (`pipelines.classifiers.looks`).
+    - `recordings/`: a fifth of a second, with its motion by direction in the whole picture and
+      around the place of most motion, as float16 (`pipelines.events.motion_windows`).
+    - `matches/`: one way to compare motion, with a column for each video in the file's order
+      (`pipelines.classifiers.motion_match`). Four rows leave out mirror images, the next four
+      include them, and eight more compare the moving parts.
+    """
+
+    first_frame: Annotated[np.int64, "rows"]  # First stored frame of a clip; ascending in a video.
+    last_frame: Annotated[np.int64, "rows"]  # Last stored frame of the clip.
+    features: Annotated[np.float32 | np.float16, "rows, features"]  # The features.
 
 
 @dataclass(frozen=True)
@@ -74,7 +101,7 @@ def read_features(*paths: Path) -> Iterator[VideoFeatures]:
     """Read shards video by video, in file order."""
     for path in paths:
         with hdf5.open_checked(path, ARTIFACT, VERSION, RULE) as source:
-            # Each keeps the chunk that it has read last.
+            # An open dataset caches the chunk that it read last.
             columns = [source[name] for name in ("first_frame", "last_frame", "features")]
             for video_id, rows in hdf5.read_video_rows(source).items():
                 yield VideoFeatures(video_id, *(column[rows] for column in columns))
@@ -86,8 +113,8 @@ DAMAGED = (ValueError, KeyError, EOFError, zipfile.BadZipFile, zlib.error)
 def kept_arrays(path: Path, compute: Callable[[], Arrays]) -> Arrays:
     """Arrays of a file; where it is not there or damaged they are computed, and written."""
     try:
-        with path.open("rb") as file, np.load(file, allow_pickle=False) as found:
-            return {name: found[name] for name in found.files}
+        with path.open("rb") as file, np.load(file, allow_pickle=False) as archive:
+            return {name: archive[name] for name in archive.files}
     except (FileNotFoundError, *DAMAGED):
         arrays = compute()
     with atomic_path(path) as partial:

@@ -1,11 +1,15 @@
-"""HDF5 artifacts: kind, schema version and provenance in the file, damage noticed on reading."""
+"""HDF5 artifacts: kind, schema version and provenance in the file, damage noticed on reading.
+
+A class named `...Layout` beside each writer declares what its files hold, for docs/artifacts.md and
+tests/contract. A field `Annotated[dtype, "axes"]` is a dataset, and any other is an attribute.
+"""
 
 import json
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, Self
+from typing import Annotated, Any, Self
 
 import h5py
 import hdf5plugin
@@ -45,7 +49,7 @@ def create(
                 target.attrs["stamp"] = fixed_length_text(json.dumps(dict(stamp)))
                 yield target
         except RuntimeError as error:
-            # So h5py reports a full disk when it closes a file.
+            # This is how h5py reports a full disk when it closes a file.
             if number := error_number(error):
                 raise OSError(number, os.strerror(number)) from error
             raise
@@ -59,7 +63,7 @@ class ArtifactWriter:
     def __init__(self, path: Path, artifact: str, version: int, stamp: Mapping[str, str]) -> None:
         self._file = ExitStack()
         self._target = self._file.enter_context(create(path, artifact, version, stamp))
-        self._num_rows: dict[str, int] = {}  # of each video
+        self._num_rows: dict[str, int] = {}  # It is keyed by video id.
 
     def __enter__(self) -> Self:
         return self
@@ -78,11 +82,11 @@ class ArtifactWriter:
 def open_checked(path: Path, artifact: str, version: int, rule: str) -> Iterator[h5py.File]:
     """An artifact to read, of this kind and version; errors of reading it name its rule."""
     with damaged_as_contract_error(path, rule), h5py.File(path, "r") as source:
-        found = (read_text(source.attrs.get("artifact")), source.attrs.get("version"))
-        if found != (artifact, version):
+        identity = (read_text(source.attrs.get("artifact")), source.attrs.get("version"))
+        if identity != (artifact, version):
             raise ContractError(
-                f"{path}: expected {artifact} version {version}, found {found[0]} version "
-                f"{found[1]}; {remedy(rule)}"
+                f"{path}: expected {artifact} version {version}, found {identity[0]} version "
+                f"{identity[1]}; {remedy(rule)}"
             )
         yield source
 
@@ -114,10 +118,11 @@ def damaged_as_contract_error(path: Path, rule: str) -> AbstractContextManager[N
     return reading_artifact(path, rule, OSError, KeyError, ValueError, MemoryError)
 
 
-# Rows of many videos in HDF5: datasets that grow, and where the rows of each video stand.
-#
-# An artifact of many videos holds ``video_id`` ``(V,)`` UTF-8 text and ``offsets`` ``(V + 1,)``
-# int64: the rows of video v are ``offsets[v]`` to ``offsets[v + 1]``, exclusive.
+class VideoRowsLayout:
+    """The rows of video v are ``offsets[v]`` to ``offsets[v + 1]``, exclusive."""
+
+    video_id: Annotated[str, "videos"]
+    offsets: Annotated[np.int64, "videos + 1"]  # Where the rows of each video begin.
 
 
 def create_rows(

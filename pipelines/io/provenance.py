@@ -9,7 +9,7 @@ import re
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any
+from typing import Any, TypedDict
 
 from pipelines.moved import names_today
 
@@ -17,8 +17,25 @@ NAME = "motion-pipelines"
 PACKAGE = Path(__file__).resolve().parents[1]
 
 
+class Stamp(TypedDict):
+    """A file's `stamp` says what made it.
+
+    It is JSON, in an HDF5 attribute, Parquet metadata, a model's key or a PNG text chunk. The files
+    of probe_videos and list_action_boxes have only the first three fields, so that equal content
+    gives equal bytes.
+    """
+
+    module: str  # The command that wrote the file.
+    code: str  # The command and the version of its results.
+    config: str  # The settings that it was given, as JSON.
+    inputs: str  # The files that it read, as a JSON list.
+    seed: str  # Its random seed; empty without one.
+    git: str  # The commit of the checkout, with "+" if files differed from it.
+    versions: str  # Versions of Python and of libraries, as JSON.
+
+
 def is_installed() -> bool:
-    """Whether this is the package that `pip install` made, and no clone."""
+    """Whether this package was installed by pip and is not a clone."""
     return (PACKAGE / "workflow").is_dir()
 
 
@@ -28,7 +45,7 @@ def project_folder() -> Path:
 
 
 def origin() -> dict[str, Any]:
-    """What this was installed from, as pip records it in direct_url.json; {} where nobody knows."""
+    """What this was installed from, as pip records it in direct_url.json; {} if that is unknown."""
     try:
         text = importlib.metadata.distribution(NAME).read_text("direct_url.json")
     except importlib.metadata.PackageNotFoundError:
@@ -50,7 +67,7 @@ def results_version(command: str) -> str:
     return f"{name} {version[1] if version else 1}"
 
 
-# From the first to the last of a file's bytes.
+# `sampled_digest` spreads its samples evenly from the first to the last byte of a file.
 NUM_SAMPLES, SAMPLE_BYTES = 64, 512
 LIBRARIES = (
     "torch",
@@ -67,9 +84,10 @@ LIBRARIES = (
 
 
 def module_of(args: object) -> str:
-    """Dotted name of the command that takes some arguments, also where it is the main program."""
+    """Dotted name of the command that takes these arguments, even if it runs as `__main__`."""
     module = type(args).__module__
     program = sys.modules["__main__"].__spec__
+    # Legacy (0.1): the command may have been started under its former name.
     return names_today(program.name if module == "__main__" and program else module)[0]
 
 
@@ -77,7 +95,7 @@ def module_of(args: object) -> str:
 def git_revision() -> str:
     """The checkout's commit, with "+" when files differ from it; "" outside git."""
     if is_installed():
-        # It may lie in a repository of the user's.
+        # Git is not asked, since the package may lie inside one of the user's repositories.
         return str(origin().get("vcs_info", {}).get("commit_id", ""))[:12]
     try:
         answer = subprocess.run(
@@ -94,21 +112,21 @@ def git_revision() -> str:
 
 
 def sampled_digest(path: Path) -> str:
-    """Digest of a file's size and of samples, for those that are too large to read in planning."""
+    """Digest of a file's size and of samples from it; planning can't read large files whole."""
     with path.open("rb") as file:
         last = max(0, file.seek(0, os.SEEK_END) - SAMPLE_BYTES)
-        found = hashlib.sha256(str(last).encode())
+        digest = hashlib.sha256(str(last).encode())
         for number in range(NUM_SAMPLES):
             file.seek(last * number // (NUM_SAMPLES - 1))
-            found.update(file.read(SAMPLE_BYTES))
-    return found.hexdigest()[:16]
+            digest.update(file.read(SAMPLE_BYTES))
+    return digest.hexdigest()[:16]
 
 
 def library_versions() -> dict[str, str]:
-    found = {"python": sys.version.split()[0]}
+    versions = {"python": sys.version.split()[0]}
     for name in LIBRARIES:
         try:
-            found[name] = importlib.metadata.version(name)
+            versions[name] = importlib.metadata.version(name)
         except importlib.metadata.PackageNotFoundError:
             continue
-    return found
+    return versions

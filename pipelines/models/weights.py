@@ -1,11 +1,5 @@
 """Trained weights on disk: `model.pt` holds tensors, what they are, and a digest of both.
 
-Format version 1, a `torch.save` dictionary readable with `weights_only=True`:
-    artifact "model", version 1,
-    meta: JSON text of `ModelMeta`,
-    stamp: JSON text of the provenance,
-    state: the classifier's state dict (CPU, default memory format),
-    digest: sha256 over meta, stamp and every tensor's name, type, shape and bytes.
 The same weights, meta and stamp give the same bytes.
 """
 
@@ -15,6 +9,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypedDict
 
 import msgspec
 import torch
@@ -28,13 +23,33 @@ ARTIFACT = "model"
 VERSION = 1
 
 
+class ModelFile(TypedDict):
+    """Trained weights, without the state that is needed to continue training.
+
+    The file is a `torch.save` dictionary that loads with `weights_only=True`.
+    `pipelines.models.weights.load_classifier(path, "train_teacher")` gives the network and its
+    `meta`. To use a model on videos, see docs/inference.md.
+    """
+
+    artifact: str  # The text "model".
+    version: int  # Version of this format.
+    meta: str  # What the tensors are, as JSON.
+    stamp: str  # Provenance, as JSON.
+    state: dict[str, torch.Tensor]  # The state dict: float32 tensors and int64 batch counters.
+    digest: str  # SHA-256 over meta, stamp and the name, type, shape and bytes of every tensor.
+
+
 class ModelMeta(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    backbone: str  # name in `pipelines.models.backbones.BACKBONES`
-    modality: str  # input, "rgb" or "flow"
-    num_classes: int  # outputs of the classifier; 0 for a backbone alone
-    dropout: float = 0.0  # before the classifier, in training
-    classes: tuple[str, ...] = ()  # class names by output, empty where outputs are clusters
-    notes: dict[str, str] = {}  # anything else worth keeping, such as the validation score
+    """The keys of `meta` say what the tensors are."""
+
+    backbone: str  # Name of the network.
+    modality: str  # Its input, rgb or flow.
+    num_classes: int  # Number of outputs; 0 for a backbone alone.
+    dropout: float = 0.0  # Dropout before the classifier, in training.
+    classes: tuple[str, ...] = ()  # Class name of each output; empty if the outputs are clusters.
+    # Texts by name. Trainings note step, num_videos and best_validation_score; published weights
+    # have layout, file_sha256 and skipped (keys).
+    notes: dict[str, str] = {}
 
 
 @dataclass(frozen=True)
@@ -50,11 +65,17 @@ def save_model(
     path: Path, meta: ModelMeta, state: Mapping[str, torch.Tensor], stamp: Mapping[str, str]
 ) -> None:
     """Write the state dict of a `Classifier`; the file appears whole or not at all."""
-    texts = {"meta": msgspec.json.encode(meta).decode(), "stamp": json.dumps(dict(stamp))}
+    meta_text, stamp_text = msgspec.json.encode(meta).decode(), json.dumps(dict(stamp))
     tensors = {name: value.detach().cpu().contiguous() for name, value in state.items()}
-    content = {"artifact": ARTIFACT, "version": VERSION, **texts, "state": tensors}
-    content["digest"] = _digest(texts["meta"], texts["stamp"], tensors)
-    # From memory: torch.save would write a path's own name into the archive.
+    content = ModelFile(
+        artifact=ARTIFACT,
+        version=VERSION,
+        meta=meta_text,
+        stamp=stamp_text,
+        state=tensors,
+        digest=_digest(meta_text, stamp_text, tensors),
+    )
+    # It is saved to memory first, since torch.save would write a path's name into the archive.
     buffer = io.BytesIO()
     torch.save(content, buffer)
     write_bytes(path, buffer.getvalue())
@@ -66,8 +87,8 @@ def load_model(path: Path, rule: str) -> StoredModel:
         raise ContractError(f"{path} is missing; rule {rule} makes it")
     try:
         content = torch.load(path, map_location="cpu", weights_only=True)
-        found = content.get("artifact"), content.get("version")
-        if is_model := found == (ARTIFACT, VERSION):
+        identity = content.get("artifact"), content.get("version")
+        if is_model := identity == (ARTIFACT, VERSION):
             digest = _digest(content["meta"], content["stamp"], content["state"])
             meta = msgspec.json.decode(content["meta"], type=ModelMeta)
             stored = StoredModel(meta, content["state"], json.loads(content["stamp"]))
@@ -79,8 +100,8 @@ def load_model(path: Path, rule: str) -> StoredModel:
         ) from error
     if not is_model:
         raise ContractError(
-            f"{path}: expected {ARTIFACT} version {VERSION}, found {found[0]} version {found[1]}; "
-            f"{remedy(rule)}"
+            f"{path}: expected {ARTIFACT} version {VERSION}, found {identity[0]} version "
+            f"{identity[1]}; {remedy(rule)}"
         )
     if digest != expected:
         raise ContractError(

@@ -5,7 +5,17 @@ from pipelines.io.command import run
 from pipelines.tables import publication
 from pipelines.tables.runs_store import TableConfig
 
-GAP_COLUMNS = ("paired_gap_to_random", "gap_low", "gap_high")
+
+class LeaderboardRow(publication.HeadlineRow):
+    """Every method on one backbone under one protocol, the best mean first."""
+
+    # Difference to random initialisation on the same splits, in points: the mean over seeds.
+    paired_gap_to_random: float
+    gap_low: float  # Lower end of its 95 % interval over seeds; empty with one seed.
+    gap_high: float  # Upper end of the interval.
+
+
+GAP_COLUMNS = LeaderboardRow.__struct_fields__[len(publication.COLUMNS) :]
 
 
 class BuildLeaderboard(publication.HeadlineArguments):
@@ -14,16 +24,11 @@ class BuildLeaderboard(publication.HeadlineArguments):
 
 def main(args: BuildLeaderboard) -> None:
     title = "every method on one backbone, one protocol"
-    publication.publish_table(args, title, (*publication.COLUMNS, *GAP_COLUMNS), leaderboard_rows)
+    publication.publish_table(args, title, LeaderboardRow.__struct_fields__, leaderboard_rows)
 
 
 def leaderboard_rows(config: TableConfig, measured: publication.Measured) -> list[publication.Row]:
-    """One row per method of the config, the best mean first, rows without a value last.
-
-    `paired_gap_to_random` is the mean over seeds of the difference to random initialisation on the
-    same splits, in points; `gap_low` and `gap_high` are its 95 % interval over seeds, empty for one
-    seed.
-    """
+    """One row per method of the config, the best mean first, rows without a value last."""
     base, rows = publication.top1_of(measured, "random"), []
     for method in config.methods:
         row = publication.empty_row(method, config) | dict.fromkeys(GAP_COLUMNS, "")

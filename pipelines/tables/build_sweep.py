@@ -1,6 +1,7 @@
 """Command: every trial of a sweep with its accuracy on validation videos."""
 
 from statistics import fmean
+from typing import NamedTuple
 
 import msgspec
 import pandas as pd
@@ -19,13 +20,24 @@ class TrialConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     runs: tuple[RunConfig, ...]
 
 
+class TrialRow(NamedTuple):
+    """The trials of a sweep. Within a method the best comes first."""
+
+    method: str  # The row of the table that was tuned.
+    overrides: str  # What the trial changes, as JSON.
+    validation_top1: float  # Accuracy on validation videos in percent: the mean over runs.
+    lowest: float  # Accuracy of the worst run.
+    highest: float  # Accuracy of the best run.
+    num_runs: int  # Number of splits times number of seeds.
+    num_videos: int  # Number of validation videos, summed over the runs.
+
+
 class BuildSweep(Arguments):
     trials: tuple[TrialConfig, ...]
     out: Output
 
 
 def main(args: BuildSweep) -> None:
-    """Write one line per trial, best first within a method."""
     rows = [_row(trial) for trial in args.trials]
     table = pd.DataFrame(rows).sort_values(
         ["method", "validation_top1"], ascending=[True, False], kind="stable"
@@ -34,18 +46,18 @@ def main(args: BuildSweep) -> None:
     log.info("%s\n%s", args.out, table.to_string(index=False))
 
 
-def _row(trial: TrialConfig) -> dict[str, object]:
+def _row(trial: TrialConfig) -> TrialRow:
     measured = [measure(item) for item in trial.runs]
     values = [item["top1"] for item in measured]
-    return {
-        "method": trial.method,
-        "overrides": trial.overrides,
-        "validation_top1": round(fmean(values), 2),
-        "lowest": round(min(values), 2),
-        "highest": round(max(values), 2),
-        "num_runs": len(values),
-        "num_videos": sum(item["num_videos"] for item in measured),
-    }
+    return TrialRow(
+        method=trial.method,
+        overrides=trial.overrides,
+        validation_top1=round(fmean(values), 2),
+        lowest=round(min(values), 2),
+        highest=round(max(values), 2),
+        num_runs=len(values),
+        num_videos=sum(item["num_videos"] for item in measured),
+    )
 
 
 if __name__ == "__main__":

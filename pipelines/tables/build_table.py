@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 from pathlib import Path
 from statistics import fmean
+from typing import NamedTuple
 
 import msgspec
 import numpy as np
@@ -23,11 +24,33 @@ from pipelines.tables.definition import Printed
 from pipelines.tables.runs_store import RunConfig, measure
 from pipelines.training.history_store import read_history
 
-COLUMNS = (
-    *("row", "method", "backbone", "frames", "resolution", "source"),
-    *("measure", "mean", "std", "low", "high", "num_splits", "num_seeds", "num_draws"),
-    *("published", "status", "reason"),
-)
+
+class TableLine(NamedTuple):
+    """A table that `workflow/tables/{table}.yaml` defines, with one line for each row and measure.
+
+    A cell without a value is empty.
+    """
+
+    row: str  # The row of the definition, or the paper's name for a row that is not ours.
+    method: str  # A row of Table 5, a recipe, motion_teacher or appearance_teacher.
+    backbone: str  # The network.
+    frames: int  # Frames of a tested clip.
+    resolution: int  # Side of the crop, in px.
+    source: str  # Whose videos were used without labels.
+    measure: str  # One of top1, top5, pretext_top1, percent_of_supervised, gain, recall_k and map.
+    mean: float  # The measure in percent: the mean over splits of the mean over seeds and draws.
+    std: float  # Its sample standard deviation over splits, or over seeds and draws with one split.
+    low: float  # Lower end of the mean's 95 % interval over seeds and draws; empty without repeats.
+    high: float  # Upper end of the interval.
+    num_splits: int  # Number of splits behind the mean.
+    num_seeds: int  # Number of seeds for each split and draw.
+    num_draws: int  # Number of random draws of few labels.
+    published: float  # The value that the paper prints.
+    status: str  # One of measured, smoke, published and unavailable.
+    reason: str  # The reason for the status, and remarks.
+
+
+COLUMNS = TableLine._fields
 
 
 class RowConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -67,13 +90,13 @@ def main(args: BuildTable) -> None:
     values = {row.name: _own_values(row, measured[row.name]) for row in args.rows}
     for row in args.rows:
         _compare(row, values)
-    found = [
+    lines = [
         _line(row, name, values[row.name].get(name, {}), args.is_smoke)
         for row in args.rows
         for name in row.measures
     ]
-    found += map(_printed_line, args.others)
-    table = pd.DataFrame(found, columns=list(COLUMNS))
+    lines += map(_printed_line, args.others)
+    table = pd.DataFrame(lines, columns=list(COLUMNS))
     page = publication.measures_page(
         f"{args.target}: {args.title}", table, publication.leak_notes(args.overlap)
     )
@@ -83,20 +106,20 @@ def main(args: BuildTable) -> None:
 
 def _own_values(row: RowConfig, measured: publication.Measured) -> dict[str, Values]:
     """Measure -> values of one row, those that need no other row."""
-    found: dict[str, Values] = {}
+    values: dict[str, Values] = {}
     if any(run.predictions for run in row.runs):
-        found["top1"] = publication.top1_of(measured)
+        values["top1"] = publication.top1_of(measured)
     repeats = [run.repeat() for run in row.runs]
     for name in row.measures:
         if name == "top5":
-            found[name] = {run.repeat(): _top5(Path(run.predictions)) for run in row.runs}
+            values[name] = {run.repeat(): _top5(Path(run.predictions)) for run in row.runs}
         elif name == "pretext_top1":
             curves = zip(repeats, row.histories, strict=True)
-            found[name] = {repeat: _last_accuracy(Path(path)) for repeat, path in curves if path}
+            values[name] = {repeat: _last_accuracy(Path(path)) for repeat, path in curves if path}
         elif name.startswith("recall_") or name == "map":
             files = zip(repeats, row.retrievals, strict=True)
-            found[name] = {repeat: _retrieved(Path(path), name, row) for repeat, path in files}
-    return found
+            values[name] = {repeat: _retrieved(Path(path), name, row) for repeat, path in files}
+    return values
 
 
 def _top5(predictions: Path) -> float:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pandas as pd
 
 from pipelines.data.report_overlap import OVERLAP_SCHEMA, RULE, TRAINING
@@ -20,13 +21,28 @@ from pipelines.tables.runs_store import (
     measure,
 )
 
-# Rows of the tables of top-1: MotionFit's Table 5, and the leaderboard of all methods.
 
-COLUMNS = (
-    *("method", "backbone", "frames", "resolution", "additional_labels", "source"),
-    *("top1_mean", "top1_std", "num_splits", "num_seeds"),
-    *("published_top1", "status", "reason"),
-)
+class HeadlineRow(msgspec.Struct):
+    """MotionFit's Table 5, with one row for each method. A cell without a value is empty."""
+
+    # One of random, appearance, mers, mars, stc, distinit, supervised and motionfit. The
+    # leaderboard also has methods without a network, and the preset's `pretraining` and `weights`.
+    method: str
+    backbone: str  # The network, or what stands in its place, such as optical flow.
+    frames: int  # Frames of a clip.
+    resolution: int  # Side of the crop, in px.
+    additional_labels: str  # Labels that were used beyond the target's.
+    source: str  # Whose videos were used without labels.
+    top1_mean: float  # Accuracy in percent: the mean over splits of the mean over seeds.
+    top1_std: float  # Its sample standard deviation over splits, or over seeds with one split.
+    num_splits: int  # Number of splits behind the mean.
+    num_seeds: int  # Number of seeds for each split.
+    published_top1: float  # The accuracy that the paper prints; empty in the leaderboard.
+    status: str  # One of measured, smoke, published and unavailable.
+    reason: str  # The reason for the status, and remarks.
+
+
+COLUMNS = HeadlineRow.__struct_fields__
 
 # Rows that learn from the target's labelled videos alone.
 WITHOUT_SOURCE = (
@@ -220,14 +236,14 @@ def write_files(args: TableArguments, table: pd.DataFrame, page: str, runs: Meas
 
 def leak_notes(overlap: Path) -> list[str]:
     """What a reader must know of test videos that were trained on; none where there are none."""
-    found = read_table(overlap, OVERLAP_SCHEMA, RULE)
-    is_own = found["source"] == TRAINING
+    overlaps = read_table(overlap, OVERLAP_SCHEMA, RULE)
+    is_trained = overlaps["source"] == TRAINING
     tested = ["split", "target_video_id"]
-    num_trained = len(found.loc[is_own, tested].drop_duplicates())
-    num_shared = len(found.loc[~is_own, tested].drop_duplicates())
+    num_trained = len(overlaps.loc[is_trained, tested].drop_duplicates())
+    num_shared = len(overlaps.loc[~is_trained, tested].drop_duplicates())
     lines = []
     if num_trained:
-        first = found[is_own].iloc[0]
+        first = overlaps[is_trained].iloc[0]
         lines.append(
             f"WARNING: {num_trained} test videos (counted per split) are identical to training "
             "videos of the same split, so the scores here are not those of new videos. First: "

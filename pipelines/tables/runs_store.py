@@ -6,13 +6,12 @@ from typing import Any
 
 import msgspec
 import pandas as pd
-import pyarrow as pa
 
 from pipelines.action_boxes.detection_store import read_detections
 from pipelines.evaluation.metrics import Repeat
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
 from pipelines.io.atomic import digest_of
-from pipelines.io.parquet import Int64, read_stamp, schema
+from pipelines.io.parquet import Int64, read_stamp, schema_of
 
 # File name of what a detector found.
 DETECTIONS = "detections.parquet"
@@ -72,10 +71,10 @@ def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:
     }
     path, top1 = Path(files["predictions"]), None
     if run.predictions:
-        found = read_predictions(path)
-        top1 = 100.0 * float((found["label"] == found["predicted"]).mean())
+        table = read_predictions(path)
+        top1 = 100.0 * float((table["label"] == table["predicted"]).mean())
     else:
-        found = read_detections(path) if path.name == DETECTIONS else read_retrieved(path)
+        table = read_detections(path) if path.name == DETECTIONS else read_retrieved(path)
     return {
         **msgspec.structs.asdict(run),
         **files,
@@ -84,7 +83,7 @@ def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:
             for name, file in files.items()
         },
         "top1": top1,
-        "num_videos": found["video_id"].nunique(),
+        "num_videos": table["video_id"].nunique(),
         "git": read_stamp(path).get("git", ""),
     }
 
@@ -105,36 +104,45 @@ def comparisons(runs: Sequence[RunConfig]) -> pd.DataFrame:
     by_method: dict[str, list[RunConfig]] = {}
     for item in runs:
         by_method.setdefault(item.method, []).append(item)
-    found = []
+    lines = []
     if "random" in by_method:
         base = outcomes(by_method.pop("random"))
-        for method, own in by_method.items():
-            right = outcomes(own)
+        for method, method_runs in by_method.items():
+            right = outcomes(method_runs)
             if right.index.equals(base.index):
                 gained, lost = int((right & ~base).sum()), int((base & ~right).sum())
                 gap = 100 * (gained - lost) / len(base)
-                found.append((method, f"{gap:+.2f}", str(gained), str(lost)))
+                lines.append((method, f"{gap:+.2f}", str(gained), str(lost)))
     header = ("against random", "gap in points", "videos gained", "videos lost")
-    return pd.DataFrame(found, columns=header)
+    return pd.DataFrame(lines, columns=header)
 
 
-# The runs behind a table, with checksums of their files.
+class MeasuredRun:
+    """The runs behind a table, one row for each method, split and seed."""
 
-RUNS_SCHEMA = schema(
-    method=str,
-    split=str,
-    seed=Int64,
-    draw=Int64,
-    top1=float,
-    num_videos=Int64,
-    source=str,
-    teacher_labels=str,
-    predictions=str,
-    predictions_sha256=str,
-    model=str,
-    model_sha256=str,
-    initial=str,
-    initial_sha256=str,
-    git=str,
-)
-ROW_RUNS_SCHEMA = pa.schema([("row", pa.string()), *RUNS_SCHEMA])
+    method: str  # The method, as in the table.
+    split: str  # The target's split.
+    seed: Int64  # Random seed of the run.
+    draw: Int64  # Number of the random draw of its labels, if it has only a few.
+    top1: float  # Accuracy in percent; null if the run gave neighbours or boxes.
+    num_videos: Int64  # Number of tested videos.
+    source: str  # Source of the row.
+    teacher_labels: str  # Dataset and split whose labels trained the teacher; empty without one.
+    predictions: str  # The file of predictions, neighbours or detections.
+    predictions_sha256: str  # Digest of that file.
+    model: str  # The tested network; empty for idt_svm, or if `initial` was tested.
+    model_sha256: str  # Digest of that file.
+    initial: str  # The network that fine-tuning began with; empty for random weights.
+    initial_sha256: str  # Digest of that file.
+    git: str  # The commit that made the predictions, with "+" if files differed from it.
+
+
+class _InRow:
+    row: str  # The row, as in the table.
+
+
+class RowRun(MeasuredRun, _InRow):
+    """The runs behind a defined table."""
+
+
+RUNS_SCHEMA, ROW_RUNS_SCHEMA = schema_of(MeasuredRun), schema_of(RowRun)

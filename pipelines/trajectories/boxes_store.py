@@ -16,13 +16,30 @@ import pyarrow as pa
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, ContractError, raise_machine_error
-from pipelines.io.parquet import Float32, Int64, read_table, schema, write_table
+from pipelines.io.parquet import Float32, Int64, read_table, schema_of, write_table
 from pipelines.settings.motion import PeopleParameters
 from pipelines.video.picture import FrameArray
 
-BOXES_SCHEMA = schema(
-    video_id=str, frame=Int64, x1=Float32, y1=Float32, x2=Float32, y2=Float32, score=Float32
-)
+
+class BoxRow(NamedTuple):
+    """One row for each box of a person, sorted by video and frame.
+
+    A frame without a row shows nobody. Frames that the detector skipped keep the boxes seen last.
+    The stamp also has `detector` (none, or file for boxes made elsewhere), and the name, digest and
+    licence of its weights or file: `weights`, `weights_sha256` (empty if built in) and
+    `weights_licence`.
+    """
+
+    video_id: str
+    frame: Int64  # Frame of the unthinned file, from 0.
+    x1: Float32  # Left side, in px of the video as displayed at its own size.
+    y1: Float32  # Top side, in px.
+    x2: Float32  # Right side, in px.
+    y2: Float32  # Bottom side, in px.
+    score: Float32  # Score on the detector's own scale.
+
+
+BOXES_SCHEMA = schema_of(BoxRow)
 RULE = "detect_people"
 CORNERS = ["x1", "y1", "x2", "y2"]
 
@@ -36,7 +53,7 @@ class FrameBoxes(NamedTuple):
 
 
 def write_boxes(path: Path, frames: Iterable[FrameBoxes], stamp: Mapping[str, str]) -> None:
-    rows = [(found.video_id, found.frame, *box) for found in frames for box in found.boxes.tolist()]
+    rows = [(video_id, frame, *box) for video_id, frame, boxes in frames for box in boxes.tolist()]
     write_table(path, pd.DataFrame(rows, columns=BOXES_SCHEMA.names), BOXES_SCHEMA, stamp)
 
 
@@ -47,8 +64,8 @@ class BoxesTable:
         if isinstance(source, Path):
             source = _by_frame(read_table(source, BOXES_SCHEMA, RULE))
         self._by_video: defaultdict[str, dict[int, FloatArray]] = defaultdict(dict)
-        for found in source:
-            self._by_video[found.video_id][found.frame] = found.boxes
+        for video_id, frame, boxes in source:
+            self._by_video[video_id][frame] = boxes
 
     def boxes_of(self, video_id: str, scale: float = 1.0) -> list[FloatArray]:
         """A video's boxes, one array ``(M, 4)`` per frame up to the last frame with any.

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
@@ -102,6 +103,27 @@ RULE = "encode_fisher"
 VECTOR_CHUNK_ROWS = 64
 
 
+class VectorsLayout:
+    """One vector for each video of a dataset, by an encoder that was fitted to a source.
+
+    The steps are Fisher vector, signed power, unit length and count sketch. A Fisher vector has
+    2 * `num_components` * `num_dimensions` entries.
+    """
+
+    video_id: Annotated[str, "videos"]
+    num_tracks: Annotated[np.int64, "videos"]  # Number of trajectories that were averaged.
+    vectors: Annotated[np.float32, "videos, sketch_size"]  # The sketches, not normalised again.
+    # The vectors before the sketch, of length 1. Only `encoding.fisher.keep_unsketched` keeps them.
+    fisher_vectors: Annotated[np.float32, "videos, entries"]
+    sketch_outputs: Annotated[np.int16, "entries"]  # Where in the sketch each entry is added.
+    sketch_signs: Annotated[np.int8, "entries"]  # The sign that it is added with, -1 or 1.
+    sketch_size: int  # Length of a sketch.
+    num_components: int  # Number of components of the mixture.
+    num_dimensions: int  # Number of principal axes.
+    form: str  # Form of the Fisher vector, paper or official.
+    power: float  # Exponent of the power normalisation.
+
+
 class VectorWriter(hdf5.ArtifactWriter):
     """Writes the vectors of a shard; the mixture had a shape of (K, D)."""
 
@@ -143,7 +165,7 @@ class VectorWriter(hdf5.ArtifactWriter):
         self._num_tracks[video_id] = num_tracks
 
     def _finish(self) -> None:
-        # A row each.
+        # Each video has one row, so there are no offsets.
         hdf5.write_checked(self._target, "video_id", hdf5.fixed_length_texts([*self._num_tracks]))
         num_tracks = np.array([*self._num_tracks.values()], np.int64)
         hdf5.write_checked(self._target, "num_tracks", num_tracks)
@@ -198,8 +220,8 @@ def _read(path: Path, name: str) -> tuple[VideoVectors, tuple[object, ...]]:
             )
         vectors = source[name][:]
         attributes = ("sketch_size", "num_components", "num_dimensions", "form", "power")
-        mark: list[object] = [source.attrs[each] for each in attributes]
-        mark += [source[each][:].tobytes() for each in ("sketch_outputs", "sketch_signs")]
+        mark: list[object] = [source.attrs[key] for key in attributes]
+        mark += [source[key][:].tobytes() for key in ("sketch_outputs", "sketch_signs")]
         if len(ids) != len(vectors):
             raise OSError(f"{len(ids)} ids, {len(vectors)} vectors")
     return VideoVectors(ids, vectors), tuple(mark)

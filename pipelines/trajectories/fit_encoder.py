@@ -7,6 +7,7 @@ are the projected sample, (N, D) float32, and a chunk; 1 GB for the paper's 1.75
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Annotated
 
 import numpy as np
 from numpy.typing import NDArray
@@ -90,6 +91,22 @@ class ScatterAccumulator:
 ARTIFACT = "encoder"
 VERSION = 1
 RULE = "fit_encoder"
+
+
+class EncoderLayout:
+    """PCA over descriptors, and a Gaussian mixture with diagonal covariances over the result."""
+
+    pca_mean: Annotated[np.float32, "426"]  # It is subtracted before the projection.
+    pca_axes: Annotated[np.float32, "axes, 426"]  # Orthonormal rows, by falling variance.
+    pca_explained: Annotated[np.float64, "axes"]  # Share of the variance on each axis, 0 to 1.
+    weights: Annotated[np.float64, "components"]  # Weights of the components; they sum to 1.
+    means: Annotated[np.float64, "components, axes"]  # Means of the components.
+    variances: Annotated[np.float64, "components, axes"]  # Variances of the components.
+    num_descriptors: int  # Number of descriptors that both were fitted to.
+    num_videos: int  # Number of videos that these came from.
+    log_likelihood: float  # Mean per descriptor before the last update, in nats.
+    num_iterations: int  # Iterations of expectation-maximisation from the best start.
+    has_converged: int  # It is 1 if the tolerance was met, else 0.
 
 
 def write_encoder(

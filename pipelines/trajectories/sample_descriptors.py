@@ -3,6 +3,7 @@
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import Annotated
 
 import numpy as np
 
@@ -70,6 +71,17 @@ RULE = "sample_descriptors"
 CHUNK_ROWS = 512
 
 
+class SampleLayout(hdf5.VideoRowsLayout):
+    """Descriptors drawn from the trajectories of some of a source's videos, to fit the encoder to.
+
+    A shard that has none of these videos is empty.
+    """
+
+    # Number of trajectories that the rows of each video were drawn from.
+    num_tracks: Annotated[np.int64, "videos"]
+    descriptors: Annotated[np.float32, "rows, 426"]  # The columns are those of stored tracks.
+
+
 class SampleWriter(hdf5.ArtifactWriter):
     def __init__(self, path: Path, stamp: Mapping[str, str]) -> None:
         super().__init__(path, ARTIFACT, VERSION, stamp)
@@ -103,8 +115,8 @@ class SampleDescriptors(track_trajectories.TrackArguments):
 
 
 def main(args: SampleDescriptors) -> None:
-    chosen = choose_videos(read_source(args.source), args.sample.num_videos, args.seed)
-    videos = {v.video_id: v for v in read_probed(args.videos) if v.video_id in chosen}
+    sampled_ids = choose_videos(read_source(args.source), args.sample.num_videos, args.seed)
+    videos = {v.video_id: v for v in read_probed(args.videos) if v.video_id in sampled_ids}
     tracks = track_trajectories.build_track_source(args)
 
     def add(writer: SampleWriter, video: ProbedFile) -> None:

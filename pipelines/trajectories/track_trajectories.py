@@ -4,6 +4,7 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
+from typing import Annotated, NamedTuple
 
 import numpy as np
 
@@ -11,7 +12,7 @@ from pipelines.io import hdf5
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import log, run
 from pipelines.io.errors import ConfigError, ContractError, UnreadableVideoError, remedy
-from pipelines.io.parquet import Int64, schema
+from pipelines.io.parquet import Int64, schema_of
 from pipelines.settings.motion import DescriptorKind, TrajectoryParameters
 from pipelines.trajectories.boxes_store import BoxesTable
 from pipelines.trajectories.extraction import stream_trajectories
@@ -30,7 +31,28 @@ _NO_TRACKS = TrackBatch(
     np.empty((0, NUM_INFO), np.float32), np.empty((0, NUM_DESCRIPTORS), np.float32)
 )
 
-TRACK_INDEX_SCHEMA = schema(video_id=str, shard=int, num_tracks=Int64)
+
+class TracksLayout(hdf5.VideoRowsLayout):
+    """All improved dense trajectories; `pipelines.trajectories.tracks` explains their columns.
+
+    Storing them is optional, since 250 frames of 320x240 px give 25,000 to 50,000.
+    """
+
+    # The columns are `INFO_COLUMNS`. Lengths are in px, and frames are those of the unthinned file.
+    info: Annotated[np.float32, "tracks, 10"]
+    # The columns are trajectory (30), HOG (96), HOF (108), MBHx (96) and MBHy (96).
+    descriptors: Annotated[np.float16, "tracks, 426"]
+
+
+class IndexedTracks(NamedTuple):
+    """The videos that a dataset's track shards hold."""
+
+    video_id: str
+    shard: int  # Number of its shard.
+    num_tracks: Int64  # Number of its tracks.
+
+
+TRACK_INDEX_SCHEMA = schema_of(IndexedTracks)
 
 
 class TrackShardWriter(hdf5.ArtifactWriter):

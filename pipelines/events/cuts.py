@@ -24,7 +24,7 @@ Cutting = Literal["whole", "each", "together"]
 Picture = TypeVar("Picture", bound=np.ndarray)
 
 # The height of a cut in lengths of a body, and its least height in px.
-BODY_LENGTHS, LEAST_PX = 2.0, 24
+BODY_LENGTHS, LEAST_PX = 3.0, 24
 # Of single points nobody knows the body; it counts as this share of the picture's height.
 USUAL_BODY = 0.08
 # An animal that the tracker loses for no longer is taken to have moved in a straight line.

@@ -24,7 +24,9 @@ from pipelines.io.compiling import compiled
 THRESHOLDS = (0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.7)
 # The higher the cost, the longer an event must last: at 15 some ten seconds.
 COSTS = (0.1, 0.2, 0.35, 0.6, 1.0, 1.7, 3.0, 5.0, 9.0, 15.0)
-USUAL = Smoothing(0.5, 0.35)
+# A few events can't tell a good setting from a lucky one. To leave the usual threshold by 0.1, or
+# the usual cost by a factor of 3, a setting has to gain so many points divided by their number.
+USUAL, PRIOR_POINTS = Smoothing(0.35, 0.6), 30.0
 # What is counted for each setting: true, found and right steps, the same of events, steps of
 # nothing, and those of them that get a class.
 NUM_COUNTS = 8
@@ -145,5 +147,10 @@ def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
     # The best of few recordings may be so by chance, but not with its neighbours.
     table = np.pad(qualities.reshape(len(COSTS), len(THRESHOLDS)), 1, "edge")
     around = sliding_window_view(table, (3, 3)).mean(axis=(2, 3))
-    cost, threshold = np.unravel_index(int(around.argmax()), around.shape)
-    return Smoothing(THRESHOLDS[threshold], COSTS[cost]), float(around.max())
+    thresholds, costs = np.meshgrid(THRESHOLDS, COSTS)
+    away = ((thresholds - USUAL.threshold) / 0.1) ** 2 + (
+        np.log(costs / USUAL.cost) / np.log(3)
+    ) ** 2
+    best = np.argmax(around - PRIOR_POINTS * away / max(1, true_events[0]))
+    cost, threshold = np.unravel_index(int(best), around.shape)
+    return Smoothing(THRESHOLDS[threshold], COSTS[cost]), float(around[cost, threshold])

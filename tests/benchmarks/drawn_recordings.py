@@ -10,6 +10,7 @@ FOLDER gets these sets, each with an events.csv as `event_finders` reads it:
   what either of them does.
 - dish_tracked: the same film, with a table of their places and with subjects in the events.
 - gym: repetitions marked by one moment each. Two exercises move alike and differ in the equipment.
+- rare_song, with --rare: 90 minutes of three flies, which sing for 2 % of the time.
 """
 
 import argparse
@@ -96,10 +97,10 @@ def shoal(camera: int, rng: np.random.Generator, events: list[Event]) -> Iterato
         yield frame
 
 
-def draw_tank(folder: Path) -> None:
+def draw_tank(folder: Path, seed: int) -> None:
     rows = []
     for number in range(9):
-        rng, name = np.random.default_rng(number), f"camera{number % 3}_{number}.mp4"
+        rng, name = np.random.default_rng(1000 * seed + number), f"camera{number % 3}_{number}.mp4"
         events = bouts(rng, 60, {"swim": (8, 20), "gather": (8, 15), "feed": (10, 25)})
         write_video(folder / name, shoal(number % 3, rng, events))
         rows.append((name, "", "", "nothing"))
@@ -135,11 +136,13 @@ def flies(rng: np.random.Generator, paths: list, labels: list) -> Iterator[np.nd
         yield frame
 
 
-def draw_dish(folder: Path, tracked: Path, num_recordings: int = 5, seconds: float = 70) -> None:
+def draw_dish(
+    folder: Path, tracked: Path, num_recordings: int = 5, seconds: float = 70, seed: int = 0
+) -> None:
     rows, rows_of_flies, names = [], [], ("male", "female")
     tracked.mkdir(parents=True, exist_ok=True)
     for number in range(num_recordings):
-        rng, name = np.random.default_rng(100 + number), f"pair{number}.mp4"
+        rng, name = np.random.default_rng(1000 * seed + 100 + number), f"pair{number}.mp4"
         lengths = {"walk": (5, 14), "rest": (3, 8), "song": (2, 5)}
         events = [bouts(rng, seconds, lengths) for _ in names]
         labels = [*map(label_by_frame, events)]
@@ -158,6 +161,20 @@ def draw_dish(folder: Path, tracked: Path, num_recordings: int = 5, seconds: flo
             rows += [(name, *span, label) for span in spans]
     write_table(folder / "events.csv", "video,start,end,label", rows)
     write_table(tracked / "events.csv", "video,start,end,label,subject", rows_of_flies)
+
+
+def draw_rare_song(folder: Path, seed: int) -> None:
+    rows = []
+    for number in range(18):
+        rng, name = np.random.default_rng(1000 * seed + 300 + number), f"trio{number}.mp4"
+        lengths = {"walk": (5, 14), "rest": (3, 8)}
+        labels = [label_by_frame(bouts(rng, 300, lengths)) for _ in range(3)]
+        for start in (150 * np.arange(2) + rng.integers(5, 140, 2)).tolist():
+            end = start + int(rng.integers(2, 5))
+            labels[rng.integers(3)][start * FPS : end * FPS] = ["song"] * (end - start) * FPS
+            rows.append((name, start, end, "song"))
+        write_video(folder / name, flies(rng, [fly_path(rng, fly) for fly in labels], labels))
+    write_table(folder / "events.csv", "video,start,end,label", rows)
 
 
 def athlete(rng: np.random.Generator, exercise: str, times: list[float]) -> Iterator[np.ndarray]:
@@ -191,10 +208,13 @@ def athlete(rng: np.random.Generator, exercise: str, times: list[float]) -> Iter
         yield frame
 
 
-def draw_gym(folder: Path) -> None:
+def draw_gym(folder: Path, seed: int) -> None:
     rows = []
     for number in range(15):
-        rng, name = np.random.default_rng(200 + number), f"person{number // 3}_{number}.mp4"
+        rng, name = (
+            np.random.default_rng(1000 * seed + 200 + number),
+            f"person{number // 3}_{number}.mp4",
+        )
         exercise, pace = ("pull_up", "dip", "sway")[number % 3], rng.uniform(1.3, 2.2)
         times = (rng.uniform(2, 5) + np.cumsum(rng.normal(pace, 0.1, 6))).round(1).tolist()
         write_video(folder / name, athlete(rng, exercise, times))
@@ -202,10 +222,19 @@ def draw_gym(folder: Path) -> None:
     write_table(folder / "events.csv", "video,start,end,label", rows)
 
 
+def draw_all(root: Path, seed: int = 0) -> None:
+    draw_tank(root / "tank", seed)
+    draw_dish(root / "dish", root / "dish_tracked", seed=seed)
+    draw_gym(root / "gym", seed)
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path)
-    root = parser.parse_args().folder
-    draw_tank(root / "tank")
-    draw_dish(root / "dish", root / "dish_tracked")
-    draw_gym(root / "gym")
+    parser.add_argument("--seed", type=int, default=0, help="the finder was designed with 0")
+    parser.add_argument("--rare", action="store_true", help="draw only rare_song")
+    args = parser.parse_args()
+    if args.rare:
+        draw_rare_song(args.folder / "rare_song", args.seed)
+    else:
+        draw_all(args.folder, args.seed)

@@ -1,0 +1,114 @@
+"""Events in recordings: an hour of film, and how many errors the finder makes beside simple rivals.
+
+The real sets are used where the shared data is there, see `material`.
+"""
+
+import os
+from functools import cache, partial
+from pathlib import Path
+
+import av
+import cv2
+
+from pipelines.annotations.timed_events import NOTHING
+from pipelines.events.finder import ENCODER
+from pipelines.events.learning import learn
+from pipelines.inference.event_member import EventsConfig
+from pipelines.inference.model import ModelConfig
+from pipelines.inference.model_folder import write_model
+from pipelines.video.decoding import VideoReader
+from tests.benchmarks import drawn_recordings
+from tests.benchmarks.contest import Contest, benchmark, cpu_seconds, peak_mb
+from tests.benchmarks.event_finders import METHODS, cross_validated, fetched_encoder, read
+from tests.benchmarks.material import ROOT
+from tests.benchmarks.simple_finders import RIVALS
+
+DRAWN = Path("drawn")
+REAL = Path(os.environ.get("SHARED_DATA", ROOT.parent / "shared" / "data")) / "events"
+# Each with the pattern that finds the group in a recording's name.
+SETS = {
+    REAL / "ut_joined": "",
+    REAL / "falls_daily": r"s\d",
+    REAL / "handwash_steps": "",
+    DRAWN / "tank": "",
+    DRAWN / "dish": "",
+    DRAWN / "gym": r"person\d",
+}
+
+
+@cache
+def recordings(folder):
+    if not DRAWN.exists():
+        drawn_recordings.draw_all(DRAWN)
+    return read(folder, SETS[folder])
+
+
+def write_long(path, source, minutes):
+    """A recording over and over again, at 640 x 480 px and 30 frames a second."""
+    with VideoReader(source, None) as reader, av.open("once.mp4", "w") as container:
+        stream = container.add_stream("libx264", 30, {"preset": "veryfast"})
+        stream.width, stream.height = 640, 480
+        for frame in reader:
+            for _ in range(30 // drawn_recordings.FPS):
+                large = av.VideoFrame.from_ndarray(cv2.resize(frame, (640, 480)), "rgb24")
+                container.mux(stream.encode(large))
+        container.mux(stream.encode())
+    with av.open("once.mp4") as once, av.open(str(path), "w") as container:
+        original = once.streams.video[0]
+        stream = container.add_stream_from_template(original)
+        for turn in range(round(60 * minutes / (original.duration * original.time_base))):
+            once.seek(0)
+            for packet in (packet for packet in once.demux(original) if packet.dts is not None):
+                packet.pts += turn * original.duration
+                packet.dts += turn * original.duration
+                packet.stream = stream
+                container.mux(packet)
+
+
+@cache
+def model():
+    """One that does all that takes time: it sees looks, and takes a closer look at each event."""
+    finder, encoder = learn(recordings(DRAWN / "dish")), fetched_encoder()
+    if not (finder.sees_looks and finder.names):
+        raise RuntimeError("this model leaves something out, so its time would be too short")
+    arrays = finder.arrays() | {f"{ENCODER}{name}": one for name, one in encoder.weights.items()}
+    member = EventsConfig(encoder=encoder.name, num_heads=encoder.num_heads)
+    config = ModelConfig((*finder.classes, NOTHING), 1.0, (member,))
+    write_model(Path("model"), config, {f"0.{name}": one for name, one in arrays.items()}, "")
+    return "model"
+
+
+@cache
+def search(minutes):
+    """The processor time in seconds and the memory in MB of `motion find`, with its page."""
+    video, folder = Path(f"{minutes}.mp4"), model()
+    write_long(video, DRAWN / "dish/pair0.mp4", minutes)
+    started = cpu_seconds()
+    megabytes = peak_mb("pipelines.inference.cli", "find", folder, video, "-o", f"{minutes}.csv")
+    return cpu_seconds() - started, megabytes
+
+
+@benchmark("find in an hour with looks, 640 x 480 px", "s of a core", "ten minutes", 1.0)
+def hour():
+    return Contest(lambda: search(60)[0], lambda: 600.0, 1, has_warm_up=False)
+
+
+@benchmark("find in an hour with looks, memory", "MB", "a quarter of an hour", 0.9)
+def memory():
+    return Contest(lambda: search(60)[1], lambda: search(15)[1], 1, has_warm_up=False)
+
+
+def errors(folder):
+    def error(method):
+        measured = cross_validated(METHODS[method], recordings(folder))
+        return 100 - (measured.event_f1.value + measured.time_f1.value) / 2
+
+    return Contest(partial(error, "finder"), lambda: min(map(error, RIVALS)), 1, has_warm_up=False)
+
+
+for folder in SETS:
+    if folder.parent == DRAWN or folder.is_dir():
+        name = f"errors in {'drawn ' * (folder.parent == DRAWN)}{folder.name}"
+        benchmark(name, "% short of a full F1", "the best simple rival", 1.0)(
+            partial(errors, folder)
+        )

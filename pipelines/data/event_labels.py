@@ -51,9 +51,11 @@ def change_event(
             else:
                 rows.append(values)
         if changed:
-            rows.append(same | {"label": changed.label, **_times(changed.start, changed.end)})
+            same |= {"label": changed.label, "subject": changed.subject}
+            rows.append(same | _times(changed.start, changed.end))
+        added = ["subject"] if new and new.subject and "subject" not in table.columns else []
         check_unedited(path, table.form.digest)
-        write_csv_rows(path, table.columns, rows, table.form)
+        write_csv_rows(path, [*table.columns, *added], rows, table.form)
 
     update_file(path, update)
 

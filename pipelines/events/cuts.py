@@ -12,8 +12,8 @@ from typing import Literal, NamedTuple, TypeVar
 import numpy as np
 
 from pipelines.annotations.track_files import find_track_files, read_tracks
-from pipelines.annotations.tracks import boxes_around
-from pipelines.io.arrays import FloatArray
+from pipelines.annotations.tracks import Tracks, boxes_around
+from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.io.errors import DatasetError, listed
 from pipelines.video.decoding import VideoReader
 
@@ -92,10 +92,8 @@ def required_tracks(videos: Sequence[Path], cutting: Cutting) -> dict[Path, Path
     return tracks
 
 
-def read_cuts(
-    tracks_path: Path, video: Path, cutting: Cutting, subjects: Sequence[str] | None = None
-) -> list[Cut]:
-    """The cuts of a recording: one for each of the `subjects`, or of all, or one around all."""
+def tracks_in_px(tracks_path: Path, video: Path) -> tuple[Tracks, IntArray, float]:
+    """A recording's tracks without short gaps, its width and height, and its frame rate."""
     tracks = read_tracks(tracks_path, video)
     with VideoReader(video, (2, 2), min_frames=1) as reader:
         next(iter(reader))
@@ -105,6 +103,15 @@ def read_cuts(
     _check_in_picture(boxes, picture, tracks_path, video)
     if not tracks.is_fixed:
         boxes = np.stack([_without_gaps(track, round(MAX_GAP_SECONDS * fps)) for track in boxes])
+    return tracks._replace(boxes=boxes, is_relative=False), picture, fps
+
+
+def read_cuts(
+    tracks_path: Path, video: Path, cutting: Cutting, subjects: Sequence[str] | None = None
+) -> list[Cut]:
+    """The cuts of a recording: one for each of the `subjects`, or of all, or one around all."""
+    tracks, picture, fps = tracks_in_px(tracks_path, video)
+    boxes = tracks.boxes
     names, body = tracks.subjects, _usual_side(boxes) or USUAL_BODY * picture[1]
     height = BODY_LENGTHS * body
     if cutting == "together" and len(names) == 1:
@@ -141,7 +148,7 @@ def warn_of_lost(video: Path, seconds: float, cuts: Sequence[Cut]) -> None:
             )
 
 
-def _check_in_picture(boxes: FloatArray, picture: np.ndarray, path: Path, video: Path) -> None:
+def _check_in_picture(boxes: FloatArray, picture: IntArray, path: Path, video: Path) -> None:
     centres = ((boxes[..., :2] + boxes[..., 2:]) / 2)[~np.isnan(boxes[..., 0])]
     if not len(centres):
         raise DatasetError(f"{path}: expected the places of animals, found none in any frame")

@@ -9,6 +9,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
+from pipelines.io.arrays import DoubleArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.video.container import VideoContainer
 from pipelines.video.decoding import FrameArray, TimedFrame
@@ -45,9 +46,12 @@ class FilmSheets:
         with self._lock:
             return self._kept(doublings, number)
 
+    def times(self, doublings: int, number: int) -> DoubleArray:
+        """The seconds of the frames on a sheet."""
+        return (number * NUM_FRAMES + np.arange(NUM_FRAMES)) / (self.fps / 2**doublings)
+
     def _sheet(self, doublings: int, number: int) -> bytes:
-        fps = self.fps / 2**doublings
-        times = (number * NUM_FRAMES + np.arange(NUM_FRAMES)) / fps
+        fps, times = self.fps / 2**doublings, self.times(doublings, number)
         if self._follows != (doublings, number):
             self._coming = frames_from(self._path, SHORT_SIDE_PX, float(times[0]), fps)
             self._next, self._now = next(self._coming, None), None

@@ -5,7 +5,7 @@ import csv
 import pytest
 
 from pipelines.annotations.timed_events import Event
-from pipelines.data.event_labels import change_event
+from pipelines.data.event_labels import change_event, read_events
 from pipelines.web_pages.labelled_clips import RecordingParts
 from pipelines.web_pages.mark_recording import mark_answers
 from tests.browser import Browser
@@ -67,3 +67,29 @@ def test_an_event_changes_and_all_others_stay(recording):
 
     assert "mine" in table.read_text()
     assert sorted(events_in(table)) == [("eat", 2, 3), ("eat", 5, 5), ("sit", 1, 9)]
+
+
+def test_marks_are_of_the_tracked_animal_that_is_selected(tmp_path, served):
+    video = tmp_path / "days/day.avi"
+    write_clip(video, "down", seconds=6)
+    rows = [f"{frame},<b>hen,20,30\n{frame},cock,60,45\n" for frame in range(30)]
+    video.with_name("day_tracks.csv").write_text("frame,subject,x,y\n" + "".join(rows))
+    table = video.with_name("annotations.csv")
+    table.write_text("video,start,end,label\nday.avi,4,5,peck\n")
+
+    with Browser(tmp_path / "profile") as browser:
+        browser.open_address(served(mark_answers(RecordingParts(video), "day")), 900)
+        places = browser.wait_for("sheets.get('sheet/0/0')?.places")
+        assert (places[0], places[40]) == ([[0.25, 0.5], [0.75, 0.75]], [[None, None]] * 2)
+        for subject in ("<b>hen", "cock"):
+            browser.ask(
+                f"at('subject').value = '{subject}'; goTo(1); begin('peck'); end('peck'); queue"
+            )
+        # The lane shows what the cock does, and what all do.
+        browser.wait_for("document.querySelectorAll('.event').length === 2")
+
+    assert sorted(read_events(table, video)) == [
+        Event(1, 1, "peck", "<b>hen"),
+        Event(1, 1, "peck", "cock"),
+        Event(4, 5, "peck"),
+    ]

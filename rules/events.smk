@@ -21,7 +21,7 @@ rule learn_events:
     input:
         settings=settings_of(events.learn_events),
         videos=files(PROBED, events.learn_events),
-        features=files("results/recordings/{dataset}/shard-{shard}.h5", events.learn_events),
+        encoder=files("{looks_encoder}", events.learn_events),
     output:
         tested="results/events/{target}/tested.parquet",
         model="results/events/{target}/model.safetensors",
@@ -30,5 +30,5 @@ rule learn_events:
         **LONG,
     shell:
         "python -m pipelines.events.learn_events {input.settings} --videos {input.videos}"
-        " --features {input.features} --tested {output.tested} --model {output.model}"
+        " --encoder {input.encoder} --tested {output.tested} --model {output.model}"
         " --threads {threads} &> {log:q}"

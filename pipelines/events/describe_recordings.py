@@ -1,4 +1,7 @@
-"""Command: the motion of one shard's recordings, step by step."""
+"""Command: the motion of one shard's recordings, step by step.
+
+Legacy (0.2): no other job reads it any more, but its files are promised results.
+"""
 
 from pathlib import Path
 

@@ -166,7 +166,7 @@ class EventFinder:
 
     @classmethod
     def restore(cls, arrays: Arrays, classes: Sequence[str]) -> Self:
-        """Models of version 0.2 have one smoothing, and neither shares nor a longest event."""
+        # Legacy (0.2): those models have one smoothing, and neither shares nor a longest event.
         tier_of = arrays["tier"]
         tiers = [np.flatnonzero(tier_of == number).tolist() for number in np.unique(tier_of)]
         smoothings = np.atleast_2d(arrays["smoothing"]).tolist()

@@ -123,7 +123,6 @@ class LearnEvents(Arguments, kw_only=True):
     videos: Files  # usable recordings
     recordings: Path  # list of `Recording`
     encoder: Path | None = None  # the weights of a DINOv2; without them looks are not seen
-    features: Files = ()  # are not read: jobs of version 0.2 name them
     seed: int
     tested: Output
     model: Output

@@ -25,8 +25,9 @@ THRESHOLDS = (0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.7)
 # The higher the cost, the longer an event must last: at 15 some ten seconds.
 COSTS = (0.1, 0.2, 0.35, 0.6, 1.0, 1.7, 3.0, 5.0, 9.0, 15.0)
 # A few events can't tell a good setting from a lucky one. To leave the usual threshold by 0.1, or
-# the usual cost by a factor of 3, a setting has to gain so many points divided by their number.
-USUAL, PRIOR_POINTS = Smoothing(0.35, 0.6), 30.0
+# the usual cost by a factor of 3, a setting has to gain these points divided by the square of their
+# number: 25 with two events, and 1 with ten.
+USUAL, PRIOR_POINTS = Smoothing(0.35, 0.6), 100.0
 # What is counted for each setting: true, found and right steps, the same of events, steps of
 # nothing, and those of them that get a class.
 NUM_COUNTS = 8
@@ -151,6 +152,6 @@ def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
     away = ((thresholds - USUAL.threshold) / 0.1) ** 2 + (
         np.log(costs / USUAL.cost) / np.log(3)
     ) ** 2
-    best = np.argmax(around - PRIOR_POINTS * away / max(1, true_events[0]))
+    best = np.argmax(around - PRIOR_POINTS * away / max(1, true_events[0]) ** 2)
     cost, threshold = np.unravel_index(int(best), around.shape)
     return Smoothing(THRESHOLDS[threshold], COSTS[cost]), float(around[cost, threshold])

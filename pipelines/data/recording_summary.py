@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
+from typing import NamedTuple
 
 from pipelines.annotations.event_files import ending_of
 from pipelines.annotations.other_programs import Unread
@@ -15,7 +16,23 @@ from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS, write_csv_row
 from pipelines.io.errors import likely_slips, listed
 from pipelines.settings.datasets import CsvOptions
 
-COLUMNS = ("recording", "events", "first", "last", "subjects", "file", "remark")
+
+class SummaryRow(NamedTuple):
+    """For each recording, the annotation file that counts and what it says.
+
+    Further rows name missing videos and files that were not read.
+    """
+
+    recording: str  # The video file, relative to the dataset's root.
+    events: int  # Number of marked events.
+    first: str  # Start of the first event, as h:mm:ss or as a frame number.
+    last: str  # End of the last event, in the same form, or "end".
+    subjects: str  # Who does the events, separated by commas.
+    file: str  # The annotation file.
+    remark: str  # What was left out, and why.
+
+
+COLUMNS = SummaryRow._fields
 # Of more recordings, and of more remarks on files, the terminal shows the first.
 MAX_SHOWN = 10
 

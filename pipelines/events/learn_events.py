@@ -28,10 +28,6 @@ from pipelines.video.probed_files import read_list, read_probed
 MAX_TESTS = 10
 
 
-# Events that were found beside the true ones, on disk; see docs/artifacts.md. Each recording was
-# looked through by a model that has not learned from it.
-
-
 class Tested(NamedTuple):
     path: str  # relative to the dataset's root or absolute
     seconds: float  # its length
@@ -70,14 +66,20 @@ def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
 
 
 class _Row(NamedTuple):
-    path: str
-    group: str
-    kind: str  # recording, marked, true or found
-    start: float
-    end: float
-    label: str
-    subject: str
-    probability: float
+    """The events that somebody marked in recordings, beside those that a model found.
+
+    The model had not learned from the recording. The rows of a recording stand together.
+    """
+
+    path: str  # The recording, relative to the dataset's root or absolute.
+    group: str  # Recordings of one group were tested together.
+    # One of recording (its length), marked (a stretch in which nothing else happens), true, found.
+    kind: str
+    start: float  # Start in seconds from the first frame.
+    end: float  # The first moment after it, in seconds.
+    label: str  # Class of the event.
+    subject: str  # Who does it, if that is known.
+    probability: float  # Probability that a found event is right; 1 in all other rows.
 
 
 def write_tested(path: Path, recordings: Iterable[Tested], stamp: Mapping[str, str]) -> None:

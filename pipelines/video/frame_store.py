@@ -1,13 +1,12 @@
 """Frame shards: JPEG frames of many videos packed into one HDF5 file.
 
-docs/artifacts.md says what the files hold. Frames are RGB on both sides of this module. JPEG of
-quality 90 costs about 2 grey levels, takes an eighth of the space of raw frames and reads at random
-places 15 times as fast as h264.
+Frames are RGB on both sides of this module. JPEG of quality 90 costs about 2 grey levels, takes an
+eighth of the space of raw frames and reads at random places 15 times as fast as h264.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, ClassVar, NamedTuple
+from typing import Annotated, Any, ClassVar, NamedTuple
 
 import cv2
 import numpy as np
@@ -19,11 +18,25 @@ from pipelines.io.hdf5 import create_rows, offsets_of, write_checked
 from pipelines.io.parquet import read_rows
 from pipelines.settings.values import Size
 from pipelines.video.decoding import FrameArray, TimedFrame
-from pipelines.video.ragged_store import ShardReader, ShardWriter, checked_rows
+from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, checked_rows
 
+VERSION = 1
 CHUNK_BYTES = 65_536
 # h5py takes as long for one frame as its JPEG does.
 FRAMES_PER_WRITE = 64
+
+
+class FrameLayout(ShardLayout):
+    """Decoded and resized frames, as JPEG."""
+
+    frame_offsets: Annotated[np.int64, "videos + 1"]  # Where the frames of each video begin.
+    # When each frame is shown, in seconds from the video's first frame.
+    seconds: Annotated[np.float64, "frames"]
+    jpeg_offsets: Annotated[np.int64, "frames + 1"]  # Where the bytes of each frame begin.
+    jpeg: Annotated[np.uint8, "bytes"]  # The JPEG files of all frames, one after the other.
+    # Height and width of each video's frames, in px. Older shards of one size lack it.
+    sizes: Annotated[np.int64, "videos, 2"]
+    jpeg_quality: int  # Quality of the JPEG files, 1 to 100.
 
 
 def to_jpeg(frame: FrameArray, jpeg_quality: int) -> FrameArray:
@@ -110,7 +123,7 @@ class FrameShardWriter(ShardWriter):
 class FrameStore(ShardReader):
     """Reads frames of any video in a set of shards; see `ShardReader`."""
 
-    artifact, version, rule = "frames", 1, "decode_frames"
+    artifact, version, rule = "frames", VERSION, "decode_frames"
     offsets = "frame_offsets"
     cached_chunks: ClassVar = {"jpeg": 16}
 
@@ -171,9 +184,11 @@ FrameReader = FrameStore | JpegFrames
 
 
 class IndexedVideo(NamedTuple):
+    """The videos that a dataset's frame shards hold."""
+
     video_id: str
-    shard: int  # its position in the dataset
-    num_frames: int  # stored ones
+    shard: int  # Number of its shard.
+    num_frames: int  # Number of stored frames.
 
 
 def read_frame_index(path: Path) -> list[IndexedVideo]:

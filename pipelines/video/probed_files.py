@@ -45,32 +45,31 @@ class ListedFile(NamedTuple):
 
 @dataclass
 class ProbedFile:
-    """A video's file that was opened and read; whatever annotations say of it is left out.
+    """One row for each usable video file of a shard.
 
-    Height, width, number of frames and duration are those that players show; the checksum is a
-    SHA-256 of 64 hexadecimal digits.
+    It holds no labels, groups or splits, so that editing those opens no file again.
     """
 
     video_id: str
-    path: str
-    shard: int
-    duration_seconds: float
-    fps: float
-    height: int
-    width: int
-    num_frames: Int64
-    size_bytes: Int64
-    checksum: str
+    path: str  # The file, relative to the dataset's root or absolute.
+    shard: int  # Number of its shard.
+    duration_seconds: float  # Length in seconds, pauses included.
+    fps: float  # Frames per second of the file.
+    height: int  # Height in px, as players show it.
+    width: int  # Width in px, as players show it.
+    num_frames: Int64  # Number of frames that players show.
+    size_bytes: Int64  # Size of the file in bytes.
+    checksum: str  # SHA-256 of the file, as 64 hexadecimal digits.
 
 
 @dataclass(frozen=True)
 class Problem:
-    """One video that is skipped or remarkable."""
+    """Videos that were skipped or are remarkable, and why."""
 
-    video_id: str  # or the id that its file would have
-    stage: str  # command that noticed
-    kind: str  # one of `PROBLEM_KINDS`
-    detail: str  # what was expected and found
+    video_id: str  # Id of the video, or the id that its file would have.
+    stage: str  # The command that noticed the problem.
+    kind: str  # One of `PROBLEM_KINDS`.
+    detail: str  # What was expected and what was found.
 
     @property
     def is_harmful(self) -> bool:

@@ -1,14 +1,11 @@
-"""Shards of frames, flow and motion maps: rows of many videos, found by video id.
-
-docs/artifacts.md says what the files hold.
-"""
+"""Shards of frames, flow and motion maps: rows of many videos, found by video id."""
 
 import os
 from abc import ABC, abstractmethod
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, ClassVar, NamedTuple
+from typing import Annotated, Any, ClassVar, NamedTuple
 
 import h5py
 import numpy as np
@@ -23,6 +20,15 @@ from pipelines.settings.values import Size
 MAX_OPEN_SHARDS = 64
 
 Row = NDArray[Any]
+
+
+class ShardLayout:
+    """What every shard holds; `pipelines.io.hdf5` explains the notation."""
+
+    video_id: Annotated[str, "videos"]
+    fps: Annotated[np.float64, "videos"]  # Stored frames per second.
+    height: int  # Height of all frames in px, or 0 if each video has its own.
+    width: int  # Width of all frames in px, or 0 if each video has its own.
 
 
 class Location(NamedTuple):

@@ -3,7 +3,7 @@
 First each view scores each moment, and the best path through their weighted sum says when something
 happens. Then each event is named as a whole, after a closer look where that is known to help.
 
-T steps, K classes.
+T steps, K classes, V views.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -90,10 +90,20 @@ class Scorer(NamedTuple):
     finding: float = 1.0  # its share in the scores that say when something happens
     naming: float = 1.0  # and in those that say what it is
 
-    def moment_scores(self, summary: FloatArray, steps: IntArray) -> FloatArray:
-        """Scores (N, K) of one or more steps; 0 where the animal is lost."""
+    def moment_scores(
+        self, summary: FloatArray, steps: IntArray, by_motion: FloatArray | None = None
+    ) -> FloatArray:
+        """Scores (N, K) of one or more steps; 0 where the animal is lost.
+
+        Other views than motion depend on the camera and its noise. Their regressions also learn a
+        last score that is always 1, so it falls where they see something new. As far as it does,
+        they answer with the scores `by_motion`.
+        """
         blocks = map(self.moments.scores_of, self.view.of_moments(summary, steps))
-        return np.concatenate([*blocks]) * ~absent_steps(summary)[steps, None]
+        scores = np.concatenate([*blocks])
+        if by_motion is not None:
+            scores = scores[:, :-1] + (1 - scores[:, -1:].clip(0, 1)) * by_motion
+        return scores * ~absent_steps(summary)[steps, None]
 
     def event_scores(
         self, summary: FloatArray, scores: FloatArray, events: Sequence[Run]
@@ -128,6 +138,12 @@ class EventFinder:
         """A finder that needs less evidence for an event if the factor is above 1, else more."""
         smoothings = [one._replace(threshold=one.threshold / factor) for one in self.smoothings]
         return replace(self, smoothings=smoothings)
+
+    def view_scores(self, summary: FloatArray, steps: IntArray) -> FloatArray:
+        """The scores (V, N, K) that each view gives one or more steps."""
+        by_motion = self.scorers[0].moment_scores(summary, steps)
+        by_rest = (scorer.moment_scores(summary, steps, by_motion) for scorer in self.scorers[1:])
+        return np.stack([by_motion, *by_rest])
 
     def find(self, summary: FloatArray, look: Look | None = None) -> list[Found]:
         """The events of a recording, by its summary (T, S)."""
@@ -224,7 +240,7 @@ class Search:
         # Only these steps have enough around them.
         steps = np.arange(num_scored, len(summary) - (0 if is_last else CONTEXT))
         if len(steps):
-            new = np.stack([scorer.moment_scores(summary, steps) for scorer in scorers])
+            new = self._finder.view_scores(summary, steps)
             self._scores = np.concatenate([self._scores, new], axis=1)
         scores = weighted(self._scores[:, num_scored:], [scorer.finding for scorer in scorers])
         events: list[Found] = []

@@ -23,7 +23,7 @@ from pipelines.events.measures import with_length
 from pipelines.events.motion_windows import STEP_SECONDS, mirrored
 from pipelines.events.regression import Regression, Space
 from pipelines.events.summaries import absent_steps
-from pipelines.events.views import MOTION, View, views_of
+from pipelines.events.views import LOOKS, MOTION, View, views_of
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.io.errors import DatasetError
 
@@ -78,7 +78,8 @@ def learn(recordings: Sequence[Marked], seed: int = 0) -> finder.EventFinder:
     plain, mirror = (lessons[0].held_out(is_mirrored) for is_mirrored in (False, True))
     qualities = [training.best_smoothings(tried.moments)[1] for tried in (plain, mirror)]
     is_mirrored = qualities[1] > qualities[0]
-    held_out = [mirror if is_mirrored else plain, *(lesson.held_out() for lesson in lessons[1:])]
+    motion = mirror if is_mirrored else plain
+    held_out = [motion, *(lesson.held_out(motion=motion) for lesson in lessons[1:])]
     finding, naming = training.finding_shares(held_out), training.naming_shares(held_out)
     scorers = [
         finder.Scorer(lesson.view, *lesson.fit(is_mirrored), *shares)
@@ -164,6 +165,11 @@ class _Training:
         self.classes = sorted({event.label for one in recordings for event in one.events})
         self.tiers = exclusive_tiers([one.events for one in recordings], self.classes)
         self.folds = held_out_folds(recordings, NUM_FOLDS)
+        # Answers are about the hardest moments, so they say much about which view is needed.
+        asked = sorted({*range(len(recordings))}.difference(*self.folds))
+        groups = sorted({recordings[number].group for number in asked})
+        for number in asked if self.folds else ():
+            self.folds[groups.index(recordings[number].group) % len(self.folds)].append(number)
         # See `seconds_apart`.
         self._apart = np.zeros(len(self.classes))
         for tier in self.tiers:
@@ -175,6 +181,9 @@ class _Training:
         self.step_targets = [
             of_all[steps] for of_all, steps in zip(targets, self.steps, strict=True)
         ]
+        blocks = chain(*map(MOTION.of_moments, (one.summary for one in recordings), self.steps))
+        amounts = np.concatenate([np.linalg.norm(motion, axis=1) for motion in blocks])
+        self.still_targets = _still(amounts, np.concatenate(self.step_targets))
         self.events = _choose_events(recordings, rng)
         one_hot = np.eye(len(self.classes), dtype=np.float32)
         self.event_targets = [
@@ -265,25 +274,24 @@ def best_shares(
 
 
 class _Examples:
-    """The features of moments or of events in one view, with their targets and recordings."""
+    """The features of moments or of events in one view, with their targets and recordings.
+
+    The last one is of complete stillness: film may be quite still where the marked recordings
+    flicker a little. It has no looks, so that view does without it.
+    """
 
     def __init__(
         self,
         view: View,
         features: FloatArray,
-        targets: Sequence[FloatArray],  # of each recording
+        targets: FloatArray,
+        owners: IntArray,
         sharpness: float,
-        still: FloatArray | None,  # targets (K,) of complete stillness, for motion
     ) -> None:
         self._view, self._features, self._sharpness = view, features, sharpness
-        self._targets, self._owners = np.concatenate(targets), _owners(targets)
-        self._space = None
-        if still is not None:
-            # Film may be quite still where the marked recordings flicker a little.
-            features = np.pad(features, ((0, 1), (0, 0)))
-            self._targets = np.concatenate([self._targets, still[None]])
-            self._owners = np.append(self._owners, -1)
-            self._space = Space.of_motion(features, sharpness)
+        self._targets, self._owners = targets, np.append(owners, -1)
+        self._space = Space.of_motion(features, sharpness) if view is MOTION else None
+        if self._space:
             both = features, features[:, mirrored(features.shape[1])]
             self._features = np.stack([*map(self._space.place, both)])
 
@@ -293,11 +301,13 @@ class _Examples:
     def fit(self, is_mirrored: bool, without: Sequence[int]) -> Regression:
         """Learn from all examples but those of some recordings."""
         used = ~np.isin(self._owners, without)
+        used[-1] = self._view is not LOOKS
         if self._space:
             known = self._features[: 1 + is_mirrored, used]
             return Regression.fit(self._space, known, self._targets[used])
         # Axes that knew the held-out scene would make it look stranger than a new one does.
-        space = Space.of(self._features[used], self._sharpness, self._view.is_standardised)
+        filmed = self._features[used & (self._owners >= 0)]
+        space = Space.of(filmed, self._sharpness, self._view.is_standardised)
         return Regression.fit(space, space.place(self._features[used])[None], self._targets[used])
 
 
@@ -307,17 +317,28 @@ class _Lesson:
     def __init__(self, view: View, training: _Training) -> None:
         self.view, self._training = view, training
         summaries = [one.summary for one in training.recordings]
-        moments = np.concatenate([*chain(*map(view.of_moments, summaries, training.steps))])
-        wholes = [
-            view.of_events(summary, [event[:2] for event in events])
-            for summary, events in zip(summaries, training.events, strict=True)
-            if events
-        ]
-        still = _still(moments, np.concatenate(training.step_targets)) if view is MOTION else None
+        still = np.zeros_like(summaries[0][:1])
+        moments = chain(*map(view.of_moments, [*summaries, still], [*training.steps, np.arange(1)]))
+        spans = [[event[:2] for event in events] for events in training.events]
+        pairs = zip([*summaries, still], [*spans, [(0.0, STEP_SECONDS)]], strict=True)
+        wholes = [view.of_events(summary, of_events) for summary, of_events in pairs if of_events]
+        of_steps, of_events = (
+            np.concatenate([*targets, training.still_targets[None]])
+            for targets in (training.step_targets, training.event_targets)
+        )
+        if view is not MOTION:
+            # See `Scorer.moment_scores`.
+            of_steps = np.pad(of_steps, ((0, 0), (0, 1)), constant_values=1)
         self._examples = (
-            _Examples(view, moments, training.step_targets, view.moment_sharpness, still),
             _Examples(
-                view, np.concatenate(wholes), training.event_targets, view.event_sharpness, still
+                view,
+                np.concatenate([*moments]),
+                of_steps,
+                _owners(training.steps),
+                view.moment_sharpness,
+            ),
+            _Examples(
+                view, np.concatenate(wholes), of_events, _owners(spans), view.event_sharpness
             ),
         )
 
@@ -326,7 +347,8 @@ class _Lesson:
         moments, wholes = (examples.fit(is_mirrored, without) for examples in self._examples)
         return moments, wholes
 
-    def held_out(self, is_mirrored: bool = False) -> _HeldOut:
+    def held_out(self, is_mirrored: bool = False, motion: _HeldOut | None = None) -> _HeldOut:
+        """Other views than motion need its scores."""
         training, scores = self._training, _HeldOut({}, {})
         for held in training.folds:
             if not all(examples.can_spare(held) for examples in self._examples):
@@ -334,16 +356,16 @@ class _Lesson:
             scorer = finder.Scorer(self.view, *self.fit(is_mirrored, held))
             for number in held:
                 summary = training.recordings[number].summary
-                of_steps = scorer.moment_scores(summary, np.arange(len(summary)))
+                by_motion = motion.moments[number] if motion else None
+                of_steps = scorer.moment_scores(summary, np.arange(len(summary)), by_motion)
                 scores.moments[number] = of_steps
                 if runs := [_in_steps(event, len(summary)) for event in training.events[number]]:
                     scores.events[number] = scorer.event_scores(summary, of_steps, runs)
         return scores
 
 
-def _still(motion: FloatArray, targets: FloatArray) -> FloatArray:
-    """The mean targets (K,) of the moments with the least motion."""
-    amounts = np.linalg.norm(motion, axis=1)
+def _still(amounts: FloatArray, targets: FloatArray) -> FloatArray:
+    """The mean targets (K,) of the moments with the least amounts of motion."""
     stillest = targets[amounts <= np.quantile(amounts, STILL_SHARE)]
     return np.nansum(stillest, axis=0) / np.maximum(
         1, (~np.isnan(stillest)).sum(axis=0, dtype="f4")

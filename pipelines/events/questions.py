@@ -45,7 +45,7 @@ class Questions:
 
     def __init__(self, finder: EventFinder, label: str, seconds: float) -> None:
         self._scorers, self._label, self._seconds = finder.scorers, label, seconds
-        self._place = finder.classes.index(label)
+        self._finder, self._place = finder, finder.classes.index(label)
         self._shares = [(scorer.finding + scorer.naming) / 2 for scorer in finder.scorers]
         self._candidates: list[Question] = []
         self._scores = np.zeros(0, np.float32)
@@ -56,7 +56,7 @@ class Questions:
     def add(self, video: str, subject: str, summary: FloatArray, settled: Sequence[Event]) -> None:
         """Look through a recording; what overlaps a `settled` event is not asked about."""
         steps = np.arange(len(summary))
-        by_view = [scorer.moment_scores(summary, steps)[:, self._place] for scorer in self._scorers]
+        by_view = self._finder.view_scores(summary, steps)[..., self._place]
         width = max(1, round(self._seconds / STEP_SECONDS))
         scores = uniform_filter1d(weighted(by_view, self._shares), width, mode="constant")
         reach = max(self._seconds, measures.POINT_SECONDS) / 2

@@ -39,7 +39,8 @@ SETS = {
 @cache
 def recordings(folder):
     if not DRAWN.exists():
-        drawn_recordings.draw_all(DRAWN)
+        # The finder was designed with seed 0.
+        drawn_recordings.draw_all(DRAWN, seed=1)
     return read(folder, SETS[folder])
 
 

@@ -70,6 +70,21 @@ def test_looks_name_what_moves_alike_and_survive_the_file():
     assert shares(finder, "naming")["looks"] > 0.5
 
 
+def test_motion_answers_for_views_that_see_something_new():
+    """The marked recordings allow any view, and the new one has another camera's noise."""
+    changes = [*range(summaries.PLACES.start, summaries.AMOUNTS.stop)]
+    days = [recording(seed, changes) for seed in range(4)]
+    for day in days:
+        day.summary[steps_of(OTHER), :100] -= 5
+    days[3].summary[:, changes] += 300
+    finder = learn(days[:3])
+
+    (found,) = finder.find(days[3].summary)
+
+    assert shares(finder, "finding")["motion"] < 0.5
+    assert measures.overlap(found.event, FEED) > 0.8
+
+
 def test_a_lost_animal_does_nothing(fixed_camera):
     summary = at_feeder(9).summary
     summary[steps_of(FEED), summaries.ABSENT] = 1
@@ -137,16 +152,22 @@ def test_a_no_cures_a_false_alarm():
     marked = [recording(seed, [place]) for seed in range(3)]
     for day in marked:
         day.summary[steps_of(OTHER), :100] -= 5
-    days = [recording(seed, [place], [place, place + 9, *range(8)]) for seed in (7, 8)]
+    days = [recording(seed, [place], [place, place + 9, *range(8)]) for seed in (7, 8, 9)]
     finder = learn(marked)
-    assert len(finder.find(days[1].summary)) == 2
+    assert len(finder.find(days[2].summary)) == 2
 
     questions = Questions(finder, "feed", 2.0)
-    questions.add("day", "", days[0].summary, settled=[FEED])
-    (question,) = questions.likeliest(1)
-    questions.answers[question] = False
-    answered = days[0]._replace(events=[], marked=[], denied=[question.event], is_sampled=True)
+    for day in days[:2]:
+        questions.add(day.group, "", day.summary, settled=[FEED])
+    asked = questions.likeliest(2)
+    questions.answers |= dict.fromkeys(asked, False)
+    answered = [
+        day._replace(events=[], marked=[], denied=[event], is_sampled=True)
+        for day in days
+        for video, event in asked
+        if video == day.group
+    ]
 
-    assert OTHER.start <= question.event.start < question.event.end <= OTHER.end
-    assert question not in questions.likeliest(100)
-    assert len(learn([*marked, answered]).find(days[1].summary)) == 1
+    assert all(OTHER.start <= event.start < event.end <= OTHER.end for _, event in asked)
+    assert not {*asked} & {*questions.likeliest(100)}
+    assert len(learn([*marked, *answered]).find(days[2].summary)) == 1

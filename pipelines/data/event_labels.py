@@ -66,34 +66,6 @@ def _is_joined(one: Event, other: Event) -> bool:
     return is_same and one.start <= other.end and other.start <= one.end
 
 
-def write_event(path: Path, video: Path, seconds: float, new: Event) -> None:
-    """Let one thing and nothing else happen for a while in a recording of some seconds.
-
-    Events that reach into that time are cut; one of the same class beside it goes on. A label ""
-    leaves the time without a mark. All else in the table stays.
-    """
-
-    def update() -> None:
-        table = _read(path)
-        rows, start, end = [], new.start, new.end
-        for name, event, values in _rows(path, table):
-            own_end = min(event.end, seconds)
-            is_apart = event.start == event.end or event.start > new.end or own_end < new.start
-            if name != video.name or is_apart:
-                rows.append(values)
-            elif event.label == new.label and not event.subject:
-                start, end = min(start, event.start), max(end, own_end)
-            else:
-                parts = (event.start, new.start), (new.end, own_end)
-                rows += [values | _times(*part) for part in parts if part[0] < part[1]]
-        if new.label:
-            rows.append({"video": path_cell(video.name), "label": new.label, **_times(start, end)})
-        check_unedited(path, table.form.digest)
-        write_csv_rows(path, table.columns, rows, table.form)
-
-    update_file(path, update)
-
-
 def _times(start: float, end: float) -> Values:
     return {"start": seconds_text(start), "end": seconds_text(end)}
 

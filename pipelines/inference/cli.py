@@ -4,6 +4,8 @@ motion train clips/                                      clips/wave/1.mp4, clips
 motion predict results/mine_model new_clips/             what is seen in each video
 motion find results/mine_model day.mp4 -o events.csv     a long recording: events with start and end
 motion predict results/mine_model day.mp4 --every 1s     or the probabilities of every second
+motion ask results/mine_model recordings/ groom          is this rare class here? yes or no
+motion compare first.boris second.boris                  how well two observers agree
 motion embed results/mine_model clips/ -o clips.parquet  vectors that can be compared
 motion search results/mine_model query.mp4 --in clips.parquet
 motion label clips/ --unlabelled others/                 label clips in the browser

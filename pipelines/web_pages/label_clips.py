@@ -28,7 +28,6 @@ from pipelines.web_pages.class_keys import ClassKeys
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.labelled_clips import (
     ClipFolder,
-    LabelledClips,
     RecordingParts,
     labelled_elsewhere,
 )
@@ -46,7 +45,7 @@ CLIPS_AT_ONCE = 20
 class Labelling:
     """Gives clips their labels, and learns from all of them again after each one."""
 
-    def __init__(self, clips: LabelledClips) -> None:
+    def __init__(self, clips: ClipFolder) -> None:
         self._source, self.clips = clips, clips.clips
         self._labels = clips.read_labels()
         self._keys = ClassKeys(clips.table, clips.usual, self._labels.values())
@@ -61,8 +60,7 @@ class Labelling:
         self.film = lru_cache(MAX_FILMS)(self._film)
 
     def _film(self, number: int) -> bytes:
-        clip = self.clips[number]
-        return film_strip(clip.path, FILM_SIZE, clip.start, clip.end)
+        return film_strip(self.clips[number].path, FILM_SIZE)
 
     def give(self, number: int, label: str) -> None:
         """Write a label down, "" for none, and learn from it soon."""

@@ -1,30 +1,23 @@
-"""Clips that somebody labels one after the other: a folder's files, or the parts of a recording."""
+"""What somebody labels in the browser: the clips of a folder, or a recording."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
-from itertools import groupby, pairwise
 from pathlib import Path
 from typing import NamedTuple
 
-import numpy as np
-
 from pipelines.annotations.annotation_table import COLUMNS, read_annotations
-from pipelines.annotations.timed_events import NOTHING, Event
+from pipelines.annotations.timed_events import NOTHING
 from pipelines.classifiers.motion_volume import (
     are_few_frames,
-    frame_size,
-    open_motion,
     read_motion,
-    volume_of,
 )
 from pipelines.data.annotation_files import USUAL_TABLE
 from pipelines.data.annotations import marked_recordings, table_path
 from pipelines.data.drawn_record import DrawnRecord, is_drawn, write_record
 from pipelines.data.drawn_splits import update_annotations
-from pipelines.data.event_labels import classes_in, read_events, write_event
+from pipelines.data.event_labels import classes_in, read_events
 from pipelines.data.listing import nameable_files
 from pipelines.data.typed_labels import set_label
-from pipelines.events.motion_windows import timed_motion
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.settings.datasets import CsvOptions
@@ -33,21 +26,13 @@ from pipelines.video.container import VideoContainer
 from pipelines.video.video_files import path_cell, path_from
 from pipelines.web_pages.quick_learning import Described
 
-# Of the parts into which a recording is cut.
-PART_SECONDS = 4.0
-# Parts of one such stretch are held out together.
-GROUP_SECONDS = 20.0
-
-# Of more clips in a folder, those with a label and some others are learned from, 0.3 MB each. Of a
-# long recording so many parts are shown.
+# In a larger folder, the clips with a label and some others are learned from, 0.3 MB each.
 MAX_DESCRIBED = 2000
 
 
 class Clip(NamedTuple):
     name: str
     path: Path
-    start: float = 0.0
-    end: float = float("inf")
 
 
 class ClipFolder:
@@ -132,7 +117,7 @@ def labelled_elsewhere(folder: Path) -> Path | None:
 
 
 class RecordingParts:
-    """A recording in parts of a few seconds, with the annotation table beside it."""
+    """A recording that is to be marked, with the annotation table beside it."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -155,39 +140,3 @@ class RecordingParts:
                 )
         # Classes that any recording of the folder has can be chosen from the start.
         self.usual = NOTHING, *classes_in(self.table)
-        borders = [*np.arange(0, self.seconds, PART_SECONDS).tolist(), self.seconds]
-        # Parts from one that is shown to the next.
-        self._every = -(-len(borders) // MAX_DESCRIBED)
-        self.clips = [
-            Clip(f"{path.name}, {start:g} to {end:g} s", path, start, end)
-            for start, end in [*pairwise(borders)][:: self._every]
-        ]
-
-    def read_labels(self) -> dict[int, str]:
-        """The class of each part that has one in its middle, by its number."""
-        events = read_events(self.table, self.path)
-        return {
-            number: event.label
-            for number, clip in enumerate(self.clips)
-            # Where something happens, "nothing" says that nothing else does.
-            for event in sorted(events, key=lambda event: event.label != NOTHING)
-            if event.start <= (clip.start + clip.end) / 2 < event.end
-        }
-
-    def write_label(self, number: int, label: str) -> None:
-        clip = self.clips[number]
-        write_event(self.table, self.path, self.seconds, Event(clip.start, clip.end, label))
-
-    def describe(self) -> Iterator[tuple[int, Described]]:
-        with open_motion(self.path, frame_size(MOTION_HEIGHT), PART_SECONDS) as reader:
-            parts = groupby(
-                timed_motion(reader.timed(), reader.fps), lambda one: int(one[0] // PART_SECONDS)
-            )
-            for place, part in parts:
-                number, others = divmod(place, self._every)
-                if not others and number < len(self.clips):
-                    group = str(self.clips[number].start // GROUP_SECONDS)
-                    yield number, Described(volume_of(cells for _, cells in part), group)
-
-
-LabelledClips = ClipFolder | RecordingParts

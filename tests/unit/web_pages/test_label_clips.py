@@ -12,10 +12,8 @@ import cv2
 import numpy as np
 import pytest
 
-from pipelines.data.annotations import marked_recordings
 from pipelines.data.drawn_splits import update_annotations
 from pipelines.io.errors import ConfigError
-from pipelines.settings.datasets import CsvOptions
 from pipelines.web_pages.label_clips import Labelling, label_answers
 from pipelines.web_pages.labelled_clips import ClipFolder, RecordingParts
 from tests.browser import Browser
@@ -127,25 +125,11 @@ def test_clips_of_a_second_folder_are_labelled_for_the_same_model(folder):
     assert [path.name for path in more.iterdir()] == ["new.avi"]
 
 
-def test_parts_of_a_recording_become_events(tmp_path):
-    write_clip(tmp_path / "day.avi", "down", 14)
-    (tmp_path / "annotations.csv").write_text("video,start,end,label,note\nday.avi,1,6,sit,mine\n")
-    parts = RecordingParts(tmp_path / "day.avi")
-    assert [part.start for part in parts.clips] == [0, 4, 8, 12]
-    assert parts.read_labels() == {0: "sit"}
-    parts.write_label(1, "walk")
-    parts.write_label(2, "walk")
-    parts.write_label(3, "nothing")
-    assert parts.read_labels() == {0: "sit", 1: "walk", 2: "walk", 3: "nothing"}
-    with (tmp_path / "annotations.csv").open() as table:
-        rows = [tuple(row.values()) for row in csv.DictReader(table)]
-    assert rows[:2] == [("day.avi", "1", "4", "sit", "mine"), ("day.avi", "4", "12", "walk", "")]
-    (recording,) = marked_recordings(CsvOptions(root=str(tmp_path)))
-    assert [event[:3] for event in recording.events] == [(1, 4, "sit"), (4, 12, "walk")]
-    assert recording.marked[0][0] == 12
-    parts.write_label(1, "")
-    assert parts.read_labels() == {0: "sit", 2: "walk", 3: "nothing"}
-    with pytest.raises(ConfigError):
+def test_marked_recordings_are_no_clips(tmp_path):
+    write_clip(tmp_path / "day.avi", "down", 3)
+    (tmp_path / "annotations.csv").write_text("video,start,end,label\nday.avi,1,2,sit\n")
+
+    with pytest.raises(ConfigError, match="recordings"):
         ClipFolder(tmp_path)
 
 
@@ -160,7 +144,8 @@ def test_labels_hide_no_events_that_another_program_has_written(tmp_path):
     for name in ("day1.avi", "day2.avi"):
         write_clip(tmp_path / name, "down", 5)
     (tmp_path / "found.csv").write_text("video,start,end,label\nday1.avi,1,2,sit\n")
-    RecordingParts(tmp_path / "day2.avi").write_label(0, "walk")
+    (tmp_path / "annotations.csv").write_text("video,start,end,label\nday2.avi,0,4,walk\n")
+    RecordingParts(tmp_path / "day2.avi")
     with pytest.raises(ConfigError):
         RecordingParts(tmp_path / "day1.avi")
 

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
+
 from pipelines.classifiers.looks import Looks, read_encoder
 from pipelines.io.command import run
 from pipelines.io.provenance import sampled_digest
@@ -24,9 +26,17 @@ def main(args: DescribeLooks) -> None:
     marks = args.stamp()
     videos = [video for video in read_probed(args.videos) if video.video_id in args.ids]
     kept = KEPT / f"{marks['code']}-{sampled_digest(args.encoder)}"
-    write_shard_features(
-        args, videos, looks.encode_file, looks.num_features, kept, marks, num_threads=args.threads
-    )
+    # Every video has a thread. More threads for its matrices would mostly wait, and busily so.
+    with threadpool_limits(1, "blas"):
+        write_shard_features(
+            args,
+            videos,
+            looks.encode_file,
+            looks.num_features,
+            kept,
+            marks,
+            num_threads=args.threads,
+        )
 
 
 if __name__ == "__main__":

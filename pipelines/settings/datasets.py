@@ -15,14 +15,14 @@ EvenPx = Annotated[int, Meta(ge=16, multiple_of=2)]
 class Difficulty(Config):
     """What makes motion hard to see. Pairs are the least and the greatest value."""
 
-    sprite_radius_px: tuple[float, float] = (22.0, 34.0)  # Of the acting sprite at rest.
+    sprite_radius_px: tuple[float, float] = (22.0, 34.0)  # Radius of the acting sprite at rest.
     active_fraction: tuple[float, float] = (0.6, 0.9)  # Share of the clip in which the sprite acts.
-    num_distractors: tuple[int, int] = (0, 2)  # Smaller sprites, whose motions are no class.
+    num_distractors: tuple[int, int] = (0, 2)  # Number of smaller sprites that show no class.
     pan_px_per_second: float = 8.0  # Greatest speed of the camera per axis.
     shake_px: float = 1.0  # Greatest shake of the camera per axis and frame.
     zoom_per_second: float = 0.06  # Greatest share by which the picture grows or shrinks.
     background_contrast: float = 0.5  # 1 is strong texture, 0 a plain wall.
-    noise_levels: float = 4.0  # Greatest standard deviation of pixel noise, grey levels.
+    noise_levels: float = 4.0  # Greatest standard deviation of pixel noise, in grey levels.
     blur_px: float = 0.7  # Greatest standard deviation of the blur.
 
     def __post_init__(self) -> None:
@@ -48,7 +48,7 @@ class DemoConfig(Config):
     height: EvenPx = 120
     width: EvenPx = 160
     fps: Annotated[float, Meta(gt=0)] = 25.0
-    seed: Number = 0  # Changes what the videos show.
+    seed: Number = 0  # Another seed gives other videos.
     difficulty: Difficulty = Difficulty()
     # Share of the videos whose sprite has the shape, texture and hue that are typical of its
     # motion. All other sprites look like any class, so at 0 looks say nothing about the motion.
@@ -60,7 +60,7 @@ class ActionDemoConfig(Config):
 
     num_train: Count = 24  # Training videos.
     num_test: Count = 12  # Test videos.
-    num_seconds: Annotated[int, Meta(ge=2)] = 6  # Length of each; one second less has boxes.
+    num_seconds: Annotated[int, Meta(ge=2)] = 6  # Video length. All seconds but one have boxes.
     fps: Annotated[int, Meta(ge=2)] = 12
     height: EvenPx = 80
     width: Annotated[int, Meta(ge=32, multiple_of=2)] = 128
@@ -70,9 +70,9 @@ class ActionDemoConfig(Config):
 class DatasetOptions(Config, kw_only=True):
     """What every dataset has."""
 
-    # Folder; relative to the working directory, absolute or with ~.
+    # The folder. It may be relative to the working directory, absolute, or begin with ~.
     root: Annotated[str, Meta(min_length=1)]
-    # Parallel extraction jobs; null fits them to the number of videos. A video's shard is a hash of
+    # Number of extraction jobs; null fits it to the number of videos. A video's shard is a hash of
     # its id, so that adding videos touches only their shards. Changing the number re-extracts
     # everything; the workflow stops once and says what that means.
     num_shards: Annotated[int, Meta(ge=1, le=9999)] | None = None
@@ -81,31 +81,29 @@ class DatasetOptions(Config, kw_only=True):
 class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):
     """Labelled videos of your own: a folder per class, or a table."""
 
-    # The table, in `root` or at another place. Where there is none, it is written with splits by
-    # which every clip is tested once. Edit it as you like: later runs add new clips and take out
-    # those that are gone. Its columns: video (a path), label, group (the recording; its clips stay
-    # on one side of a split) and split1, split2 ..., whose values are train, test, unlabelled or
-    # nothing.
+    # The table, in `root` or elsewhere. If there is none, one is written with splits that test
+    # every clip once. Edit it as you like: later runs add new clips and remove those that are gone.
+    # Its columns are video (a path), label, group (the recording; its clips stay on one side of a
+    # split) and split1, split2 ..., whose values are train, test, unlabelled or empty.
     annotations: str = "annotations.csv"
     # Names of the table's split columns; null takes split1, split2 ...
     splits: Annotated[tuple[SplitName, ...], Meta(min_length=1)] | None = None
-    # A regular expression that finds the recording in a clip's path without .mp4: 'day\d+'. Empty:
-    # the folder below the class's.
+    # A regular expression that finds the recording in a clip's path without .mp4: 'day\d+'. If it
+    # is empty, the recording is the folder below the class's.
     recording: str = ""
-    # Which folder of a clip's path is its class, from 1, the outermost. null: 1, or 2 in
-    # mouse1/groom/1.mp4 and monday/groom/1.mp4, where the same folders return in several numbered
-    # ones or days, which are the recordings then.
+    # Which folder of a clip's path is its class; 1 is the outermost. With null it is 1, or 2 if the
+    # same folders repeat inside several numbered folders or days (mouse1/groom/1.mp4,
+    # monday/groom/1.mp4). Those are then the recordings.
     class_folder: Annotated[int, Meta(ge=1, le=5)] | None = None
-    # Of recordings whose table says when something happens: whether all that happens in them is
-    # marked, so that the rest shows nothing. Otherwise only stretches with label `nothing` are
-    # known to be looked through.
+    # Set it if every event in your annotated recordings is marked, so that the rest shows nothing.
+    # Otherwise only stretches with the label `nothing` count as checked.
     fully_marked: bool = False
-    # `frameRate` of the project in Label Studio, whose exports count frames.
+    # The `frameRate` of the project in Label Studio, whose exports count frames.
     frame_rate: Annotated[float, Meta(gt=0)] = 24.0
 
 
 class FolderOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="folder"):
-    """Unlabelled videos, anywhere below `root`; `labels: none` says the same.
+    """Unlabelled videos, anywhere below `root`; `labels: none` selects this adapter too.
 
     Names that begin with a dot are left out; links are followed.
     """
@@ -134,21 +132,21 @@ class Ssv2Options(DatasetOptions, kw_only=True, tag_field="adapter", tag="ssv2")
 class AvaOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="ava"):
     """AVA: boxes of people with actions at 1 fps, from its official CSV files."""
 
-    version: Literal["v2.1", "v2.2"] = "v2.2"  # Of the CSV files.
-    # Where in the film the files begin; whole films are known by their length.
+    version: Literal["v2.1", "v2.2"] = "v2.2"  # Version of the CSV files.
+    # The second of the film at which the files begin. Whole films are recognised by their length.
     first_second: Annotated[float, Meta(ge=0)] = 900.0
     # A detector's boxes that training sees as well, as in SlowFast: a CSV file beside the others,
-    # with rows video, timestamp, x1, y1, x2, y2, action (empty for none), score. Those with a score
-    # below 0.9 are left out.
+    # with columns video, timestamp, x1, y1, x2, y2, action (empty for none), score. Boxes with a
+    # score below 0.9 are left out.
     detected_boxes: str | None = None
 
 
 class ImagesOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="images"):
     """Pictures in a folder per class, as ImageNet's, for recipes that need no motion (mosi)."""
 
-    # Draws this many images of each class (ImageNet-S5); null takes all.
+    # This many images are drawn from each class (ImageNet-S5); null takes all.
     images_per_class: Count | None = None
-    # Of the draw. Of one seed, fewer pictures are a part of more.
+    # Seed of the draw. With one seed, a larger draw contains every smaller one.
     seed: Annotated[int, Meta(ge=0)] = 0
 
 
@@ -176,31 +174,29 @@ AnyDataset = (
     | DemoOptions
     | AvaDemoOptions
 )
-# By adapter.
+# This maps each adapter to its options.
 DATASETS: dict[str, type[DatasetOptions]] = {
     str(kind.__struct_config__.tag): kind for kind in get_args(AnyDataset)
 }
 
-# Entries of a target's `source`, and the parts that they are in paths.
-#
-# An entry is ``dataset`` or ``dataset:split``, then ``/unlabelled`` where training videos stay out,
-# then a share such as ``@57%``; a view's name stands wherever a dataset's does. In paths
-# ``few:one/unlabelled@57%`` is ``few.one.unlabelled.57pc``.
+# An entry of a target's `source` is ``dataset`` or ``dataset:split``, then ``/unlabelled`` to leave
+# out training videos, then a share such as ``@57%``. A view's name may replace the dataset's. In a
+# path, the entry ``few:one/unlabelled@57%`` becomes the part ``few.one.unlabelled.57pc``.
 
 _ENTRY = re.compile(r"([a-z][a-z0-9_]*)(?::([a-z0-9_]+))?(/unlabelled)?(?:@([1-9]\d?)%)?")
 WHOLE = 100
 UNLABELLED = "unlabelled"
-# Roles of the videos that a source may have.
+# A source takes only videos of these roles.
 SOURCE_ROLES = ("train", UNLABELLED)
 
 
 class SourceEntry(NamedTuple):
-    """What one dataset gives."""
+    """The videos that one dataset gives to a source."""
 
-    name: str  # Of a dataset or view.
-    split: str  # Its split; "" where none is named.
-    percent: int = WHOLE  # Share of its videos, 1 to 100.
-    is_unlabelled: bool = False  # Whether the split's training videos, which have labels, stay out.
+    name: str  # It names a dataset or a view.
+    split: str  # It is "" if the entry names none.
+    percent: int = WHOLE  # The source takes this share of the videos, 1 to 100.
+    is_unlabelled: bool = False  # If set, the split's training videos stay out.
 
     @property
     def roles(self) -> tuple[str, ...]:
@@ -220,13 +216,13 @@ def parse_entry(text: str) -> SourceEntry:
     >>> parse_entry("kinetics400:train@57%")
     SourceEntry(name='kinetics400', split='train', percent=57, is_unlabelled=False)
     """
-    found = _ENTRY.fullmatch(text)
-    if not found:
+    match = _ENTRY.fullmatch(text)
+    if not match:
         raise ConfigError(
             "expected DATASET or DATASET:SPLIT, then maybe /unlabelled, which leaves out training "
             f"videos, and a share such as @57% (1 to 99), found {text!r}"
         )
-    name, split, unlabelled, percent = found.groups()
+    name, split, unlabelled, percent = match.groups()
     return SourceEntry(name, split or "", int(percent or WHOLE), bool(unlabelled))
 
 

@@ -4,7 +4,7 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import ClassVar, NamedTuple
+from typing import Annotated, ClassVar, NamedTuple
 
 import cv2
 import hdf5plugin
@@ -14,12 +14,12 @@ from numpy.typing import NDArray
 from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ContractError, remedy
 from pipelines.io.hdf5 import fixed_length_text, open_checked, read_text, write_checked
-from pipelines.io.parquet import Float32, schema
+from pipelines.io.parquet import Float32, schema_of
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, lagged
-from pipelines.video.ragged_store import ShardReader, ShardWriter, checked_rows
+from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, checked_rows
 
-# Motion maps of MoDist (section 3.2 and Table 3b) are ``(C, H, W)`` float32; docs/artifacts.md says
-# what they tell. Flow is from a frame to an earlier one: rightward, downward, px over the gap.
+# Motion maps of MoDist (section 3.2 and Table 3b) are ``(C, H, W)`` float32; `EdgeLayout` says
+# what they mean. Flow is from a frame to an earlier one: rightward, downward, px over the gap.
 # Edges are weighed by Sobel's kernel, whose positive half sums to 4 over 2 px: 8 per unit of slope.
 
 MapArray = NDArray[np.float32]
@@ -90,11 +90,11 @@ def strength(values: MapArray) -> float:
 
 def encode(values: MapArray, kind: str) -> CodeArray:
     """Quantise maps of a kind; off by half a unit at most, halves go to the even code."""
-    chosen = MAP_KINDS[kind]
+    coding = MAP_KINDS[kind]
     if not np.isfinite(values).all():
         raise ValueError(f"maps of kind {kind} have NaN or infinite values")
-    clipped = np.clip(values, -chosen.limit, chosen.limit)
-    return np.rint(clipped * np.float32(chosen.units_per_value)).astype(chosen.dtype)
+    clipped = np.clip(values, -coding.limit, coding.limit)
+    return np.rint(clipped * np.float32(coding.units_per_value)).astype(coding.dtype)
 
 
 def decode(codes: CodeArray, kind: str) -> MapArray:
@@ -109,7 +109,47 @@ RULE = "extract_edges"
 # Clips skip maps. In chunks smaller than a map, the skipped ones need not be unpacked.
 CHUNK_VALUES = 2**14
 
-EDGE_INDEX_SCHEMA = schema(video_id=str, shard=int, num_frames=int, first_frame=int, mean=Float32)
+
+class EdgeLayout(ShardLayout):
+    """Motion maps of MoDist, each of which compares a frame t with frame t - `frame_gap`.
+
+    Map i of a video belongs to frame `frame_gap` + i; earlier frames have none. Frames count as in
+    the frame shards, even if the maps were made from videos decoded at another size.
+
+    - edges: one channel, uint8, 25.5 codes per unit. These are Sobel edges (3x3, not normalised) of
+      the flow's magnitude, in px per px, clipped to 0..10. Flow jumps at the border of a moving
+      thing, so edges grow with the resolution: compare shards of one size only.
+    - frame-difference: one channel, uint8, 1 code per grey level. It is the absolute difference of
+      luma, 0..255.
+    - raw-flow: two channels, int16, 64 codes per px. It is the flow to the earlier frame, rightward
+      and downward, clipped to 511.98 px.
+    """
+
+    map_offsets: Annotated[np.int64, "videos + 1"]  # Where the maps of each video begin.
+    sizes: Annotated[np.int64, "videos, 2"]  # Height and width of each video's maps, in px.
+    # Codes of all maps (channels, height, width), one map after the other.
+    values: Annotated[np.uint8 | np.int16, "codes"]
+    # Mean of each map over its pixels, before coding. For raw-flow it is the mean length.
+    means: Annotated[np.float32, "maps"]
+    kind: str  # One of `MAP_KINDS`.
+    num_channels: int  # Channels of a map.
+    units_per_value: float  # Codes per unit of the value.
+    frame_gap: int  # Distance between the two compared frames, in frames.
+    flow: str  # Source of the flow, raft or tvl1; empty for frame-difference.
+    weights: str  # Name, sha256 and licence of the weights, as JSON; empty if there are none.
+
+
+class IndexedEdges(NamedTuple):
+    """The videos that a dataset's edge shards hold."""
+
+    video_id: str
+    shard: int  # Number of its shard.
+    num_frames: int  # Number of stored frames, including those without a map.
+    first_frame: int  # The first frame that has a map.
+    mean: Float32  # Mean of its maps' means.
+
+
+EDGE_INDEX_SCHEMA = schema_of(IndexedEdges)
 
 
 class EdgeSettings(NamedTuple):
@@ -198,14 +238,14 @@ class EdgeStore(ShardReader):
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         super().__init__(paths, cache_mb)
-        found = [self._settings_of(shard) for shard in range(len(paths))]
-        for path, settings in zip(paths, found, strict=True):
-            if settings != found[0]:
+        made_with = [self._settings_of(shard) for shard in range(len(paths))]
+        for path, settings in zip(paths, made_with, strict=True):
+            if settings != made_with[0]:
                 raise ContractError(
-                    f"{path}: expected maps made as those of {paths[0]}, {found[0]}, found "
+                    f"{path}: expected maps made as those of {paths[0]}, {made_with[0]}, found "
                     f"{settings}; {remedy(RULE)}"
                 )
-        self.kind, self.first_frame, self.flow, self.weights, _ = found[0]
+        self.kind, self.first_frame, self.flow, self.weights, _ = made_with[0]
         self.num_frames = {
             key: place.num_rows + self.first_frame for key, place in self.index.items()
         }

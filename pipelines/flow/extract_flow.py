@@ -1,12 +1,12 @@
 """Command: compute the flow of every video in one frame shard.
 
 It is quantised; chunks of a few fields are bit-shuffled and packed by Zstandard inside Blosc, with
-checksums. See docs/artifacts.md.
+checksums.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -19,7 +19,7 @@ from pipelines.io.progress import Progress
 from pipelines.settings.motion import FlowConfig, RaftParameters
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray
 from pipelines.video.frame_store import FrameStore
-from pipelines.video.ragged_store import ShardReader, ShardWriter, checked_rows
+from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, checked_rows
 
 QuantisedArray = NDArray[np.int16]
 
@@ -31,6 +31,22 @@ AXES = "field, right then down, row, column"
 # Small, since a whole chunk is unpacked even if a clip needs only one of its fields.
 CHUNK_FIELDS = 4
 UNITS_PER_PX = 64
+
+
+class FlowLayout(ShardLayout):
+    """Quantised flow. Field i of a video is the motion from its frame i to its frame i + 1.
+
+    Values are rounded half to even and clipped to the bound. Zero stays exactly zero.
+    """
+
+    field_offsets: Annotated[np.int64, "videos + 1"]  # Where the fields of each video begin.
+    # Flow in 1/64 px per stored frame. Channel 0 is rightward and channel 1 downward.
+    fields: Annotated[np.int16, "fields, 2, height, width"]
+    bound_px: float  # Components are clipped to this, in px.
+    units_per_px: int  # Divide `fields` by this to get px.
+    axes: str  # The axes of `fields` in words.
+    source: str  # The method that computed it: tvl1, tvl1-opencv or raft.
+    weights: str  # Name, sha256 and licence of the weights, as JSON; empty if there are none.
 
 
 def quantise(flow: FlowArray, bound_px: float) -> QuantisedArray:

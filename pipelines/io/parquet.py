@@ -16,7 +16,7 @@ from pipelines.io.errors import ContractError, reading_artifact, remedy
 Row = TypeVar("Row")
 Schema = pa.Schema
 
-# Whole numbers have 32 bits, these have 64; other numbers have 64, these have 32.
+# A column of `int` has 32 bits and one of `float` 64. These two types have the other size.
 Int64 = Annotated[int, "int64"]
 Float32 = Annotated[float, "float32"]
 _TYPES = {
@@ -35,14 +35,10 @@ _TYPES = {
 }
 
 
-def schema(**columns: Any) -> pa.Schema:  # noqa: ANN401 - types
-    """Columns by name, of the types in `_TYPES`."""
-    return pa.schema([(name, _TYPES[kind]) for name, kind in columns.items()])
-
-
 def schema_of(kind: type) -> pa.Schema:
-    """The columns of a named tuple's or dataclass's objects, as `write_rows` writes them."""
-    return schema(**get_type_hints(kind, include_extras=True))
+    """A column for each annotated field of a class; `_TYPES` lists the possible types."""
+    hints = get_type_hints(kind, include_extras=True)
+    return pa.schema([(name, _TYPES[hint]) for name, hint in hints.items()])
 
 
 def write_table(

@@ -21,7 +21,6 @@ if (ROOT / "pipelines").is_dir():
     # This is a clone; otherwise the rules lie in the installed package.
     sys.path.insert(0, str(ROOT))
 
-from pipelines.io.errors import PipelineError
 from pipelines.io.provenance import results_version
 from pipelines.plan import classifiers, cost, data, evaluation, events, figures, flow, inference
 from pipelines.plan import (
@@ -36,7 +35,7 @@ from pipelines.plan import (
 )
 from pipelines.plan.machine import shell_prefix
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Rules, stop, wildcard_patterns
+from pipelines.plan.rules import Rules, stop, stopping, wildcard_patterns
 from pipelines.plan.snakemake_run import SnakemakeRun
 from pipelines.settings.config_file import check_config_file, is_own_config
 from pipelines.settings.load import read_settings
@@ -45,17 +44,15 @@ if set("{}") & set(str(ROOT)):
     stop(f"{ROOT}: Snakemake takes braces in the project's path for wildcards; rename the folder")
 
 # config.yaml is optional. Jobs on a cluster get the configuration that they were planned with.
-try:
+with stopping():
     has_config = workflow.is_main_process and is_own_config(Path("config.yaml"))
-except PipelineError as error:
-    stop(error)
 
 if has_config:
 
     configfile: "config.yaml"
 
 
-try:
+with stopping():
     for path in workflow.configfiles:
         check_config_file(Path(path))
     config_files = config.pop("config_files", workflow.overwrite_configfiles)
@@ -66,8 +63,6 @@ try:
         config_files,
     )
     patterns = wildcard_patterns(plan.tables, plan.settings.targets)
-except PipelineError as error:
-    stop(error)
 
 planned = Rules(plan, workflow, checkpoints)
 settings_of, files, computed, root = (

@@ -4,8 +4,8 @@ import inspect
 import itertools
 import os
 import re
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, NoReturn
@@ -38,6 +38,14 @@ def stop(message: object) -> NoReturn:
     """End with one message; Snakemake would print a traceback around an exception."""
     logger.error(str(message))
     raise SystemExit(1)
+
+
+@contextmanager
+def stopping() -> Iterator[None]:
+    try:
+        yield
+    except PipelineError as error:
+        stop(error)
 
 
 def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str, str]:
@@ -172,13 +180,10 @@ class Rules:
     def stage(self, function: PlanFunction | None, wildcards: Wildcards) -> Stage:
         """A job's stage. Jobs on a cluster read the one that was planned for them."""
         if address := wildcards.get("stage"):
-            try:
-                stage = self._plan.stages[address]
+            with stopping():
                 if not self.is_dry:
                     self._plan.stages.save(address)
-            except PipelineError as error:
-                stop(error)
-            return stage
+                return self._plan.stages[address]
         assert function
         path = self.settings_path(function, wildcards)
         if path not in self._stages and not self._workflow.is_main_process:
@@ -190,10 +195,8 @@ class Rules:
 
     def _call(self, function: PlanFunction, wildcards: Wildcards) -> Any:  # noqa: ANN401
         values = [(int if key == "seed" else str)(wildcards[key]) for key in _parameters(function)]
-        try:
+        with stopping():
             return function(self._plan, *values)
-        except PipelineError as error:
-            stop(error)
 
     @staticmethod
     def settings_path(function: PlanFunction, wildcards: Wildcards) -> Path:
@@ -201,6 +204,7 @@ class Rules:
         names = [function.__name__, *(wildcards[name] for name in _parameters(function))]
         return SETTINGS_FOLDER.joinpath(*names, SETTINGS)
 
+    @stopping()
     def _current(self, path: Path, stage: Stage) -> str:
         """Bring a settings file up to date. Its time changes only if its results would."""
         if not self._workflow.is_main_process:
@@ -211,10 +215,7 @@ class Rules:
             return new_input(text)
         if not self.is_dry and (not is_same or path.read_text() != text):
             time = path.stat().st_mtime_ns if is_same else None
-            try:
-                write_text(path, text)
-            except PipelineError as error:
-                stop(error)
+            write_text(path, text)
             if time:
                 os.utime(path, ns=(time, time))
         return ancient(str(path)) if is_frozen else str(path)

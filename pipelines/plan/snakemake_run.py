@@ -23,13 +23,12 @@ from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
 from pipelines.inference.installation import check_commands
-from pipelines.io.errors import PipelineError
 from pipelines.plan import cost, legacy
 from pipelines.plan.explanations import describe_repeated_work, explain, show_results
 from pipelines.plan.links import link_all
 from pipelines.plan.machine import check_temporary_folder, hold_for_job, hold_for_run
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import PAGES, Job, Snakemake, stop
+from pipelines.plan.rules import PAGES, Job, Snakemake, stop, stopping
 from pipelines.plan.stage import scratch_file
 from pipelines.plan.start import hide_interrupt
 from pipelines.plan.terminal import Terminal, last_words
@@ -72,6 +71,7 @@ class SnakemakeRun:
                 rule.set_log(f"logs/{place}.log")
                 rule.benchmark = f"benchmarks/{place}.tsv"
 
+    @stopping()
     def execute(self, *args: Any, **kwargs: Any) -> None:  # noqa: ANN401 - Snakemake's
         """Run, one at a time in a folder, with a quiet terminal and the results at the end."""
         workflow, plan = self._workflow, self._plan
@@ -82,26 +82,23 @@ class SnakemakeRun:
         plan.stages.is_frozen = RerunTrigger.PARAMS not in workflow.dag_settings.rerun_triggers
         plan.rules.is_dry = plan.datasets.is_planned_only = output.dryrun
         has_lock = workflow.execution_settings.lock and not output.dryrun
-        try:
-            if not output.dryrun:
-                check_temporary_folder()
-            with hold_for_run() if has_lock else nullcontext():
-                self._check_asked_files()
-                defaults = workflow.get_rule(workflow.default_target).input
-                legacy.adopt(plan, sorted(plan.rules.asked()) or map(str, defaults))
-                if output.dryrun:
-                    execute()
-                    for line in cost.price(plan, self._waiting_jobs()):
-                        logger.info(line)
-                    return
-                self._keep_config()
-                usual = [one for one in logger.handlers if one.name == "DefaultStreamHandler"]
-                if output.quiet or output.verbose or not usual:
-                    self._execute_and_link(execute)
-                else:
-                    self._show(execute, *usual)
-        except PipelineError as error:
-            stop(error)
+        if not output.dryrun:
+            check_temporary_folder()
+        with hold_for_run() if has_lock else nullcontext():
+            self._check_asked_files()
+            defaults = workflow.get_rule(workflow.default_target).input
+            legacy.adopt(plan, sorted(plan.rules.asked()) or map(str, defaults))
+            if output.dryrun:
+                execute()
+                for line in cost.price(plan, self._waiting_jobs()):
+                    logger.info(line)
+                return
+            self._keep_config()
+            usual = [one for one in logger.handlers if one.name == "DefaultStreamHandler"]
+            if output.quiet or output.verbose or not usual:
+                self._execute_and_link(execute)
+            else:
+                self._show(execute, *usual)
 
     def _execute_and_link(self, execute: Callable[[], None]) -> None:
         try:

@@ -132,7 +132,9 @@ class Stages(dict[str, Stage]):
 
     def save(self, address: str) -> None:
         """Write the settings files of a stage and of those before it."""
-        for unsaved in () if address in self._saved else self.with_earlier([address]) - self._saved:
+        if address in self._saved:
+            return
+        for unsaved in self.with_earlier([address]) - self._saved:
             write_if_changed(Path(self[unsaved].folder, SETTINGS), self[unsaved].text())
             self._saved.add(unsaved)
 

@@ -10,7 +10,7 @@ from dataclasses import asdict
 from typing import Any
 
 from pipelines.data.catalog import list_videos
-from pipelines.data.manifest import ROLES, ProbedVideo, Video, write_manifest
+from pipelines.data.manifest import ROLES, ProbedVideo, Video, with_real_paths, write_manifest
 from pipelines.data.splits import split_names_of, videos_in_role
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Files, Output, log, run
@@ -98,7 +98,7 @@ def warning_lines(videos: Sequence[ProbedVideo], duplicates: Duplicates) -> list
             "WARNING: classes with test videos and no training video, which no network can get "
             f"right: {listed(untrained, NUM_EXAMPLES)}"
         )
-    return lines
+    return [with_real_paths(line, videos) for line in lines]
 
 
 class JoinArguments(Arguments, kw_only=True):

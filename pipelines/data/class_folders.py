@@ -26,7 +26,7 @@ from pipelines.data.listing import one_per_id
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, listed
 from pipelines.settings.datasets import CsvOptions
-from pipelines.video.video_files import is_shown, path_cell, told_left_out
+from pipelines.video.video_files import IMAGES, find_video_files, is_shown, path_cell, told_left_out
 
 # Folders of classes are looked for so deep.
 MAX_LEVELS = 5
@@ -111,6 +111,11 @@ def why_no_clips(root: Path, files: Collection[str], folder: FolderClips) -> str
     if files:
         return f"expected clips in {root}, found none to use. {'. '.join(folder.remarks)}"
     others = told_left_out(root)
+    if any(find_video_files(root, IMAGES)):
+        others += (
+            ". A model learns from videos, not from single pictures. Join the frames of each clip "
+            "into a film, for example by: ffmpeg -i frame%04d.jpg clip.mp4"
+        )
     return f"expected clips in {root}, found no video{others and f': {others}'}"
 
 

@@ -61,6 +61,17 @@ def video_id_of(path: str) -> str:
     return plain
 
 
+def with_real_paths(text: str, videos: Iterable[ProbedVideo]) -> str:
+    """A message in which videos outside their dataset's folder have a path that exists.
+
+    Their ids have "up" for "..", which looks like the folder of a class.
+    """
+    for video in videos:
+        if num_steps := video.path.count("../"):
+            text = text.replace(video.video_id, video.video_id.replace("/up", "/..", num_steps))
+    return text
+
+
 def shard_of(video_id: str, num_shards: int) -> int:
     """The shard of a video: the id's SHA-256, first 8 bytes big-endian, modulo `num_shards`."""
     digest = hashlib.sha256(video_id.encode()).digest()

@@ -131,17 +131,17 @@ def _parser(kind: type[Arguments], about: Mapping[str, str]) -> argparse.Argumen
 
 def field_comments(kind: type) -> dict[str, str]:
     """What the comments above and beside each field of a class, or of its bases, say."""
-    found: dict[str, str] = {}
-    for each in reversed(kind.__mro__[: kind.__mro__.index(msgspec.Struct)]):
+    comments: dict[str, str] = {}
+    for base in filter(inspect.get_annotations, reversed(kind.__mro__)):
         above: list[str] = []
-        for line in inspect.getsource(each).splitlines():
+        for line in inspect.getsource(base).splitlines():
             if line.startswith("    # "):
                 above.append(line[6:])
             elif field := re.match(r"    (\w+): .*?(?:  # (.*))?$", line):
                 if words := " ".join(filter(None, [*above, field[2]])):
-                    found[field[1]] = words
+                    comments[field[1]] = words
                 above = []
-    return found
+    return comments
 
 
 def _value(text: str | list[str]) -> Any:  # noqa: ANN401 - any JSON value

@@ -34,6 +34,8 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         "OMP_WAIT_POLICY": "passive",
         "OMP_NUM_THREADS": compute["num_threads"],
         "MKL_NUM_THREADS": compute["num_threads"],
+        # Snakemake would give OpenBLAS all threads of a job, in each of these threads again.
+        "OPENBLAS_NUM_THREADS": compute["num_threads"],
         "PIPELINE_NUM_WORKERS": compute["num_workers"],
         "PIPELINE_DEVICE": compute["device"],
         "PIPELINE_CHECKPOINT_SECONDS": compute["checkpoint_seconds"],

@@ -5,6 +5,8 @@ import runpy
 import sys
 from types import TracebackType
 
+from pipelines.io.exiting import exit_quickly
+
 
 def hide_interrupt(
     kind: type[BaseException], error: BaseException, trace: TracebackType | None
@@ -19,6 +21,7 @@ def hide_interrupt(
 
 
 if __name__ == "__main__":
+    exit_quickly()
     sys.excepthook = hide_interrupt
     # As `python -m` does with the arguments that follow.
     del sys.argv[0]

@@ -10,7 +10,7 @@ from typing import Any
 import pandas as pd
 
 from pipelines.data.build_manifest import warning_lines
-from pipelines.data.manifest import ProbedVideo
+from pipelines.data.manifest import ProbedVideo, with_real_paths
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
@@ -59,7 +59,7 @@ def main(args: BuildPage) -> None:
     (files,) = (row.test for row in args.methods if row.method == chosen.method)
     found = pd.concat([_read(Path(path)) for path in files], ignore_index=True)
     clips = Clips(args.datasets, set(found["video_id"]))
-    leaks = leak_notes(args.overlap)
+    leaks = [with_real_paths(line, clips.videos.values()) for line in leak_notes(args.overlap)]
     if all(row.method in FEATURE_ROWS for row in methods):
         # These methods don't learn from the clips that are tested.
         leaks = [line for line in leaks if line.startswith(WARNING)]
@@ -207,7 +207,7 @@ def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, objec
         "unlabelled": max(counts["unlabelled"] for counts in roles)
         + sum(map(len, sources))
         - len(clips.repeated),
-        "warnings": [line.removeprefix(WARNING) for line in lines],
+        "warnings": [with_real_paths(line.removeprefix(WARNING), own) for line in lines],
         "num_skipped": len(skipped),
         "skipped": skipped[:NUM_SKIPPED],
     }

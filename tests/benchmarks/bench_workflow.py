@@ -2,15 +2,12 @@
 
 import re
 import shutil
-import subprocess
-import sys
 import time
 from pathlib import Path
 
-from pipelines.data import generate_demo
-from tests.benchmarks.contest import Contest, benchmark, cpu_seconds, peak_mb
+from tests.benchmarks.contest import Contest, benchmark, peak_mb
 from tests.benchmarks.material import ROOT
-from tests.commands import run_command
+from tests.benchmarks.whole_runs import cpu_seconds_of, thirty_clips
 from tests.workflow.workspace import write_ucf101
 
 NUM_VIDEOS, NUM_CLASSES, NUM_REPETITIONS = 240_000, 400, 3
@@ -27,9 +24,6 @@ rule step:
     log: "logs/{name}/{step}.txt"
     shell: "python -m step {params.job} > {log}"
 """
-# Ten clips of 5 s in each class.
-CLIPS = {"num_train_per_class": 10, "num_test_per_class": 0, "num_unlabelled": 0}
-CLIPS |= {"num_frames": 125}
 # (seconds, jobs, peak MB) of each dry run of the table.
 dry_runs: list[tuple[float, float, float]] = []
 
@@ -69,25 +63,6 @@ for index, (label, unit) in enumerate((("jobs", "jobs"), ("peak memory", "MB")),
     benchmark(f"{LABEL}, {label}", unit)(
         lambda index=index: Contest(lambda: dry_runs[-1][index], None, 1, has_warm_up=False)
     )
-
-
-def cpu_seconds_of(*command, folder):
-    """CPU time of a command and all that it starts, which it must wait for."""
-    before = cpu_seconds()
-    answer = subprocess.run(
-        [sys.executable, "-m", *command], cwd=folder, capture_output=True, text=True, check=False
-    )
-    assert answer.returncode == 0, answer.stdout + answer.stderr
-    return cpu_seconds() - before
-
-
-def thirty_clips():
-    """Ten drawn clips of each of three classes."""
-    videos = Path("thirty-clips")
-    if not videos.exists():
-        table = videos / "annotations.csv"
-        run_command(generate_demo, demo=CLIPS, videos=videos, annotations=table, threads=1)
-    return sorted(videos.rglob("*.avi"))[:30]
 
 
 @benchmark("30 own clips to a page and a model", "CPU s", "its commands in one process", 0.6)

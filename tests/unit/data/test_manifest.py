@@ -2,7 +2,13 @@ from dataclasses import replace
 
 import pytest
 
-from pipelines.data.manifest import ProbedVideo, shard_of, video_id_of, write_manifest
+from pipelines.data.manifest import (
+    ProbedVideo,
+    shard_of,
+    video_id_of,
+    with_real_paths,
+    write_manifest,
+)
 from pipelines.video.probed_files import ProbedFile, read_probed, write_probed
 
 STAMP = {"module": "test"}
@@ -51,3 +57,15 @@ def test_a_probed_shard_holds_the_file_and_nothing_of_annotations(tmp_path):
     assert (tmp_path / "x.parquet").read_bytes() == (tmp_path / "y.parquet").read_bytes()
     write_probed(tmp_path / "x.parquet", [], STAMP)
     assert read_probed(tmp_path / "x.parquet") == []
+
+
+def test_messages_name_a_video_outside_its_dataset_by_a_path_that_exists():
+    facts = (None, None, {}, 0, 1.0, 12.0, 24, 32, 12, 9, "checksum")
+    videos = [
+        ProbedVideo("clips/up/others/a", "../others/a.mp4", *facts),
+        ProbedVideo("clips/up/b", "up/b.mp4", *facts),
+    ]
+
+    text = with_real_paths("clips/up/others/a and clips/up/b", videos)
+
+    assert text == "clips/../others/a and clips/up/b"

@@ -6,6 +6,7 @@ import math
 import shutil
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
+from statistics import mean
 
 import msgspec
 
@@ -251,12 +252,21 @@ def price(plan: Plan, jobs: Sequence[Job]) -> Iterator[str]:
         yield f"Not measured in {table_and_reason} ({', '.join(rows)})"
 
 
-# Seconds of one core for each video of a job, and for each second of these videos.
+# These take little time beside describing the videos.
+SMALL_RULES = ("learn_classifiers", "classify_videos", "compare_motion", "predict_videos")
+# These are the seconds of one core for each video of a job, and for each second of these videos.
 SECONDS_BY_VIDEO = {
     "describe_motion": (0.05, 0.05),
     "describe_looks": (0.3, 0.01),
     "learn_events": (1.0, 0.2),
 }
+
+
+def _seconds_by_video(job: Job, probed: Iterable[Path]) -> float:
+    per_video, per_second = SECONDS_BY_VIDEO[job.name]
+    lengths = [video.duration_seconds for path in probed for video in read_probed(path)]
+    num_videos = len(job.stage.settings.get("ids", lengths))
+    return num_videos * (per_video + per_second * mean(lengths or [0.0]))
 
 
 def seconds_per_job(
@@ -268,23 +278,19 @@ def seconds_per_job(
     """
     groups = grouped(plan, jobs, {})
     manifests = {d: Path(f"results/data/{d}/manifest.parquet") for d in costs.datasets_of(groups)}
-    examples = {job.name: job for job in jobs if job.name in SECONDS_BY_VIDEO}
-    probed = {
-        rule: [Path(path) for path in job.inputs if "/probed/" in path]
-        for rule, job in examples.items()
-    }
+    # A few jobs of each rule are enough for a mean.
+    examples = [job for r in SECONDS_BY_VIDEO for job in [j for j in jobs if j.name == r][:16]]
+    probed = {job: [Path(path) for path in job.inputs if "/probed/" in path] for job in examples}
 
     @functools.cache
     def read() -> Mapping[str, float]:
         videos = {name: read_manifest(path) for name, path in manifests.items()}
         table = costs.estimate(groups, videos, costs.measured_throughputs())
         has_gpu = plan.settings.compute["device"] != "cpu" and shutil.which("nvidia-smi")
-        seconds = dict.fromkeys([*quick, "learn_classifiers", "predict_videos"], 0.0)
+        seconds = dict.fromkeys([*quick, *SMALL_RULES], 0.0)
         seconds |= costs.seconds_per_job(table, "gpu" if has_gpu else "cpu")
-        for rule, paths in probed.items():
-            per_video, per_second = SECONDS_BY_VIDEO[rule]
-            lengths = [video.duration_seconds for path in paths for video in read_probed(path)]
-            seconds[rule] = per_video * len(lengths) + per_second * sum(lengths)
+        for rule, same in itertools.groupby(examples, lambda job: job.name):
+            seconds[rule] = mean(_seconds_by_video(job, probed[job]) for job in same)
         return seconds
 
     needed = [*manifests.values(), *itertools.chain(*probed.values())]

@@ -12,8 +12,8 @@ from pipelines.settings.methods import ENCODER_ROWS, FEATURE_ROWS, LOOKS_ROWS, R
 from pipelines.settings.sections import Section
 from pipelines.tables.runs_store import RunConfig
 
-# Up to this number of videos, one job trains all small classifiers that a page compares.
-MOST_IN_ONE_JOB = 400
+# One job trains all small classifiers of a page while runs times videos stay below this number.
+MOST_IN_ONE_JOB = 8000
 
 
 @cache
@@ -165,9 +165,6 @@ def final_run(plan: Plan, target: str, method: str) -> RunConfig:
 @cache
 def quick_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
     """The runs that `learn_classifiers` does in one job, by address; a large dataset has none."""
-    datasets = {plan.dataset(target), *plan.datasets.in_target(target)}
-    if sum(map(plan.datasets.num_described, datasets)) > MOST_IN_ONE_JOB:
-        return {}
     small = [row for row in FEATURE_ROWS if row not in ENCODER_ROWS]
     methods = [row for row in compared_methods(plan, target) if row in small]
     methods = [row for row in methods if not unavailable(plan, target, row)]
@@ -175,6 +172,12 @@ def quick_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
     planned = [run for role in roles for run in runs(plan, target, methods, role)]
     if plan.settings.targets[target]["final_labels"] == "all":
         planned += [final_run(plan, target, method) for method in methods]
+    datasets = {plan.dataset(target), *plan.datasets.in_target(target)}
+    if (
+        not planned
+        or len(planned) * sum(map(plan.datasets.num_described, datasets)) > MOST_IN_ONE_JOB
+    ):
+        return {}
     return {ADDRESS.findall(run.predictions)[0]: run for run in planned}
 
 

@@ -417,8 +417,9 @@ def seconds_left(
     }
     taken = {rule: mean(seconds) for rule, seconds in ended.items()}
     late = {rule: so_far + logged for rule, so_far, logged in running if rule not in taken}
-    ratios = [seconds / idle[rule] for rule, seconds in taken.items() if rule in idle]
-    ratios += [seconds / idle[rule] for rule, seconds in late.items() if seconds > idle[rule]]
+    # A job without planned work may take any time, which says nothing about the machine.
+    measured = taken | {rule: seconds for rule, seconds in late.items() if seconds > idle[rule]}
+    ratios = [seconds / idle[rule] for rule, seconds in measured.items() if work.get(rule)]
     slowness = median(ratios) if ratios else 1.0
     seconds = {rule: slowness * expected for rule, expected in idle.items()} | taken
     left = [max(seconds[rule] - so_far, logged) for rule, so_far, logged in running]

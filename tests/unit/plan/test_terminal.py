@@ -179,7 +179,8 @@ def test_a_run_takes_its_planned_work_divided_among_jobs_at_once():
 def test_jobs_that_have_ended_tell_how_long_others_take():
     assert seconds_left(PLANNED, {"train": 2}, [], {"train": [50.0, 70.0]}, 1) == 120
 
-    slow = seconds_left(PLANNED, {"train": 1}, [], {"table": [10 * START_SECONDS]}, 1)
+    ended = {"describe": [10 * (20 + HEAVY_START_SECONDS)], "table": [1000.0]}
+    slow = seconds_left(PLANNED | {"describe": 20.0}, {"train": 1}, [], ended, 1)
     assert slow == pytest.approx(10 * (100 + HEAVY_START_SECONDS))
 
 

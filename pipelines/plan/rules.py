@@ -160,6 +160,7 @@ class Rules:
         fields = re.findall(r"{(\w+)}", pattern)
         dataset = next((field for field in fields if field.endswith("dataset")), "")
 
+        @stopping()
         def paths(wildcards: Wildcards) -> str | list[str]:
             values = dict(wildcards.items())
             if {*fields} - {*values} - ({"shard"} if function is None else set()):
@@ -169,8 +170,8 @@ class Rules:
             lists = [field for field in fields if isinstance(values.get(field), list)]
             rows = [values | {lists[0]: item} for item in values[lists[0]]] if lists else [values]
             if "shard" in fields and "shard" not in values:
-                shards = self.computed(lambda plan, name: plan.datasets.shards(name))
-                rows = [row | {"shard": s} for row in rows for s in shards({"name": row[dataset]})]
+                shards = self._plan.datasets.shards
+                rows = [row | {"shard": shard} for row in rows for shard in shards(row[dataset])]
             elif not lists:
                 return pattern.format_map(values)
             return [pattern.format_map(row) for row in rows]

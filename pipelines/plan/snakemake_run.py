@@ -105,10 +105,18 @@ class SnakemakeRun:
             execute()
         finally:
             if self._workflow.scheduler:
+                self._forget_failed_jobs()
                 self._link()
         if not self._plan.stages.is_frozen:
             legacy.record_adopted(self._workflow)
         self._plan.stages.remember()
+
+    def _forget_failed_jobs(self) -> None:
+        """Snakemake records the inputs of a failed job, too, and would then see nothing new."""
+        for job in self._workflow.dag.needrun_jobs():
+            for path in job.output:
+                if not Path(path).exists():
+                    self._workflow.persistence.cleanup_metadata(path)
 
     def _link(self) -> None:
         addresses = {job.wildcards.get("stage", "") for job in self._workflow.dag.jobs}

@@ -130,3 +130,16 @@ def test_a_clock_that_was_set_back_costs_no_result(mine, tmp_path):
 
     assert (work.folder / FLOW).exists()
     assert work.plan(FLOW) == []
+
+
+def test_a_job_that_failed_in_the_middle_is_not_forgotten(mine, tmp_path):
+    # The split fails, and the source that was made from its former output is still there.
+    work = mine.copy(tmp_path / "work")
+    source = "results/data/sources/mine.all.parquet"
+    work.make(source)
+    (work.folder / "videos/added.avi").write_bytes(b"no video")
+    strict = {"limits": {"max_skipped_fraction": 0}}
+
+    for _ in range(2):
+        answer = work.snakemake(source, "--cores", "1", overlay=strict)
+        assert "TooManySkippedError" in answer.stdout

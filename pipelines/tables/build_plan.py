@@ -37,20 +37,30 @@ MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 Measured = Mapping[tuple[str, str, str], float]
 Manifests = Mapping[str, Sequence[ProbedVideo]]
 
-COLUMNS = (
-    "stage",
-    "rows",
-    "videos",
-    "jobs",
-    "amount",
-    "unit",
-    "cpu_hours",
-    "gpu_hours",
-    "artifact",
-    "disk_gb",
-    "remark",
-    "loading_hours",
-)
+
+class PlanRow(NamedTuple):
+    """What a target's Table 5 will cost: a row for each kind of job, then rows with sums.
+
+    It is estimated from the manifests and `pipelines/tables/measured_throughputs.csv`. A cell is
+    empty where nothing was measured.
+    """
+
+    # The rule, in several rows if its jobs are of several kinds; or total, or the name of a paper.
+    stage: str
+    rows: str  # Rows of Table 5 that need it, separated by blanks; empty if it serves all.
+    videos: str  # The datasets, each with its split if not all of its videos count.
+    jobs: int  # Number of jobs.
+    amount: float  # Work of all these jobs, in `unit`.
+    unit: str  # Unit of the work, such as megapixels (MP) of frames.
+    cpu_hours: float  # Hours of one core, also for trainings if they ran on it.
+    gpu_hours: float  # Hours of one GPU.
+    artifact: str  # Kind of file that the jobs leave.
+    disk_gb: float  # Size of all these files, in 10^9 bytes.
+    remark: str  # What was not measured.
+    loading_hours: float  # Hours of one core for loading clips, which the other hours leave out.
+
+
+COLUMNS = PlanRow._fields
 SUMS = ["cpu_hours", "gpu_hours", "disk_gb", "loading_hours"]
 # Of a film, annotated.
 AVA_SECONDS = 897

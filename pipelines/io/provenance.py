@@ -122,6 +122,7 @@ def sampled_digest(path: Path) -> str:
     return digest.hexdigest()[:16]
 
 
+@functools.cache
 def library_versions() -> dict[str, str]:
     versions = {"python": sys.version.split()[0]}
     for name in LIBRARIES:

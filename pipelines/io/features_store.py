@@ -39,7 +39,7 @@ class FeaturesLayout(hdf5.VideoRowsLayout):
       delete the folder, so that all of it can be compared.
     - `encoders/`: what a published encoder sees in one of up to 8 x 4 x 4 parts of time, height and
       width, as float16 (`pipelines.classifiers.frozen_encoder`).
-    - `looks/`: the same in one of 4 x 4 x 4 parts, from four frames
+    - `looks/`: the same in one of 4 x 4 x 4 parts, from four frames, as float16
       (`pipelines.classifiers.looks`).
     - `recordings/`: a fifth of a second, with its motion by direction in the whole picture and
       around the place of most motion, as float16 (`pipelines.events.motion_windows`).

@@ -1,4 +1,4 @@
-"""Real artifacts against docs/artifacts.md, and what their readers refuse."""
+"""Real artifacts against their declarations, and what their readers refuse."""
 
 import csv
 import json
@@ -33,8 +33,9 @@ from pipelines.flow.extract_flow import FlowStore
 from pipelines.inference.predict_videos import read_results
 from pipelines.io.errors import ContractError, PipelineError
 from pipelines.io.features_store import read_features
-from pipelines.io.hdf5 import open_checked
+from pipelines.io.hdf5 import open_checked, read_text
 from pipelines.io.parquet import read_table
+from pipelines.io.provenance import Stamp
 from pipelines.models.weights import load_model
 from pipelines.settings.clips import ClipConfig
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
@@ -47,28 +48,28 @@ from pipelines.trajectories.track_trajectories import TRACK_INDEX_SCHEMA, TrackR
 from pipelines.trajectories.tracks import TrackBatch
 from pipelines.video.frame_store import FrameStore, read_frame_index
 from pipelines.video.probed_files import read_probed, read_problems
-from tests.contract.document import (
-    ROOT,
-    DocumentedFile,
-    documented_artifacts,
-    documented_entries,
-    documented_files,
-    documented_letters,
-    documented_stamp,
-    results,
-)
+from tests.contract.files import FILES, examples, matches, results
+from tests.contract.write_artifacts import File, arrow_type, declarations, field_types, version_of
 
-FILES = documented_files()
-# Their readers have tests of their own: tests/unit/inference/test_model_folder.py.
-MODEL_FORMATS = ("json", "safetensors")
-TEXT_FORMATS = ("csv", "markdown", "html", "text", *MODEL_FORMATS)
-# Attributes that every HDF5 artifact has.
+BINARY = (".h5", ".parquet", ".pt")
+# Every HDF5 artifact has these attributes.
 COMMON_ATTRIBUTES = {"artifact", "version", "stamp"}
-CSV_TYPES: dict[str, Callable[[str], object]] = {"int": int, "float": float, "text": str}
+CSV_TYPES = {"int": int, "float": float, "text": str, "bool": ["yes"].index}
 
 
-def of_format(*formats: str) -> list[pytest.param]:
-    return [pytest.param(f, id=f"{f.rule}:{f.artifact}") for f in FILES if f.format in formats]
+def suffix_of(file: File) -> str:
+    return Path(file.path).suffix
+
+
+def of_format(*suffixes: str) -> list[pytest.param]:
+    files = [f for f in FILES if suffix_of(f) in suffixes and declarations(f.artifact)]
+    return [pytest.param(f, id=f"{f.rule}:{f.artifact}") for f in files]
+
+
+def declared(file: File) -> dict[str, str]:
+    """The type of each of a file's fields, as the page shows it."""
+    parts = [field_types(part, suffix_of(file)) for part in declarations(file.artifact)]
+    return {name: kind for part in parts for name, kind in part.items()}
 
 
 def read_frames(path: Path) -> list[np.ndarray]:
@@ -139,50 +140,16 @@ READERS: dict[str, Callable[[Path], object]] = {
 }
 
 
-def made(produced: Path, documented: DocumentedFile) -> Path:
-    """The largest of the files that a row of the document describes; others may be empty."""
-    found = [produced / path for path in results(produced) if documented.matches(path)]
-    return max(found, key=lambda path: path.stat().st_size)
+def made(produced: Path, file: File) -> Path:
+    """The largest of the files that a row of the page describes; smaller ones may be empty."""
+    return max(examples(produced, file), key=lambda path: path.stat().st_size)
 
 
-# --- which files there are ------------------------------------------------------------------------
+def test_every_result_has_one_row_and_every_row_a_result(produced):
+    rows = {path: [f for f in FILES if matches(f, path)] for path in results(produced)}
 
-
-def test_every_output_of_every_rule_is_documented_and_nothing_else():
-    declared = set()
-    for path in (ROOT / "rules").glob("*.smk"):
-        pattern = r"^(?:rule|checkpoint) (\w+):\n((?:[ \t].*\n|\n)*)"
-        for rule, body in re.findall(pattern, path.read_text(), re.MULTILINE):
-            output = re.search(r"^    output:\n((?:        .*\n)+)", body, re.MULTILINE)[1]
-            paths = re.findall(r'"(results/[^"]+)"', output)
-            for name in re.findall(r'\*\*figure\(\s*"([^"]+)"', output):
-                paths += [f"results/figures/{name}.{ending}" for ending in ("png", "svg")]
-            for name in re.findall(r'\*\*table\("([^"]+)"', output):
-                paths += [f"results/{{target}}_{name}{e}" for e in (".csv", "_runs.parquet", ".md")]
-            name = "{target}" if "results/evaluation/" in output else "{preset}"
-            declared |= {(rule, path.replace("{stage}", name)) for path in paths}
-
-    assert {(documented.rule, documented.path) for documented in FILES} == declared
-    assert len(FILES) == len(declared)
-
-
-def test_every_file_is_documented_once(produced):
-    owners = {name: [f for f in FILES if f.matches(name)] for name in results(produced)}
-
-    assert {name: found for name, found in owners.items() if len(found) != 1} == {}
-    assert {f.path for f in FILES} == {found[0].path for found in owners.values()}
-
-
-def test_every_artifact_has_a_section_and_every_section_an_artifact():
-    assert {
-        f.artifact for f in FILES if f.format not in ("markdown", "html", "text", *MODEL_FORMATS)
-    } == set(documented_artifacts())
-
-
-def test_every_artifact_with_a_reader_is_tested_here():
-    # Nothing here reads archives and pictures.
-    unread = (*TEXT_FORMATS, "png", "svg", "zip")
-    assert {f.artifact for f in FILES if f.format not in unread} == set(READERS)
+    assert {path: files for path, files in rows.items() if len(files) != 1} == {}
+    assert {files[0] for files in rows.values()} == {*FILES}
 
 
 @pytest.mark.parametrize("read", READERS.values(), ids=READERS)
@@ -198,265 +165,215 @@ def test_nobody_is_told_to_remove_a_file_of_their_own(read, tmp_path):
 # --- what is inside -------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("documented", of_format("hdf5"))
-def test_hdf5_holds_what_is_documented(produced, documented):
-    with h5py.File(made(produced, documented)) as source:
-        found = {name: hdf5_type(values.dtype) for name, values in source.items()}
-        for name in set(source.attrs) - COMMON_ATTRIBUTES:
-            found[f"@{name}"] = attribute_type(source.attrs[name])
-        shapes = {name: values.shape for name, values in source.items()}
-        identity = (as_text(source.attrs["artifact"]), str(source.attrs["version"]))
-        sizes = {letter: int(source.attrs[name]) for letter, name in axis_attributes(source)}
-    entries = documented_entries(documented.artifact)
+@pytest.mark.parametrize("file", of_format(".h5"))
+def test_hdf5_holds_what_is_declared(produced, file):
+    with h5py.File(made(produced, file)) as source:
+        datasets = {name: (hdf5_type(data.dtype), data.shape) for name, data in source.items()}
+        attributes = {name: read_text(value) for name, value in source.attrs.items()}
+    types = declared(file)
 
-    assert {entry.name for entry in entries} == found.keys()
-    assert [e for e in entries if found[e.name] not in e.dtype.split(" or ")] == []
-    assert identity == (documented.artifact, documented.version)
-    axes = {entry.name: entry.axes for entry in entries if not entry.name.startswith("@")}
-    check_axes(axes, shapes, sizes)
-
-
-@pytest.mark.parametrize("documented", of_format("parquet"))
-def test_parquet_holds_what_is_documented(produced, documented):
-    schema = pq.read_schema(made(produced, documented))
-    found = [
-        (name, arrow_type(kind)) for name, kind in zip(schema.names, schema.types, strict=True)
-    ]
-    entries = documented_entries(documented.artifact)
-
-    assert [(entry.name, entry.dtype) for entry in entries] == found
-    assert {entry.axes for entry in entries} == {"-"}
-    assert documented.version == "columns"
+    assert types.keys() == {*datasets, *attributes} - COMMON_ATTRIBUTES
+    assert attributes["artifact"] == file.artifact
+    assert str(attributes["version"]) == version_of(file.artifact)
+    for name in attributes.keys() - COMMON_ATTRIBUTES:
+        assert types[name] == f"{hdf5_type(np.asarray(attributes[name]).dtype)} attribute"
+    # An axis has one size in the whole file, which an attribute of its name may give.
+    sizes = dict(attributes)
+    for name, (dtype, shape) in datasets.items():
+        dtypes, axes = re.fullmatch(r"(.+) \((.+)\)", types[name]).groups()
+        assert dtype in dtypes.split(" or "), name
+        for axis, size in zip(axes.split(", "), shape, strict=True):
+            word, _, extra = axis.partition(" + ")
+            size -= int(extra or 0)
+            assert size == (int(word) if word.isdigit() else sizes.setdefault(word, size)), name
 
 
-@pytest.mark.parametrize("documented", of_format("model"))
-def test_models_hold_what_is_documented(produced, documented):
-    content = torch.load(made(produced, documented), weights_only=True)
-    names = {str: "text", int: "int", float: "float", list: "list", dict: "dict"}
-    found = {name: names[type(value)] for name, value in content.items()}
-    meta = json.loads(content["meta"])
-    found |= {f"meta.{name}": names[type(value)] for name, value in meta.items()}
+@pytest.mark.parametrize("file", of_format(".parquet"))
+def test_parquet_holds_what_is_declared(produced, file):
+    columns = [(f.name, arrow_type(f.type)) for f in pq.read_schema(made(produced, file))]
 
-    entries = documented_entries(documented.artifact)
-    assert {entry.name: entry.dtype for entry in entries} == found
-    assert (content["artifact"], str(content["version"])) == ("model", documented.version)
+    assert columns == [*declared(file).items()]
+
+
+@pytest.mark.parametrize("file", of_format(".pt"))
+def test_models_hold_what_is_declared(produced, file):
+    content = torch.load(made(produced, file), weights_only=True)
+
+    assert [*content, *json.loads(content["meta"])] == [*declared(file)]
     assert {tensor.dtype for tensor in content["state"].values()} == {torch.float32, torch.int64}
 
 
-@pytest.mark.parametrize("documented", of_format("zip"))
-def test_archives_hold_what_is_documented(produced, documented):
-    path = made(produced, documented)
-    with zipfile.ZipFile(path) as archive:
-        found = {
-            re.sub(r"^.*(/flow_[xy]_)\d{5,}", r"{video_id}\1{number}", name)
-            for name in archive.namelist()
-        }
+@pytest.mark.parametrize("file", of_format(".zip"))
+def test_archives_hold_what_is_declared(produced, file):
+    with zipfile.ZipFile(made(produced, file)) as archive:
+        _, *images = archive.namelist()
         description = json.loads(archive.read("flow_images.json"))
-    entries = {entry.name: entry.meaning for entry in documented_entries(documented.artifact)}
 
-    assert set(entries) == found
-    assert entries["flow_images.json"] == ", ".join(description)
-    assert str(description["version"]) == documented.version
-    assert set(description["stamp"]) == documented_stamp(documented.stamp)
-
-
-@pytest.mark.parametrize("documented", of_format("png"))
-def test_pictures_hold_what_is_documented(produced, documented):
-    with Image.open(made(produced, documented)) as picture:
-        texts = {name: text for name, text in picture.text.items() if name != "Software"}
-
-    assert {entry.name for entry in documented_entries(documented.artifact)} == set(texts)
-    assert texts["version"] == documented.version
-    assert set(json.loads(texts["stamp"])) == documented_stamp(documented.stamp)
+    assert {re.sub(r"^.+/(.+_)\d{5}", r"\1", name) for name in images} == {
+        "flow_x_.jpg",
+        "flow_y_.jpg",
+    }
+    assert [*description] == [*declared(file)]
 
 
-@pytest.mark.parametrize("documented", of_format("svg"))
-def test_drawings_hold_title_and_stamp(produced, documented):
-    root = ElementTree.parse(made(produced, documented)).getroot()
-    found = {element.tag.rpartition("}")[2]: element.text for element in root.iter()}
+@pytest.mark.parametrize("file", of_format(".png"))
+def test_pictures_hold_what_is_declared(produced, file):
+    path = made(produced, file)
+    with Image.open(path) as picture:
+        assert picture.text.keys() - {"Software"} == declared(file).keys()
+        assert picture.text["artifact"] == file.artifact
+        title = ElementTree.parse(path.with_suffix(".svg")).find(".//{*}Work/{*}title")
+        assert title.text == picture.text["title"]
 
-    assert found["title"]
-    assert set(json.loads(found["description"])) == documented_stamp(documented.stamp)
 
+@pytest.mark.parametrize("file", of_format(".csv"))
+def test_csv_holds_what_is_declared(produced, file):
+    with made(produced, file).open(newline="", encoding="utf-8-sig") as handle:
+        header, *rows = csv.reader(handle)
+    types = declared(file)
+    if file.artifact == "classes":
+        # Whole videos have no times, and a column for each class follows.
+        del types["start"], types["end"]
+        types |= dict.fromkeys(header[len(types) :], "float")
 
-@pytest.mark.parametrize("documented", of_format("csv"))
-def test_csv_holds_what_is_documented(produced, documented):
-    with made(produced, documented).open(newline="", encoding="utf-8-sig") as handle:
-        reader = csv.DictReader(handle)
-        rows = list(reader)
-    entries = documented_entries(documented.artifact)
-
-    if entries[-1].name == "{class}":
-        names = reader.fieldnames[len(entries) - 1 :]
-        entries[-1:] = [entries[-1]._replace(name=name) for name in names]
-    assert reader.fieldnames == [entry.name for entry in entries]
+    assert header == [*types]
     assert rows
     for row in rows:
-        for entry in entries:
-            if row[entry.name]:
-                CSV_TYPES[entry.dtype](row[entry.name])
+        for kind, cell in zip(types.values(), row, strict=True):
+            if cell:
+                CSV_TYPES[kind](cell)
             else:
-                assert entry.dtype == "text" or row.get("status") != "measured"
+                assert kind == "text" or "measured" not in row
 
 
-@pytest.mark.parametrize("documented", of_format("hdf5", "parquet", "model"))
-def test_provenance_has_the_documented_fields(produced, documented):
-    stamp = read_stamp(made(produced, documented), documented.format)
+@pytest.mark.parametrize("file", of_format(*BINARY, ".zip", ".png", ".svg"))
+def test_the_stamp_has_the_declared_fields(produced, file):
+    stamp, fields = read_stamp(made(produced, file)), [*Stamp.__annotations__]
+    if file.rule in ("probe_videos", "list_action_boxes"):
+        fields = fields[:3]
 
-    assert set(stamp) == documented_stamp(documented.stamp)
-    command = stamp["module"].split(".")[-1]
-    # Rule pretrain has one command per objective.
-    assert command in (documented.rule, "report_overlap") or command.startswith(
-        f"{documented.rule}_"
-    )
+    assert [*stamp][: len(fields)] == fields
+    # The artifact's description names any further fields.
+    assert all(f"`{n}`" in declarations(file.artifact)[0].__doc__ for n in stamp.keys() - fields)
+    # The rule pretrain has a command for each objective, and learn_classifiers reports overlaps.
+    assert stamp["module"].split(".")[-1].startswith((file.rule, "report_overlap"))
     assert all(isinstance(value, str) for value in stamp.values())
 
 
 def hdf5_type(kind: np.dtype) -> str:
-    return "text" if h5py.check_string_dtype(kind) else str(kind)
+    return "text" if kind.kind in "SU" else str(kind)
 
 
-def attribute_type(value: object) -> str:
-    return "text" if isinstance(value, str | bytes) else str(np.asarray(value).dtype)
-
-
-def as_text(value: str | bytes) -> str:
-    return value.decode() if isinstance(value, bytes) else value
-
-
-def axis_attributes(source: h5py.File) -> Iterator[tuple[str, str]]:
-    for letter, name in (("H", "height"), ("W", "width")):
-        if name in source.attrs:
-            yield letter, name
-
-
-def check_axes(axes: dict[str, str], shapes: dict[str, tuple[int, ...]], sizes: dict[str, int]):
-    """Every letter has one size in the whole file."""
-    for name, text in axes.items():
-        parts = text.split(", ")
-        assert len(parts) == len(shapes[name]), f"{name}: {text} but shape {shapes[name]}"
-        for part, size in zip(parts, shapes[name], strict=True):
-            letter, _, more = part.partition(" + ")
-            if letter.isdigit():
-                assert int(letter) == size, f"{name}: {text} but shape {shapes[name]}"
-                continue
-            assert letter in documented_letters()
-            size -= int(more or 0)
-            assert sizes.setdefault(letter, size) == size, f"{name}: {letter} is {sizes[letter]}"
-
-
-def arrow_type(kind: pa.DataType) -> str:
-    if pa.types.is_map(kind):
-        return f"map of {arrow_type(kind.key_type)} to {arrow_type(kind.item_type)}"
-    if pa.types.is_list(kind):
-        return f"list of {arrow_type(kind.value_type)}"
-    return {"string": "text", "double": "float64", "float": "float32"}.get(str(kind), str(kind))
-
-
-def read_stamp(path: Path, file_format: str) -> dict[str, str]:
-    if file_format == "hdf5":
-        with h5py.File(path) as source:
-            text = as_text(source.attrs["stamp"])
-    elif file_format == "parquet":
-        text = pq.read_schema(path).metadata[b"stamp"]
-    else:
-        text = torch.load(path, weights_only=True)["stamp"]
-    return json.loads(text)
+def read_stamp(path: Path) -> dict[str, str]:
+    match path.suffix:
+        case ".h5":
+            with h5py.File(path) as source:
+                return json.loads(source.attrs["stamp"])
+        case ".parquet":
+            return json.loads(pq.read_schema(path).metadata[b"stamp"])
+        case ".zip":
+            return json.loads(zipfile.Path(path, "flow_images.json").read_text())["stamp"]
+        case ".png":
+            with Image.open(path) as picture:
+                return json.loads(picture.text["stamp"])
+        case ".svg":
+            return json.loads(ElementTree.parse(path).find(".//{*}description").text)
+    return json.loads(torch.load(path, weights_only=True)["stamp"])
 
 
 # --- what readers refuse --------------------------------------------------------------------------
 
 
 @pytest.fixture
-def copied(produced, tmp_path) -> Callable[[DocumentedFile], Path]:
+def copied(produced, tmp_path) -> Callable[[File], Path]:
     """Copies an artifact, to be spoiled."""
 
-    def copy(documented: DocumentedFile) -> Path:
-        original = made(produced, documented)
+    def copy(file: File) -> Path:
+        original = made(produced, file)
         return Path(shutil.copy(original, tmp_path / original.name))
 
     return copy
 
 
-def one_per_artifact(*formats: str) -> list[pytest.param]:
-    """The first file of each kind: the others have the same format and reader."""
-    chosen = {f.artifact: f for f in reversed(FILES) if f.format in formats}
-    return [pytest.param(f, id=name) for name, f in sorted(chosen.items())]
+def one_per_artifact(*suffixes: str) -> list[pytest.param]:
+    """The first file of each artifact; the rest have the same format and reader."""
+    first = {f.artifact: f for f in reversed(FILES) if suffix_of(f) in suffixes}
+    return [pytest.param(f, id=name) for name, f in sorted(first.items())]
 
 
-def has_offsets(documented: DocumentedFile) -> bool:
+def has_offsets(file: File) -> bool:
     """Whether a file says where the rows of each video begin."""
-    return any(e.name.endswith("offsets") for e in documented_entries(documented.artifact))
+    return any(name.endswith("offsets") for name in declared(file))
 
 
-READABLE = one_per_artifact("hdf5", "parquet", "model")
+READABLE = one_per_artifact(*BINARY)
 
 
-@pytest.mark.parametrize("documented", READABLE)
-def test_readers_accept_the_undamaged_file(copied, documented):
-    READERS[documented.artifact](copied(documented))
+@pytest.mark.parametrize("file", READABLE)
+def test_readers_accept_the_undamaged_file(copied, file):
+    READERS[file.artifact](copied(file))
 
 
-@pytest.mark.parametrize("documented", READABLE)
-def test_another_version_is_refused(copied, documented):
-    path = copied(documented)
-    if documented.format == "hdf5":
+@pytest.mark.parametrize("file", READABLE)
+def test_another_version_is_refused(copied, file):
+    path = copied(file)
+    if path.suffix == ".h5":
         with h5py.File(path, "r+") as target:
-            target.attrs["version"] = int(documented.version) + 1
-    elif documented.format == "model":
+            target.attrs["version"] += 1
+    elif path.suffix == ".pt":
         torch.save(torch.load(path, weights_only=True) | {"version": 2}, path)
     else:
         table = pq.read_table(path)
         pq.write_table(table.rename_columns([f"{n}_2" for n in table.column_names]), path)
 
     with pytest.raises(ContractError, match="expected"):
-        READERS[documented.artifact](path)
+        READERS[file.artifact](path)
 
 
-@pytest.mark.parametrize("documented", one_per_artifact("parquet"))
-def test_another_column_type_is_refused(copied, documented):
-    path = copied(documented)
+@pytest.mark.parametrize("file", one_per_artifact(".parquet"))
+def test_another_column_type_is_refused(copied, file):
+    path = copied(file)
     table = pq.read_table(path)
     changed = pa.array([0] * len(table), pa.int8())
     pq.write_table(table.set_column(0, table.column_names[0], changed), path)
 
     with pytest.raises(ContractError, match="expected"):
-        READERS[documented.artifact](path)
+        READERS[file.artifact](path)
 
 
-@pytest.mark.parametrize("documented", one_per_artifact("hdf5", "model"))
-def test_another_kind_is_refused(copied, documented):
-    path = copied(documented)
-    if documented.format == "hdf5":
+@pytest.mark.parametrize("file", one_per_artifact(".h5", ".pt"))
+def test_another_kind_is_refused(copied, file):
+    path = copied(file)
+    if path.suffix == ".h5":
         with h5py.File(path, "r+") as target:
             target.attrs["artifact"] = "something else"
     else:
         torch.save(torch.load(path, weights_only=True) | {"artifact": "something else"}, path)
 
     with pytest.raises(ContractError, match="something else"):
-        READERS[documented.artifact](path)
+        READERS[file.artifact](path)
 
 
-@pytest.mark.parametrize("documented", READABLE)
-def test_a_missing_file_is_named(tmp_path, documented):
+@pytest.mark.parametrize("file", READABLE)
+def test_a_missing_file_is_named(tmp_path, file):
     with pytest.raises(ContractError, match="absent"):
-        READERS[documented.artifact](tmp_path / "absent")
+        READERS[file.artifact](tmp_path / "absent")
 
 
 @pytest.mark.parametrize("share", [0.0, 0.5, 0.98])
-@pytest.mark.parametrize("documented", READABLE)
-def test_a_cut_file_is_noticed(copied, documented, share):
-    path = copied(documented)
+@pytest.mark.parametrize("file", READABLE)
+def test_a_cut_file_is_noticed(copied, file, share):
+    path = copied(file)
     content = path.read_bytes()
     path.write_bytes(content[: int(share * len(content))])
 
     with pytest.raises(ContractError, match=re.escape(path.name)):
-        READERS[documented.artifact](path)
+        READERS[file.artifact](path)
 
 
-@pytest.mark.parametrize("documented", [p for p in READABLE if has_offsets(p.values[0])])
-def test_an_index_that_contradicts_itself_is_refused(copied, documented):
-    path = copied(documented)
+@pytest.mark.parametrize("file", [p for p in READABLE if has_offsets(p.values[0])])
+def test_an_index_that_contradicts_itself_is_refused(copied, file):
+    path = copied(file)
     with h5py.File(path, "r+") as target:
         for name in [name for name in target if name.endswith("offsets")]:
             values = target[name][:-1]
@@ -464,44 +381,44 @@ def test_an_index_that_contradicts_itself_is_refused(copied, documented):
             target.create_dataset(name, data=values, fletcher32=True)
 
     with pytest.raises(ContractError, match=re.escape(path.name)):
-        READERS[documented.artifact](path)
+        READERS[file.artifact](path)
 
 
-@pytest.mark.parametrize("documented", READABLE)
-def test_a_flipped_bit_is_noticed(copied, documented):
-    path = copied(documented)
+@pytest.mark.parametrize("file", READABLE)
+def test_a_flipped_bit_is_noticed(copied, file):
+    path = copied(file)
     content = path.read_bytes()
-    places = dict(payload(path, documented.format))
+    places = dict(payload(path))
     assert places
     unnoticed = []
     for name, place in places.items():
         spoiled = bytearray(content)
         spoiled[place] ^= 0x10
         path.write_bytes(spoiled)
-        if not is_refused(documented, path):
+        if not is_refused(file, path):
             unnoticed.append(name)
 
     assert unnoticed == []
 
 
-def is_refused(documented: DocumentedFile, path: Path) -> bool:
+def is_refused(file: File, path: Path) -> bool:
     """Whether the reader raises a ContractError that names the file."""
     try:
-        READERS[documented.artifact](path)
+        READERS[file.artifact](path)
     except ContractError as error:
         return path.name in str(error)
     return False
 
 
-def payload(path: Path, file_format: str) -> Iterator[tuple[str, int]]:
+def payload(path: Path) -> Iterator[tuple[str, int]]:
     """A byte inside the stored values of each dataset, column or tensor."""
-    if file_format == "hdf5":
+    if path.suffix == ".h5":
         with h5py.File(path) as source:
             for name, values in source.items():
                 chunk = values.id.get_chunk_info(0)
                 yield name, chunk.byte_offset + chunk.size // 2
-            yield "@stamp", path.read_bytes().index(as_text(source.attrs["stamp"]).encode()) + 20
-    elif file_format == "parquet":
+            yield "@stamp", path.read_bytes().index(source.attrs["stamp"]) + 20
+    elif path.suffix == ".parquet":
         metadata = pq.ParquetFile(path).metadata
         for group in range(metadata.num_row_groups):
             for number in range(metadata.num_columns):

@@ -19,7 +19,7 @@ import safetensors.numpy
 import torch
 
 from pipelines.io.provenance import results_version
-from tests.contract.document import documented_files, results
+from tests.contract.files import FILES, examples
 
 GOLDEN = Path(__file__).with_name("golden_results.json")
 # Processors differ in the last digits, which trainings make larger.
@@ -42,13 +42,13 @@ def numbers(path: Path) -> Iterator[np.ndarray]:
         yield from safetensors.numpy.load_file(path).values()
     else:
         saved = torch.load(path, weights_only=True)
-        yield from (each.numpy() for each in saved["state"].values())
+        yield from (tensor.numpy() for tensor in saved["state"].values())
 
 
 def summary(path: Path) -> list[float]:
     """How many numbers there are, and their mean size."""
     values = np.concatenate(
-        [np.zeros(0), *(np.ravel(each).astype(float) for each in numbers(path))]
+        [np.zeros(0), *(np.ravel(array).astype(float) for array in numbers(path))]
     )
     values = np.abs(values[np.isfinite(values)])
     return [len(values), float(f"{values.mean() if len(values) else 0:.6g}")]
@@ -56,15 +56,14 @@ def summary(path: Path) -> list[float]:
 
 def test_results_change_with_their_version_alone(produced):
     numbers_now = {}
-    for documented in documented_files():
-        suffix = Path(documented.path).suffix
-        if documented.rule != "pretrain" and suffix in (".h5", ".parquet", ".safetensors", ".pt"):
+    for file in FILES:
+        suffix = Path(file.path).suffix
+        if file.rule != "pretrain" and suffix in (".h5", ".parquet", ".safetensors", ".pt"):
             # One file of each kind will do.
-            name = f"{results_version(documented.rule)} {suffix}"
-            path = next(path for path in results(produced) if documented.matches(path))
-            numbers_now.setdefault(name, summary(produced / path))
+            name = f"{results_version(file.rule)} {suffix}"
+            numbers_now.setdefault(name, summary(examples(produced, file)[0]))
     if "UPDATE_RESULTS" in os.environ:
-        GOLDEN.write_text(json.dumps(numbers_now, indent=1) + "\n")
+        GOLDEN.write_text(json.dumps(numbers_now, indent=1, sort_keys=True) + "\n")
     golden = json.loads(GOLDEN.read_text())
 
     assert numbers_now.keys() == golden.keys()

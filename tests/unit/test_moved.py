@@ -1,4 +1,4 @@
-"""Names of release f3d9ed1 that modules have had, see `pipelines.moved`."""
+"""Names that modules had in version 0.1, see `pipelines.moved`."""
 
 import importlib
 import subprocess

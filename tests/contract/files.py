@@ -1,0 +1,33 @@
+"""The table of files in docs/artifacts.md, and which real files its rows describe."""
+
+import re
+from functools import cache
+from pathlib import Path
+
+from pipelines.plan.rules import wildcard_patterns
+from pipelines.plan.stage import ADDRESS
+from tests.contract.write_artifacts import PAGE, ROOT, File
+
+ROW = r"^\| `(results/\S+)` \| (\S+) \| \[?([^]|]+)\S* \|$"
+FILES = [File(*row) for row in re.findall(ROW, PAGE.read_text(), re.MULTILINE)]
+WILDCARDS = wildcard_patterns([path.stem for path in ROOT.glob("workflow/tables/*.yaml")], [])
+# Some rules take only configured targets, and `smoke_label_next` is none.
+WILDCARDS["target"] = "action_smoke|days|smoke|rates-random-00"
+
+
+def matches(file: File, path: str) -> bool:
+    pattern = re.sub(r"{(\w+)}", lambda wildcard: f"({WILDCARDS[wildcard[1]]})", file.path)
+    return re.fullmatch(pattern, path) is not None
+
+
+@cache
+def results(produced: Path) -> list[str]:
+    """The documented paths of all results; files in addressed folders count by their links."""
+    files = (path for path in (produced / "results").rglob("*") if path.is_file())
+    names = [path.relative_to(produced).as_posix() for path in files]
+    undocumented = f"/videos/|/\\.|{ADDRESS.pattern}|/settings/"
+    return sorted(name for name in names if not re.search(undocumented, name))
+
+
+def examples(produced: Path, file: File) -> list[Path]:
+    return [produced / path for path in results(produced) if matches(file, path)]

@@ -1,0 +1,255 @@
+"""Write docs/artifacts.md from the rules' outputs and the classes that declare what files hold.
+
+A class's docstring describes the file, and the comment of each field its meaning and unit.
+"""
+
+import argparse
+import inspect
+import re
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import chdir
+from fnmatch import fnmatchcase
+from pathlib import Path
+from pkgutil import resolve_name
+from types import NoneType
+from typing import Annotated, Any, NamedTuple, get_args, get_origin, get_type_hints
+
+import pyarrow as pa
+from snakemake.api import SnakemakeApi
+from snakemake.settings.types import ResourceSettings
+
+from pipelines.io.atomic import write_text
+from pipelines.io.command import field_comments, run
+from pipelines.io.errors import ConfigError
+from pipelines.io.parquet import schema_of
+from pipelines.io.provenance import Stamp
+from pipelines.plan.snakemake_run import documented_pattern
+from pipelines.settings.checks import members
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = ROOT / "docs/artifacts.md"
+
+# Each artifact has its outputs and the classes in `pipelines` that declare it. An output is named
+# as `rule.name` or by its path, with wildcards. The first line that matches counts.
+ARTIFACTS = {
+    "probed files": ("probe_videos.out", "video.probed_files:ProbedFile"),
+    "problems": ("*.problems *.skipped", "video.probed_files:Problem"),
+    "manifest": ("build_manifest.out select_split.out", "data.manifest:ProbedVideo"),
+    "action boxes": ("list_action_boxes.out", "data.listing:ActionBox"),
+    "source": ("select_source.out", "data.select_source:SourceVideo"),
+    "overlap": ("report_overlap.out *.overlap", "data.report_overlap:Overlap"),
+    "recordings": ("*_recordings.csv", "data.recording_summary:SummaryRow"),
+    "frames": ("decode_frames.out", "video.frame_store:FrameLayout"),
+    "frame index": ("index_frames.out", "video.frame_store:IndexedVideo"),
+    "flow": ("extract_flow.out", "flow.extract_flow:FlowLayout"),
+    "flow images": ("export_flow.out", "flow.export_flow:Description"),
+    "edges": ("extract_edges.out", "flow.edge_store:EdgeLayout"),
+    "edge index": ("index_edges.out", "flow.edge_store:IndexedEdges"),
+    "boxes": ("detect_people.out", "trajectories.boxes_store:BoxRow"),
+    "tracks": ("track_trajectories.out", "trajectories.track_trajectories:TracksLayout"),
+    "track index": ("index_tracks.out", "trajectories.track_trajectories:IndexedTracks"),
+    "descriptor sample": ("sample_descriptors.out", "trajectories.sample_descriptors:SampleLayout"),
+    "encoder": ("fit_encoder.out", "trajectories.fit_encoder:EncoderLayout"),
+    "vectors": ("encode_fisher.out", "trajectories.encode_fisher:VectorsLayout"),
+    "features": (
+        "extract_features.out describe_*.out encode_videos.out compare_motion.out",
+        "io.features_store:FeaturesLayout",
+    ),
+    "clusters": ("fit_clusters.out", "clustering.fit_clusters:ClustersLayout"),
+    "pseudo-labels": ("assign_pseudolabels.out", "clustering.assign_pseudolabels:PseudoLabel"),
+    "diagnostics": ("assign_pseudolabels.diagnostics", "clustering.assign_pseudolabels:Diagnostic"),
+    "vector clusters": ("cluster_vectors.out", "clustering.cluster_vectors:VectorClustersLayout"),
+    "assignments": ("*.assignments", "clustering.cluster_vectors:Assignment"),
+    "vector diagnostics": ("*.diagnostics", "clustering.cluster_vectors:VectorDiagnostic"),
+    "model": ("*.pt", "models.weights:ModelFile models.weights:ModelMeta"),
+    "history": ("*.history", "training.history_store:HistoryRow"),
+    "predictions": ("test_model.out classify_*.out", "evaluation.prediction_store:Prediction"),
+    "tested events": ("learn_events.tested", "events.learn_events:_Row"),
+    "retrieved": ("retrieve.out", "evaluation.prediction_store:Retrieved"),
+    "detections": ("detect_actions.out", "action_boxes.detection_store:DetectionRow"),
+    "motion sheet": (
+        "draw_motion.*",
+        "figures.plotting:FigureTexts figures.draw_motion:SheetTexts",
+    ),
+    "figure": ("*.png *.svg", "figures.plotting:FigureTexts"),
+    "comparison": ("compare_methods.out", "tables.compare_methods:Compared"),
+    "model config": ("*_model/config.json", "inference.model:ModelConfig"),
+    "results": ("predict_videos.out", "inference.predict_videos:ResultRow"),
+    "classes": ("join_predictions.out", "inference.predict_videos:ClassRow"),
+    "clips to label": ("choose_clips.table", "data.typed_labels:ClipToLabel"),
+    "table": ("build_table5.out", "tables.publication:HeadlineRow"),
+    "leaderboard": ("build_leaderboard.out", "tables.build_leaderboard:LeaderboardRow"),
+    "defined table": ("build_table.out", "tables.build_table:TableLine"),
+    "row runs": ("build_table.runs", "tables.runs_store:RowRun"),
+    "runs": ("*.runs", "tables.runs_store:MeasuredRun"),
+    "sweep": ("build_sweep.out", "tables.build_sweep:TrialRow"),
+    "plan": ("build_plan.out", "tables.build_plan:PlanRow"),
+    # These have no section.
+    "annotations, as in labelling.md": ("generate_demo.annotations", ""),
+    "list of its runs' files": ("learn_classifiers.out", ""),
+    "weights": ("*.safetensors", ""),
+    "page to read": ("*.md *.html", ""),
+}
+# Planning writes this file, and no rule does.
+RECORDINGS = "results/{dataset}_recordings.csv"
+
+INTRODUCTION = """\
+# Artifacts
+
+This page lists all files that the workflow makes, and what is inside.
+`python -m tests.contract.write_artifacts` writes it from the rules and the code.
+
+- Find videos by their `video_id`, which begins with the name of the dataset, never by their place.
+- Frame numbers count stored frames from 0, and ranges of frames include their end.
+- Offsets divide rows: entry i owns the rows `offsets[i]` to `offsets[i + 1]`, exclusive.
+- Images are RGB. Flow is rightward, then downward, in px per stored frame at the stored size.
+- Files appear whole or not at all. Text is UTF-8.
+- HDF5 files, Parquet tables and models hold their [provenance](#provenance), and checksums that
+  reveal damage. Readers refuse another `artifact` or `version` in an HDF5 file or a model, and
+  other columns in a Parquet table.
+- Flow, edges and tracks are compressed: h5py needs `import hdf5plugin`. Parquet maps come as lists
+  of pairs.
+
+```python
+import h5py, hdf5plugin
+
+# Read the ids of a flow shard, and the fields of its first video in px.
+with h5py.File(path) as file:
+    video_ids = [text.decode() for text in file["video_id"][:]]
+    offsets = file["field_offsets"][:]
+    fields = file["fields"][offsets[0] : offsets[1]] / file.attrs["units_per_px"]
+```
+
+## Files
+
+Paths with `{preset}`, except those of figures, and paths in `results/evaluation/` are links. The
+files lie in a folder named after a digest of their settings, such as
+`results/frames/1a2b3c4d5e6f/`, whose `settings.json` lists these settings and the stages before.
+Equal settings share a folder. Rows of the papers' tables have no links;
+`results/{target}_{table}_runs.parquet` names their files. `motion clean` shows the folders that
+nothing refers to any more, and `motion clean --remove` removes them.
+
+`{labels}` is a name such as `demo.split1`, and `{source}` one or more of these, joined by `+`.
+`{teacher}` looks like `demo.split1.flow.seed0`, and `{shard}` like `0000-of-0004`. `{labelled}` is
+labelled or unlabelled.
+"""
+OTHER_FILES = """\
+Other files:
+
+- `results/data/{dataset}/videos/` holds the videos of the built-in datasets.
+- `results/settings/` holds the settings of results with a fixed path. A job runs again when its
+  file here changes. To move a project, copy all of `results/` with its links and file times.
+- `results/.{target}_scores.json` holds what the page compares a result with: "92 % last time".
+- `tensorboard/` lies beside a training's history if `compute.tensorboard` is true.
+- `scratch/` holds the state of interrupted trainings, and `non_finite.json` with the step and the
+  videos where one met a NaN.
+- `scratch/` also holds caches, which you can delete when nothing runs: `motion/` (0.15 MB a clip),
+  `looks/`, `encoded/`, `matches/`, `recordings/` (about 10 MB an hour) and `events/` (summaries of
+  recordings, and 0.1 MB for each event that got a closer look).
+"""
+
+
+class File(NamedTuple):
+    path: str
+    rule: str
+    artifact: str
+
+
+def files_of_rules() -> Iterator[File]:
+    # In an empty folder no config.yaml is read. Snakemake's API has no public list of outputs.
+    with tempfile.TemporaryDirectory() as folder, chdir(folder), SnakemakeApi() as api:
+        workflow = api.workflow(ResourceSettings(cores=1), snakefile=ROOT / "workflow/Snakefile")
+        rules = [rule for rule in workflow._workflow.rules if rule.name != "link_result"]
+    for rule in rules:
+        names = {output: f"{rule.name}.{name}" for name, output in rule.output.items()}
+        for output in rule.output:
+            path = documented_pattern(output)
+            yield File(path, rule.name, artifact_of(path, names.get(output, "")))
+
+
+def artifact_of(path: str, output: str = "") -> str:
+    for artifact, (patterns, _) in ARTIFACTS.items():
+        if any(fnmatchcase(name, one) for one in patterns.split() for name in (path, output)):
+            return artifact
+    raise ConfigError(f"{path}: add the class that declares it to ARTIFACTS in {__file__}")
+
+
+def declarations(artifact: str) -> list[type]:
+    return [resolve_name(f"pipelines.{name}") for name in ARTIFACTS[artifact][1].split()]
+
+
+def version_of(artifact: str) -> str:
+    return str(inspect.getmodule(declarations(artifact)[0]).VERSION)
+
+
+def field_types(declaration: type, suffix: str) -> dict[str, str]:
+    """The type of each field in words, as a file with this suffix stores it."""
+    if suffix == ".parquet":
+        return {field.name: arrow_type(field.type) for field in schema_of(declaration)}
+    hints = get_type_hints(declaration, include_extras=True)
+    if suffix != ".h5":
+        return {name: python_type(hint) for name, hint in hints.items()}
+    datasets = {name: get_args(h) for name, h in hints.items() if get_origin(h) is Annotated}
+    wide = {int: "int64", float: "float64", str: "text"}
+    return {name: f"{python_type(dtype)} ({axes})" for name, (dtype, axes) in datasets.items()} | {
+        name: f"{wide[hint]} attribute" for name, hint in hints.items() if name not in datasets
+    }
+
+
+def python_type(hint: Any) -> str:
+    names = [part.__name__ for part in members(hint) if part is not NoneType]
+    return " or ".join({"str": "text", "tuple": "list"}.get(name, name) for name in names)
+
+
+def arrow_type(kind: pa.DataType) -> str:
+    if pa.types.is_map(kind):
+        return f"map of {arrow_type(kind.key_type)} to {arrow_type(kind.item_type)}"
+    if pa.types.is_list(kind):
+        return f"list of {arrow_type(kind.value_type)}"
+    return {"string": "text", "double": "float64", "float": "float32"}.get(str(kind), str(kind))
+
+
+def described(declaration: type, suffix: str) -> Iterator[str]:
+    """The lines of a class's docstring and table. A constant in backticks becomes its values."""
+    meanings = {"video_id": "Id of the video."} | field_comments(declaration)
+    constants = vars(sys.modules[declaration.__module__])
+    yield from (inspect.getdoc(declaration), "", "| name | type | meaning |", "|---|---|---|")
+    for name, kind in field_types(declaration, suffix).items():
+        if name not in meanings:
+            raise ConfigError(f"{declaration.__name__}.{name}: add a comment with its meaning")
+        meaning = re.sub(r"`([A-Z_]+)`", lambda m: ", ".join(constants[m[1]]), meanings[name])
+        yield f"| `{name}` | {kind} | {meaning} |"
+    yield ""
+
+
+def page() -> str:
+    files = [*files_of_rules(), File(RECORDINGS, "-", artifact_of(RECORDINGS))]
+    lines = [INTRODUCTION, "| path | rule | artifact |", "|---|---|---|"]
+    for path, rule, artifact in files:
+        link = f"[{artifact}](#{artifact.replace(' ', '-')})"
+        lines.append(f"| `{path}` | {rule} | {link if declarations(artifact) else artifact} |")
+    lines += ["", OTHER_FILES]
+    for artifact in filter(declarations, ARTIFACTS):
+        suffix = next(Path(file.path).suffix for file in files if file.artifact == artifact)
+        has_version = suffix not in (".parquet", ".csv", ".json")
+        version = f", version {version_of(artifact)}" if has_version else ""
+        module = declarations(artifact)[-1].__module__
+        lines += [f"## {artifact}", "", f"Format `{suffix}`{version}, declared in `{module}`.", ""]
+        lines += [line for part in declarations(artifact) for line in described(part, suffix)]
+    return "\n".join([*lines, "## Provenance", "", *described(Stamp, ".json")])
+
+
+def main(args: argparse.Namespace) -> None:
+    text = page()
+    if not args.check:
+        write_text(PAGE, text)
+    elif PAGE.read_text() != text:
+        raise ConfigError(f"{PAGE} is old; run python -m tests.contract.write_artifacts")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--check", action="store_true", help="write nothing, fail if it would")
+    run(main, parser)

@@ -25,26 +25,26 @@ class ClipConfig(Config):
 
     num_frames: Count = 16  # Frames per clip.
     stride: Count = 1  # Frames from one frame of a clip to the next, see `sampling`.
-    crop_px: SidePx = 112  # Side of the square crop; random in training, central in tests.
-    # Mirrors half of the training clips. MotionFit does not, as VCOP.
+    crop_px: SidePx = 112  # Side of the square crop. It is random in training, central in tests.
+    # Whether half of the training clips are mirrored. MotionFit and VCOP don't mirror.
     horizontal_flip: bool = False
-    # Subtracted from red, green and blue, whose values are 0 to 1. 0 and a deviation of 1 as VCOP.
+    # It is subtracted from red, green and blue, which run from 0 to 1. VCOP has mean 0 and std 1.
     rgb_mean: tuple[float, float, float] = (0.0, 0.0, 0.0)
     # Red, green and blue are divided by it.
     rgb_std: tuple[Positive, Positive, Positive] = (1.0, 1.0, 1.0)
-    # Flow is divided by it and clipped to -1 to 1. Not in the paper.
+    # Flow is divided by it and clipped to -1 to 1. The paper gives no value.
     flow_scale_px: Positive = 20.0
     # Training clips are square windows of one of these shares of the shorter side, resized to
-    # crop_px. Empty: the window is the crop. Not with flow.
+    # crop_px. If the list is empty, the window is the crop. It can't be used with flow.
     crop_scales: tuple[PositiveShare, ...] = ()
-    # Size of the stored frames that these clips are cut from; null for `frames.size`. It can differ
+    # Size of the stored frames that these clips are cut from; null means `frames.size`. It may vary
     # for one training or for `evaluation`; the videos are then decoded once more at that size.
     frame_size: Size | None = None
-    # How a clip takes frames. stride: every stride-th stored frame; a video that is too short
-    # begins again (VCOP, Video LA). at_30_fps: evenly spaced over num_frames x stride frames of
-    # 1/30 s, whatever the video's rate; where it ends, its last frame is repeated (SlowFast,
-    # TAdaConv). segments: one frame of each of num_frames equal parts of the video, a random one in
-    # training (SlowFast on Something-Something).
+    # `stride` takes every stride-th stored frame, and loops a video that is too short (VCOP, Video
+    # LA). `at_30_fps` spaces frames evenly over num_frames x stride / 30 s, whatever the video's
+    # rate, and repeats the last frame if the video ends (SlowFast, TAdaConv). `segments` takes one
+    # frame from each of num_frames equal parts of the video, a random one in training (SlowFast on
+    # Something-Something).
     sampling: Sampling = "stride"
 
     def __post_init__(self) -> None:
@@ -55,28 +55,28 @@ class ColourConfig(Config):
     """Jitter of colours. The defaults are those of MoSI's official settings."""
 
     brightness: Strength = 0.5  # The factor is uniform in [max(0, 1 - x), 1 + x].
-    contrast: Strength = 0.5  # As brightness.
-    saturation: Strength = 0.5  # As brightness.
+    contrast: Strength = 0.5  # It works like brightness.
+    saturation: Strength = 0.5  # It works like brightness.
     # The shift is uniform in [-x, x] of the colour circle.
     hue: Annotated[float, Meta(ge=0, le=0.5)] = 0.25
     probability: Share = 1.0  # Share of the clips, or frames, that are jittered at all.
     grey_probability: Share = 0.3  # Share of the clips that become grey.
-    # Grey before the other operations, as the code of MoSI and Video LA, or after.
+    # Whether clips turn grey before the other operations, as in the code of MoSI and Video LA.
     grey_first: bool = True
 
 
 class FramesConfig(Config):
-    """The frames that are stored of every video."""
+    """The frames that are stored for every video."""
 
     # Height and width in px, to which every video is squeezed (MotionFit, section 4.2); or the
     # shorter side alone, so that videos keep their shape, as in the other papers.
     size: Size = (128, 171)
-    # Keeps every round(fps / target_fps)-th frame; null keeps all, as VCOP's code.
+    # Every round(fps / target_fps)-th frame is kept; null keeps all, like VCOP's code.
     target_fps: Positive | None = None
-    # Keeps at most this many frames from the start; null keeps all.
+    # At most this many frames from the start are kept; null keeps all.
     max_frames: Annotated[int, Meta(ge=2)] | None = None
-    # 1 to 100. 90 takes 26 % less disk than 95 and is read 1.17 times as fast (measured on UCF101);
-    # the flow is then wrong by 0.048 px instead of 0.039.
+    # Quality from 1 to 100. On UCF101, 90 takes 26 % less disk than 95 and is read 1.17 times as
+    # fast; the flow is then wrong by 0.048 px instead of 0.039.
     jpeg_quality: JpegQuality = 90
 
     def __post_init__(self) -> None:

@@ -1,4 +1,4 @@
-"""Recipes of a preset's `pretraining`: what all have, then one objective after the other."""
+"""Recipes of a preset's `pretraining`: the common settings, then those of each objective."""
 
 from typing import Annotated, Literal, get_args
 
@@ -27,11 +27,11 @@ Store = Literal["rgb", "flow", "edges"]
 
 
 class NeighbourConfig(Config):
-    """A monitor: how well the features tell classes while a recipe trains.
+    """A monitor: how well the features separate classes while a recipe trains.
 
-    At every validation a quarter of the split's training videos ask the others for their class, by
-    20 neighbours: neighbour_top1 in the history. No test video is read, and nothing is trained or
-    chosen by it.
+    At every validation a quarter of the split's training videos are classified by their 20 nearest
+    neighbours among the rest; the history has the accuracy as neighbour_top1. No test video is
+    read, and nothing is trained or chosen by it.
     """
 
     dataset: str  # A labelled dataset.
@@ -39,20 +39,17 @@ class NeighbourConfig(Config):
 
 
 class PretrainingRecipe(RecipeConfig, kw_only=True):
-    """A self-supervised recipe: a row of the leaderboard, called like its recipe."""
+    """A self-supervised recipe: a row of the leaderboard, with the recipe's name."""
 
     # The stores whose clips it needs; edges are the motion maps of `motion.edges`.
     reads: tuple[Store, ...] = ("rgb",)
-    # Starts from the weights of this recipe, or of this entry of `weights`.
+    # Training starts from the weights of this recipe, or of this entry of `weights`.
     init_from: str | None = None
-    # trajectories: clusters and vectors of the source's trajectories.
+    # With `trajectories` the recipe gets the clusters and vectors of the source's trajectories.
     prior: Literal["trajectories"] | None = None
     clips: ClipConfig = ClipConfig()  # How its clips are cut.
     validation: ValidationConfig = ValidationConfig()  # Videos of the source that are held out.
     neighbour_score: NeighbourConfig | None = None  # Labelled videos to watch; null for none.
-
-
-# Recipes with `objective: clip_order` (VCOP, Xu et al. 2019).
 
 
 class ClipOrderOptions(Config):
@@ -63,42 +60,38 @@ class ClipOrderOptions(Config):
 
 
 class ClipOrderRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="clip_order"):
-    """The order of shuffled clips (VCOP): MotionFit's lambda = 0 on RGB.
+    """The order of shuffled clips (VCOP, Xu et al. 2019): MotionFit's lambda = 0 on RGB.
 
-    As VCOP's code: 300 epochs without decay, the best on validation videos.
+    Like VCOP's code, it trains 300 epochs without decay and keeps the best on validation videos.
     """
 
     schedule: ScheduleConfig = ScheduleConfig(length=300, drops=())
     options: ClipOrderOptions = ClipOrderOptions()
 
 
-# Recipes with `objective: mosi` (Huang et al. 2021): pseudo motions made from single frames.
-
-
 class PseudoMotionConfig(Config):
     """How a frame becomes moving clips."""
 
-    granularity: Count = 2  # K speeds in each direction, 2 gives 9 labels; 1, 3 and 4 in Table 2.
-    # Motion along both axes, or along one (Table 1), which gives 5 labels.
+    granularity: Count = 2  # K speeds per direction. 2 gives 9 labels; Table 2 adds 1, 3 and 4.
+    # Motion runs along both axes, or along one (Table 1), which gives 5 labels.
     axes: Literal["xy", "x", "y"] = "xy"
     # L_s, the shorter side of the enlarged frame and the square cut from it. At speed K a window
     # crosses it in one clip.
     source_px: Annotated[int, Meta(ge=9)] = 320
-    # Frames of a clip for which source_px holds. With others the square grows or shrinks, so that
-    # the step per frame stays (Table 2c); null takes source_px as it is.
+    # Frames of a clip for which source_px holds. For other lengths the square grows or shrinks, so
+    # that the step per frame stays the same (Table 2c); null takes source_px as it is.
     reference_frames: Annotated[int, Meta(ge=2)] | None = 16
     # Least and greatest side of the moving window, as a share of the crop; equal ones fix it, null
     # makes everything move.
     mask_ratio: tuple[PositiveShare, PositiveShare] | None = (0.3, 0.5)
     # Colours are jittered frame by frame, as in the paper, or alike in a clip.
     jitter_per_frame: bool = True
-    mask_after_jitter: bool = False  # true as in the official code: only the window flickers.
-    # true as in the official code: a square of the frame for each label, not one for all as in
-    # section 3.1.
+    mask_after_jitter: bool = False  # If set, only the window flickers, as in the official code.
+    # If set, each label gets its own square of the frame, as in the official code. Section 3.1 uses
+    # one square for all.
     crop_per_label: bool = False
-    # none: the paper lists no flip. official: half of the clips are mirrored and keep their labels,
-    # so that 9 labels cannot be told apart better than 78 %. relabel: left and right swap their
-    # labels.
+    # The paper lists no flip. `official` mirrors half of the clips and keeps their labels, which
+    # limits the accuracy on 9 labels to 78 %. `relabel` also swaps the labels for left and right.
     flip: Literal["none", "official", "relabel"] = "none"
 
 
@@ -112,10 +105,10 @@ class MosiOptions(Config):
 
 
 class MosiRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="mosi"):
-    """MoSI: pseudo motions made from single frames, so that pictures do as a source.
+    """MoSI (Huang et al. 2021): pseudo motions made from single frames, so pictures can be used.
 
     One frame of a video gives one clip of every label: 10 videos are 90 clips, as on each of the
-    paper's 16 GPUs, whose shares one GPU takes in turn (grad_accum_steps); with 16 processes set
+    paper's 16 GPUs. One GPU takes their shares in turn (grad_accum_steps); with 16 processes set
     batch_size 160 and grad_accum_steps 1. On Kinetics the paper trains for 20 epochs with a warm-up
     of 2. Frames have the shorter side of UCF101's. No video is held out, since nothing is chosen by
     a score; tables of pretext accuracy hold out 10 %. The clips' stride and horizontal_flip do not
@@ -138,8 +131,6 @@ class MosiRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="mo
     options: MosiOptions = MosiOptions()
 
 
-# Recipes with `objective: modist` (Xiao et al. 2021): clips contrasted with clips and motion.
-
 Range = tuple[float, float]
 TermName = Literal["visual", "motion", "distillation"]
 NegativesName = Literal["query_modality", "key_modality"]
@@ -160,13 +151,13 @@ class MotionClipConfig(Config):
     """Clips of motion maps."""
 
     num_frames: Count = 16  # Maps per clip.
-    stride: Count = 4  # Frames from one to the next, counted as those of the recipe's `clips`.
+    stride: Count = 4  # Frames from one map to the next, counted as in the recipe's `clips`.
     # Side of the square that is cut out of the maps, whose shorter side is 256.
     crop_px: SidePx = 224
-    # gamma, the least mean edge of a clip on a scale of 0 to 10, which the paper does not name; 0
-    # takes any clip.
+    # The paper's gamma: the least mean edge of a clip, on a scale of 0 to 10. The paper gives no
+    # value. 0 takes any clip.
     threshold: Annotated[float, Meta(ge=0)] = 0.02
-    # jittered draws all four clips anywhere; synchronous is Table 3c without jittering.
+    # `jittered` draws all four clips anywhere; `synchronous` is Table 3c without jittering.
     pairing: Literal["jittered", "synchronous"] = "jittered"
 
 
@@ -174,7 +165,7 @@ class MotionOptions(Config):
     """The network on motion maps."""
 
     backbone: BackboneName = "motion-r50"
-    # A map is repeated in so many channels: the paper's input is 3 x 16 x 224 x 224.
+    # A map is repeated in this many channels: the paper's input is 3 x 16 x 224 x 224.
     copies: Literal[1, 3] = 3
     clips: MotionClipConfig = MotionClipConfig()
 
@@ -182,31 +173,31 @@ class MotionOptions(Config):
 class SourceSubset(Config):
     """A part of the source. MoDist's own list is not published."""
 
-    # Of the choice, apart from the run's, so that all runs see the same videos.
+    # Seed of the choice. It is separate from the run's, so that all runs see the same videos.
     seed: Annotated[int, Meta(ge=0)]
-    num_videos: Count | None = None  # So many videos ...
-    # ... or this share of them. K400-mini is {fraction: 0.25} or {num_videos: 60000}.
+    num_videos: Count | None = None  # Number of videos. Give this or `fraction`.
+    # Share of the videos. K400-mini is {fraction: 0.25} or {num_videos: 60000}.
     fraction: PositiveShare | None = None
 
 
 class ModistOptions(Config):
     """The contrast. What the paper leaves out is as in SlowFast's MoCo."""
 
-    # Of the loss in Equation 3: L_v, L_m and L_mv.
+    # Terms of the loss in Equation 3: L_v, L_m and L_mv.
     terms: Annotated[tuple[TermName, ...], Meta(min_length=1)] = get_args(TermName)
-    # query_modality is Equation 2 as printed, where a part of L_mv above log(1 + queue_size) in the
-    # history says that the two modalities lie apart; key_modality is the other reading.
+    # `query_modality` is Equation 2 as printed, and `key_modality` the other reading. With the
+    # first, a part of L_mv above log(1 + queue_size) in the history means the modalities lie apart.
     negatives: NegativesName = "query_modality"
-    temperature: Positive = 0.1  # tau.
-    embedding_dim: Count = 128  # Numbers of an embedding.
-    # Of each modality. May exceed the source; a warning says by how much.
+    temperature: Positive = 0.1  # The paper's tau.
+    embedding_dim: Count = 128  # Length of an embedding.
+    # Keys in each modality's queue. It may exceed the source; a warning says by how much.
     queue_size: Count = 65536
-    momentum: Share = 0.999  # Of the momentum encoders.
-    # Batch norm sees so many groups of the batch, the keys' shuffled (MoCo), as on SlowFast's 8
-    # GPUs; 1 is over the whole batch.
+    momentum: Share = 0.999  # Momentum of the key encoders.
+    # Batch norm splits the batch into this many groups, as on SlowFast's 8 GPUs, and the keys are
+    # shuffled (MoCo). With 1 it sees the whole batch.
     num_groups: Count = 8
     crop_area: Range = (0.2, 0.766)  # Share of the frame that a clip shows.
-    crop_ratio: Range = (0.75, 1.333)  # Its width / height.
+    crop_ratio: Range = (0.75, 1.333)  # Width / height of that crop.
     # Jitter of colours, all frames of a clip alike; null for none.
     colour: ColourConfig | None = ColourConfig(
         brightness=0.4,
@@ -217,9 +208,9 @@ class ModistOptions(Config):
         grey_probability=0.2,
         grey_first=False,
     )
-    blur: BlurConfig | None = BlurConfig()  # null for none.
-    motion: MotionOptions | None = MotionOptions()  # null where no term needs it.
-    source_subset: SourceSubset | None = None  # null for all of the source.
+    blur: BlurConfig | None = BlurConfig()  # null turns it off.
+    motion: MotionOptions | None = MotionOptions()  # It may be null if no term needs it.
+    source_subset: SourceSubset | None = None  # null takes the whole source.
 
     def __post_init__(self) -> None:
         area, ratio = self.crop_area, self.crop_ratio
@@ -236,7 +227,7 @@ class ModistOptions(Config):
 
 
 class ModistRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="modist"):
-    """MoDist: RGB clips contrasted with each other and with clips of motion maps.
+    """MoDist (Xiao et al. 2021): RGB clips contrasted with each other and with motion maps.
 
     Clips are the paper's "8x8", about 2 seconds; 16x8 and 32x8 have num_frames 16 and 32. Its crops
     of 224 px take frames.size [256, 340] and clips.crop_px 224. 600 epochs are 100 on K400-mini.
@@ -259,44 +250,43 @@ class ModistRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="
     options: ModistOptions = ModistOptions()
 
 
-# Recipes of Video LA (Tokmakov et al. 2020): instance recognition and local aggregation.
-
-
 class BankOptions(Config):
     """A memory bank with one embedding of every video."""
 
-    embedding_dim: Count = 128  # Numbers of an embedding.
-    temperature: Positive = 0.07  # tau.
+    embedding_dim: Count = 128  # Length of an embedding.
+    temperature: Positive = 0.07  # The paper's tau.
     # Share of the old row in an updated one.
     bank_momentum: Annotated[float, Meta(ge=0, lt=1)] = 0.5
-    # Jitter of colours; null for none. The code has one, and so have the tables idt_*.
+    # Jitter of colours; null for none. The official code and the tables idt_* use it.
     colour: ColourConfig | None = None
 
 
 class InstanceRecognitionOptions(BankOptions, kw_only=True):
     """How a video is told from all others."""
 
-    form: Literal["softmax", "nce"] = "softmax"  # softmax, or nce as in the code.
+    form: Literal["softmax", "nce"] = "softmax"  # The official code uses `nce`.
     num_negatives: Count = 4096  # Other videos that a clip is compared with.
 
 
 class LocalAggregationOptions(BankOptions, kw_only=True):
     """Which videos a clip is drawn to."""
 
-    num_neighbours: Count = 4096  # Of a clip in the bank; those in its cluster attract it.
-    # What is clustered: the bank; trajectories, whose clusters are those of `clustering.vectors`
-    # and stay; or joint, bank and trajectories' vectors side by side.
+    num_neighbours: Count = (
+        4096  # A clip's neighbours in the bank. Those in its cluster attract it.
+    )
+    # `bank` clusters the memory bank. `trajectories` keeps the clusters of `clustering.vectors`
+    # throughout. `joint` clusters the bank and the trajectories' vectors side by side.
     space: Literal["bank", "trajectories", "joint"] = "bank"
-    kmeans: ReclusteringConfig = ReclusteringConfig()  # Otherwise as `clustering.vectors`.
+    kmeans: ReclusteringConfig = ReclusteringConfig()  # Its keys are as in `clustering.vectors`.
 
 
 class BankRecipe(PretrainingRecipe, kw_only=True):
-    """What both objectives share.
+    """Settings that both objectives of Video LA (Tokmakov et al. 2020) share.
 
     The frames' height is the code's, 240. Clips are cropped as Hara et al. do (section 4.2), who
     mirror them, too. The paper subtracts a mean, [0.4501, 0.4225, 0.3901] in the code; the tables
     idt_* set it for all clips: stages that fine-tuning freezes must meet the values that they were
-    trained on. The last checkpoint stays, since all videos are trained on.
+    trained on. The last checkpoint is kept, since all videos are trained on.
 
     The code leaves batch norm out of weight decay (decay_norm_and_bias); the paper is silent. Its
     instance recognition has batches of 128.
@@ -323,25 +313,21 @@ class InstanceRecognitionRecipe(
 class LocalAggregationRecipe(
     BankRecipe, kw_only=True, tag_field="objective", tag="local_aggregation"
 ):
-    """Video LA: a video is near those of its cluster (section 3.2)."""
+    """Video LA (Tokmakov et al. 2020, section 3.2): a video is drawn to those of its cluster."""
 
     options: LocalAggregationOptions = LocalAggregationOptions()
-
-
-# Recipes with `objective: pseudo_labels`: MotionFit's self-training on labels of whole videos.
 
 
 class PseudoLabelOptions(Config):
     """Where labels and first weights come from."""
 
-    # trajectories: one of the clusterings of `clustering.vectors`, which needs `prior:
-    # trajectories`. features: clusters of the features that the recipe in `init_from` gives to each
-    # video's middle clip.
+    # `trajectories` takes a clustering of `clustering.vectors`, and needs `prior: trajectories`.
+    # `features` clusters what the recipe in `init_from` computes for each video's middle clip.
     labels_from: Literal["trajectories", "features"] = "features"
-    # First weights: random as MotionFit's student, or those of `init_from`.
+    # The first weights are random, like those of MotionFit's student, or come from `init_from`.
     start: Literal["random", "init_from"] = "random"
-    clustering: Annotated[int, Meta(ge=0)] = 0  # Which clustering of the trajectories, from 0.
-    kmeans: FeatureClusters = FeatureClusters()  # As `clustering.kmeans`.
+    clustering: Annotated[int, Meta(ge=0)] = 0  # Number of the trajectories' clustering, from 0.
+    kmeans: FeatureClusters = FeatureClusters()  # Its keys are as in `clustering.kmeans`.
 
 
 class PseudoLabelRecipe(

@@ -7,15 +7,13 @@ from msgspec import Meta
 from pipelines.settings.clips import ColourConfig
 from pipelines.settings.values import Config, Count, Positive, PositiveShare, Share
 
-# Which videos' labels are learned: sections `validation` and `evaluation.labels` of a preset.
-
 Choice = Literal["random", "first"]
 
 
 class ValidationConfig(Config):
     """Training videos that are held out to choose a checkpoint or a method."""
 
-    # Their share. Where labels are learned and recordings are known, whole recordings are held out.
+    # The share to hold out. If labels are learned and recordings known, it takes whole recordings.
     fraction: Annotated[float, Meta(ge=0, lt=1)] = 0.1
 
 
@@ -26,13 +24,13 @@ class LabelsConfig(Config):
     not looked at.
     """
 
-    per_class: Count | None = None  # So many of every class; null for all.
+    per_class: Count | None = None  # Labelled videos per class; null means all.
     fraction: PositiveShare = 1.0  # Share of every class, at least one video.
-    # random, where a larger subset holds the smaller one; or first by id, which is the order of the
-    # official lists of UCF101 and HMDB51.
+    # With `random` a larger subset contains every smaller one. `first` goes by id, which is the
+    # order of the official lists of UCF101 and HMDB51.
     choice: Choice = "random"
     draw: Annotated[int, Meta(ge=0)] = 0  # Number of the random choice.
-    # Also learns from test and validation clips, for a model that is not tested any more.
+    # Whether to learn from test and validation clips too, for a model that is not tested any more.
     test_clips: bool = False
 
     def __post_init__(self) -> None:
@@ -60,43 +58,42 @@ class OptimizerConfig(Config):
 
     name: Literal["sgd", "adam", "adamw"] = "sgd"
     learning_rate: Positive = 0.001
-    momentum: BelowOne = 0.9  # Of sgd.
-    # Added to the gradient by sgd and adam, applied apart from it by adamw.
+    momentum: BelowOne = 0.9  # Only sgd uses it.
+    # sgd and adam add it to the gradient; adamw applies it separately.
     weight_decay: NotNegative = 0.0005
-    # Of sgd: a new gradient counts 1 - dampening in the momentum. The official code of Video LA
+    # With sgd a new gradient counts 1 - dampening in the momentum. The official code of Video LA
     # fine-tunes with 0.9.
     dampening: BelowOne = 0.0
     # Whether weight decay covers normalisation layers and biases, too. The official code of MoSI
-    # and Video LA decays weights alone.
+    # and Video LA decays only weights.
     decay_norm_and_bias: bool = True
-    # Videos of a step that learning_rate is meant for: other numbers of videos scale it in
-    # proportion. null takes it as it is.
+    # The number of videos per step that learning_rate is meant for. Other numbers scale the rate in
+    # proportion; with null it is never scaled.
     rate_for_videos: Count | None = None
-    # The rate of each block (of a CNN: stage) over that of the next one; the last layer has the
+    # Each block (or stage of a CNN) gets this share of the next one's rate; the last layer has the
     # whole rate. 0.75 is usual for published transformers, 1 for all others.
     layer_decay: PositiveShare = 1.0
 
 
-# MotionFit's, section 4.2.
+# MotionFit lowers its rate at these epochs (section 4.2).
 EPOCHS_OF_DROPS = (40, 60, 80)
 
 
 class ScheduleConfig(Config):
     """The learning rate over time."""
 
-    # What length, drops, warmup and validate_every are counted in.
+    # The unit of length, drops, warmup and validate_every.
     unit: Literal["epochs", "steps"] = "epochs"
     length: Count = 120
-    # step falls at `drops`, cosine falls to zero, plateau when the validation score has stopped
-    # rising.
+    # `step` falls at `drops`, `cosine` to zero, and `plateau` when the validation score stalls.
     decay: Literal["step", "cosine", "plateau"] = "step"
     drops: tuple[Count, ...] = EPOCHS_OF_DROPS
-    drop_factor: PositiveShare = 0.1  # Of a drop of step and plateau.
-    warmup: Annotated[int, Meta(ge=0)] = 0  # The rate rises to learning_rate in so many units.
+    drop_factor: PositiveShare = 0.1  # A drop of `step` or `plateau` multiplies the rate by it.
+    warmup: Annotated[int, Meta(ge=0)] = 0  # The rate rises to learning_rate in this many units.
     validate_every: Count = 1
     # Share of the rate that the warm-up begins with; null for 1 / (steps + 1).
     warmup_start: Share | None = None
-    # Validations without a better score that plateau bears. 5 as the official code of Video LA.
+    # `plateau` waits this many validations for a better score. Video LA's official code uses 5.
     patience: Annotated[int, Meta(ge=0)] = 5
 
     def __post_init__(self) -> None:
@@ -116,17 +113,17 @@ class RecipeConfig(Config):
     """A training. The defaults are MotionFit's (section 4.2)."""
 
     clips_per_video: Count = 3  # Clips of a video in a batch (R).
-    batch_size: Count = 8  # Of all processes together.
+    batch_size: Count = 8  # Videos per batch, in all processes together.
     optimizer: OptimizerConfig = OptimizerConfig()
     schedule: ScheduleConfig = ScheduleConfig()
-    dropout: BelowOne = 0.0  # Before the last layer.
-    # best on validation videos, or last: the end of the schedule.
+    dropout: BelowOne = 0.0  # Dropout before the last layer.
+    # Training keeps the `best` weights on validation videos, or the `last` ones of the schedule.
     checkpoint: Literal["best", "last"] = "best"
     # Batches per optimiser step, to train larger batches than fit in memory.
     grad_accum_steps: Count = 1
-    # Of forward and backward pass. bfloat16 needs a GPU; weights are always float32.
+    # Precision of both passes. bfloat16 needs a GPU; weights are always float32.
     precision: Precision = "float32"
-    # Longer gradients are shortened to it; null leaves them.
+    # Longer gradients are shortened to this norm; null means no clipping.
     clip_grad_norm: Positive | None = None
 
     @property
@@ -135,7 +132,7 @@ class RecipeConfig(Config):
         return self.batch_size * self.grad_accum_steps
 
     def held_fraction(self, validation: ValidationConfig) -> float:
-        """Share of a source's videos that is not learned: none where nothing is chosen by them."""
+        """Share of a source's videos to hold out; 0 if no decision depends on validation."""
         is_used = self.checkpoint == "best" or self.schedule.decay == "plateau"
         return validation.fraction if is_used else 0.0
 
@@ -152,13 +149,13 @@ class RecipeConfig(Config):
 
 
 class ClassAndOrderRecipe(RecipeConfig, kw_only=True):
-    """A network that learns classes, and the order of a video's clips if it is told to."""
+    """A network that learns classes, and optionally the order of a video's clips."""
 
-    # lambda of MotionFit's Equation 3. 1 learns classes alone, 0 the order of a video's clips
-    # alone, which then lie in a row, as VCOP's.
+    # The lambda of MotionFit's Equation 3. 1 learns only classes. 0 learns only the order of a
+    # video's clips, which then follow each other, as in VCOP.
     class_weight: Share = 1.0
-    # Frames between two clips whose order is learned. Not in the paper; videos that are too short
-    # are left out.
+    # Frames between two clips whose order is learned. The paper gives no value. Videos that are too
+    # short are left out.
     clip_gap: Annotated[int, Meta(ge=0)] = 8
 
     def __post_init__(self) -> None:
@@ -172,7 +169,7 @@ class ClassAndOrderRecipe(RecipeConfig, kw_only=True):
 class MotionTeacherRecipe(ClassAndOrderRecipe, kw_only=True):
     """The network on flow whose features are clustered (M_MPLG in MotionFit)."""
 
-    labels: LabelsConfig = LabelsConfig()  # Which labels it knows.
+    labels: LabelsConfig = LabelsConfig()  # The labels that it learns from.
 
 
 class AppearanceTeacherRecipe(MotionTeacherRecipe, kw_only=True):
@@ -188,7 +185,7 @@ class SelfTrainingRecipe(ClassAndOrderRecipe, kw_only=True):
 
     batch_size: Count = 16
     schedule: ScheduleConfig = ScheduleConfig(length=45, drops=(20, 40))
-    # Also predicts the pseudo-labels of the clips before and after (MotionFit, section 4.4).
+    # Whether it also predicts the labels of the clips before and after (MotionFit, section 4.4).
     neighbour_labels: bool = False
     # A recipe of `pretraining` or an entry of `weights` to start from; null for random weights, as
     # in the paper.
@@ -210,7 +207,7 @@ class DistillationRecipe(RecipeConfig, kw_only=True):
 
     batch_size: Count = 16
     schedule: ScheduleConfig = ScheduleConfig(length=45, drops=(20, 40))
-    # alpha of the original code. SGD feels it, AdamW hardly does.
+    # The alpha of the original code. It matters with SGD, but hardly with AdamW.
     distillation_weight: Positive = 50.0
 
 
@@ -223,7 +220,7 @@ class LabelledRecipe(RecipeConfig, kw_only=True):
 
 
 class SupervisedRecipe(LabelledRecipe, kw_only=True):
-    """The upper bound: trained with the labels of a source that is labelled throughout."""
+    """The upper bound: a network trained with the labels of a fully labelled source."""
 
     clips_per_video: Count = 1
     batch_size: Count = 16
@@ -231,14 +228,13 @@ class SupervisedRecipe(LabelledRecipe, kw_only=True):
 
 
 class TransferRecipe(LabelledRecipe, kw_only=True):
-    """A training that may leave stages of its network as they are."""
+    """A training that may freeze stages of its network."""
 
-    # Which stages of the network are trained. all: every one. linear_probe: only the last layer.
-    # last_1, last_2, last_3: the last layer and one, two or three stages before it. {freeze: 2}:
-    # all but the first two; the stem (conv1) counts as one. [layer3, layer4, fc]: those named.
+    # `all` trains every stage, and `linear_probe` only the last layer. `last_1` to `last_3` add one
+    # to three stages before it. `{freeze: 2}` trains all but the first two; the stem (conv1) counts
+    # as one. A list such as `[layer3, layer4, fc]` trains the stages that it names.
     trainable: Trainable = "all"
-    # Of the batch norm of frozen stages: kept, or updated by the batches as in the official code of
-    # Video LA.
+    # Batch norm statistics of frozen stages are `kept`, or `updated` as in Video LA's code.
     frozen_statistics: Literal["kept", "updated"] = "kept"
 
 
@@ -246,12 +242,11 @@ class FinetuningRecipe(TransferRecipe, kw_only=True):
     """Fine-tuning on the target's labels."""
 
     trainable: Trainable = "last_2"
-    # Linear layers of a transformer stay as they are, and adapters of this rank are trained beside
+    # Linear layers of a transformer are frozen, and adapters of this rank are trained beside
     # them (LoRA); null trains the layers. 8 is usual.
     adapter_rank: Count | None = None
-    distillation_weight: NotNegative = 50.0  # Of the feature term of row mars.
+    distillation_weight: NotNegative = 50.0  # Weight of the feature term in the row mars.
     # Jitter of training clips, all frames of a clip alike; null for none.
     colour: ColourConfig | None = None
-    # What `checkpoint: best` and a plateau follow: accuracy, or the loss as in the code of Video
-    # LA.
+    # `checkpoint: best` and `plateau` follow the accuracy, or the loss as in Video LA's code.
     validation_score: Literal["accuracy", "loss"] = "accuracy"

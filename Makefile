@@ -41,12 +41,13 @@ demo: setup ## generated videos to results/demo.html, a page to look at
 test: lint ## all checks and the whole test suite
 	$(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder
 
-lint: setup ## ruff, mypy, import layers, settings, snakefmt, snakemake --lint, codespell
+lint: setup ## ruff, mypy, import layers, generated docs, snakefmt, snakemake --lint, codespell
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 	$(BIN)/python -m pipelines.settings.write_reference --check
+	$(BIN)/python -m tests.contract.write_artifacts --check
 	$(BIN)/snakefmt --check workflow/Snakefile rules
 	$(BIN)/snakemake --lint
 	$(BIN)/codespell

@@ -20,7 +20,7 @@ from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.features_store import packed, read_features
 from pipelines.settings.evaluation import ScoredRole
 from pipelines.settings.training import LabelsConfig, ValidationConfig
-from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 
 class ClassifyVideos(Arguments):
@@ -37,7 +37,7 @@ class ClassifyVideos(Arguments):
     model: Output
     source: Path | None = None  # Its videos are learned from without labels.
     source_features: Files = ()
-    motion_height: int = RELEASED_MOTION_HEIGHT  # It is that of `DescribeMotion`.
+    motion_height: int = LEGACY_MOTION_HEIGHT  # It is that of `DescribeMotion`.
     looks: Files = ()  # A method that sees motion and looks gets those of the labelled videos.
     looks_encoder: Path | None = None  # It has made the looks, and becomes a part of the model.
     matches: Path | None = None  # They come from `compare_motion`.
@@ -81,7 +81,7 @@ def main(args: ClassifyVideos) -> None:
         np.stack([looks[key] for key in videos.train]) if looks else None,
         _read_matches(args.matches, [*videos.train, *unlabelled]) if args.matches else None,
         # Legacy (0.1): it compared short waves, too.
-        has_short_waves=args.motion_height == RELEASED_MOTION_HEIGHT,
+        has_short_waves=args.motion_height == LEGACY_MOTION_HEIGHT,
     )
     classifier = fit(args.method, training)
     predictions = []

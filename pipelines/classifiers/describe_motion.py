@@ -9,7 +9,7 @@ from pipelines.classifiers.motion_grid import MOTION, SHAPE
 from pipelines.classifiers.motion_volume import are_few_frames, read_motion
 from pipelines.classifiers.moving_part import read_both
 from pipelines.io.command import run
-from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
@@ -21,7 +21,7 @@ NUM_FEATURES = int(np.prod(SHAPE[1:]))
 
 class DescribeMotion(VideoArguments):
     ids: frozenset[str]
-    motion_height: int = RELEASED_MOTION_HEIGHT  # Motion is found in frames this many px high.
+    motion_height: int = LEGACY_MOTION_HEIGHT  # Motion is found in frames this many px high.
     moving_part: bool = False  # If set, the part with most motion is described, too.
     threads: int = 1  # Each thread describes one video at a time.
 

@@ -15,7 +15,7 @@ from pipelines.data import report_overlap, select_source
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Files, Output, filled, run
 from pipelines.io.progress import Progress
-from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 
 class Run(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -57,7 +57,7 @@ def main(args: LearnClassifiers) -> None:
                 parts = select_source.SelectSource(args.source_manifests, planned.source, source)
                 select_source.main(parts)
                 files |= {"source": source, "source_features": args.source_features}
-                if planned.settings["motion_height"] != RELEASED_MOTION_HEIGHT:
+                if planned.settings["motion_height"] != LEGACY_MOTION_HEIGHT:
                     files["matches"] = compared_motion()
             if planned.sees_looks:
                 files |= {"looks": args.looks, "looks_encoder": args.looks_encoder}

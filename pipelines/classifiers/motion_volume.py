@@ -21,11 +21,11 @@ from pipelines.classifiers.motion_grid import NUM_TIMES as NUM_TIMES
 from pipelines.classifiers.motion_grid import SHAPE as SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.threads import in_chunks, in_order
-from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader, grey
 
-FRAME_SIZE = (RELEASED_MOTION_HEIGHT, RELEASED_MOTION_HEIGHT * 4 // 3)
+FRAME_SIZE = (LEGACY_MOTION_HEIGHT, LEGACY_MOTION_HEIGHT * 4 // 3)
 FRAMES_PER_SECOND = 15.0
 # A video with more frames a second keeps at least one frame for each part of time.
 FAST = 60.0
@@ -82,7 +82,7 @@ def open_motion(
     return reader
 
 
-def read_motion(path: Path, height: int = RELEASED_MOTION_HEIGHT) -> FloatArray:
+def read_motion(path: Path, height: int = LEGACY_MOTION_HEIGHT) -> FloatArray:
     """Motion volume of a video file, see `motion_volume`."""
     with open_motion(path, frame_size(height)) as reader:
         return volume_of(motion_between(reader, usual_fps(reader.fps)))

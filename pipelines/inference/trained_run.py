@@ -46,7 +46,7 @@ from pipelines.models.encoder_files import architecture, licence
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.settings.training import LabelsConfig
-from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 from pipelines.tables.compare_methods import method_name
 
 # PyTorch takes seconds to import, and the default's models do without.
@@ -170,7 +170,7 @@ def _of_features(
         place = str(project / encoder) if (project / encoder).is_dir() else encoder
         member = TrainedMember(EncoderConfig(method, place), weights)
         return [member], (StartingWeights(encoder, "", licence(encoder)),)
-    height = config.get("motion_height", RELEASED_MOTION_HEIGHT)
+    height = config.get("motion_height", LEGACY_MOTION_HEIGHT)
     return members_of_features(method, weights, height, looks)
 
 

@@ -16,7 +16,7 @@ from pipelines.plan.trajectories import vectors_of
 from pipelines.plan.video import decode_frames
 from pipelines.settings.methods import ENCODER_ROWS, LEARN_UNLABELLED, LOOKS_ROWS
 from pipelines.settings.sections import Section
-from pipelines.settings.values import MOTION_HEIGHT, RELEASED_MOTION_HEIGHT
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT, MOTION_HEIGHT
 
 log = logging.getLogger(__name__)
 
@@ -71,7 +71,7 @@ def classify_videos(
         made_from["source"] = plan.datasets.source(target, split)
     if feature_row in LOOKS_ROWS:
         made_from["looks"] = folder_name(plan.setting(preset, "looks"))
-    height = RELEASED_MOTION_HEIGHT if encoder else motion_settings(plan)["motion_height"]
+    height = LEGACY_MOTION_HEIGHT if encoder else motion_settings(plan)["motion_height"]
     settings = plan.sections(preset, "validation", "evaluation.labels")
     settings |= {"method": feature_row, "encoder": encoder, "motion_height": height}
     return Stage(settings | {"split": split, "role": role, "seed": seed}, **made_from)
@@ -167,4 +167,4 @@ def motion_settings(plan: Plan) -> Section:
 
 def is_legacy_motion(plan: Plan) -> bool:
     """Whether the project began with version 0.1; it keeps that version's method."""
-    return bool(motion_settings(plan)["motion_height"] == RELEASED_MOTION_HEIGHT)
+    return bool(motion_settings(plan)["motion_height"] == LEGACY_MOTION_HEIGHT)

@@ -18,7 +18,7 @@ from pipelines.io.atomic import digest_of, write_text
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import results_version
 from pipelines.settings.sections import Section, canonical
-from pipelines.settings.values import RELEASED_MOTION_HEIGHT
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 if TYPE_CHECKING:
     from pipelines.plan.plan import Plan
@@ -40,7 +40,7 @@ NEW_SETTINGS: Mapping[str, object] = {
     "detected_boxes": None,
     "frame_rate": 24.0,
     "fully_marked": False,
-    "motion_height": RELEASED_MOTION_HEIGHT,
+    "motion_height": LEGACY_MOTION_HEIGHT,
     "moving_part": False,
     "sampling": "stride",
     "typical_looks": 0.0,

@@ -36,7 +36,7 @@ Modality = Literal["flow", "rgb"]
 # The default method measures motion in frames of this height, in px.
 MOTION_HEIGHT = 60
 # Legacy (0.1): its projects used this height, and their files don't say so.
-RELEASED_MOTION_HEIGHT = 120
+LEGACY_MOTION_HEIGHT = 120
 
 
 def shorter_side(size: Size) -> int:

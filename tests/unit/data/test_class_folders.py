@@ -80,7 +80,7 @@ def test_corrected_classes_outlive_another_class_folder(tmp_path):
 
 
 def test_a_table_that_was_drawn_keeps_its_classes(tmp_path):
-    """Release f3d9ed1 always took the outermost folder."""
+    """version 0.1 always took the outermost folder."""
     nested(tmp_path, ["mouse1", "mouse2"], ["groom", "rear"])
     classes(tmp_path, class_folder=1)
     record = tmp_path / ".annotations.csv.drawn"

@@ -42,7 +42,7 @@ def test_frames_keep_their_times(tmp_path, videos):
     assert store.times("uneven").tolist() == times
     np.testing.assert_allclose(store.times("even"), np.arange(23) / 10)
     del store
-    # Files of release f3d9ed1 have none.
+    # Files of version 0.1 have none.
     with h5py.File(shard, "r+") as target:
         del target["seconds"]
     np.testing.assert_allclose(FrameStore([shard]).times("uneven"), np.arange(5) / 2)

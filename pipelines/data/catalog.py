@@ -10,6 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from pipelines.annotations.answers import ANSWERS
+from pipelines.annotations.track_files import find_track_files
 from pipelines.data import annotations, ava, demo, folder, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.listing import ActionBox, Adapter, Listing
 from pipelines.data.manifest import Video
@@ -96,6 +98,8 @@ def told_others(name: str, stanza: Mapping[str, Any]) -> str:
         found = annotations.annotated(options)
         told = {file for _, file in found.passed_over} | found.unread.keys()
         known = [annotations.table_path(root, options), *found.sources.values(), *told]
+        known += find_track_files(root / one.path for one in found.recordings).values()
+        known += [root / ANSWERS] if found.recordings else []
     return told_left_out(root, adapter.medium, known)
 
 

@@ -45,7 +45,7 @@ def find_track_files(videos: Iterable[Path]) -> dict[Path, Path]:
                 tracks[video] = newest
             elif video.stem in labelled:
                 tracks[video] = folder / ULTRALYTICS_FOLDER
-            elif (folder / FOLDER_BOXES).is_file() and _has_tracks(folder / FOLDER_BOXES):
+            elif (folder / FOLDER_BOXES).is_file():
                 tracks[video] = folder / FOLDER_BOXES
     return tracks
 
@@ -96,7 +96,8 @@ def _has_tracks(path: Path) -> bool:
 
         return track_store.has_tracks(path)
     try:
-        return track_tables.has_tracks(path)
+        # Who calls a file so wants to hear what is wrong with it.
+        return path.name.endswith(FOLDER_BOXES) or track_tables.has_tracks(path)
     except csv.Error:
         return False
 

@@ -9,12 +9,13 @@ import csv
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import islice, takewhile
+from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
+from pipelines.annotations.annotation_table import one_spelling
 from pipelines.annotations.event_files import beginning_of
 from pipelines.annotations.tracks import (
     Tracks,
@@ -24,13 +25,14 @@ from pipelines.annotations.tracks import (
     by_row,
     deeplabcut_boxes,
 )
-from pipelines.io.csv_rows import SEPARATORS, composed
+from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, composed
 
 if TYPE_CHECKING:
     import pandas as pd
 
 CHUNK = 50_000  # rows that are in memory with all their points
 DEEPLABCUT_HEADER = ("scorer", "individuals", "bodyparts", "coords")
+MISSING = ("", "nan", "NaN", "NA", "N/A", "n/a", "#N/A", "None", "-")
 SIDES = ("left", "top", "right", "bottom")
 FRAME_COLUMNS, SUBJECT_COLUMNS = ("frame", "frame_idx"), ("subject", "track", "individual")
 
@@ -38,6 +40,7 @@ FRAME_COLUMNS, SUBJECT_COLUMNS = ("frame", "frame_idx"), ("subject", "track", "i
 class _Table(NamedTuple):
     path: Path
     separator: str
+    num_above: int  # lines above the header
     head: Sequence[Sequence[str]]  # the cells of its first rows
 
     @property
@@ -53,14 +56,14 @@ class _Table(NamedTuple):
         with self.path.open("rb") as file:
             is_wide = file.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
         numbers = range(len(self.head[0]))
-        missing: Any = {n: ["", "nan", "NaN", "NA"] for n in numbers if n not in text_columns}
+        missing: Any = {n: MISSING for n in numbers if n not in text_columns}
         has_commas = self.separator != "," and any("," in cell for cell in self.head[-1])
         with pd.read_csv(
             self.path,
             sep=self.separator,
             names=numbers,
             usecols=numbers,
-            skiprows=num_skipped,
+            skiprows=self.num_above + num_skipped,
             nrows=max_rows,
             dtype={n: str if n in text_columns else np.float64 for n in numbers},
             keep_default_na=False,
@@ -82,16 +85,21 @@ def read_table(path: Path, max_rows: int | None) -> Tracks:
     table = _open(path)
     if read := _reader(table):
         return read(table, max_rows)
-    raise ValueError("other columns")
+    raise ValueError(f"no header such as frame,subject,{','.join(SIDES)}")
 
 
 def _open(path: Path) -> _Table:
-    lines = [*islice(beginning_of(path).splitlines(), 6)] or [""]
-    separator = max(SEPARATORS, key=lines[0].count)
-    rows = csv.reader(lines, delimiter=separator)
-    return _Table(
-        path, separator, [[composed(cell.strip()) for cell in row] or [""] for row in rows]
-    )
+    """The table from its header on, which may stand below a title; else from its first line."""
+    lines = beginning_of(path).splitlines() or [""]
+    tables = []
+    for first, line in enumerate(lines[:MAX_ABOVE]):
+        separator = max(SEPARATORS, key=line.count)
+        rows = csv.reader(lines[first : first + 6], delimiter=separator)
+        head = [[composed(cell.strip()) for cell in row] or [""] for row in rows]
+        tables.append(_Table(path, separator, first, head))
+        if _reader(tables[-1]):
+            return tables[-1]
+    return tables[0]
 
 
 def _reader(table: _Table) -> Callable[[_Table, int | None], Tracks] | None:
@@ -146,7 +154,7 @@ def _rows(table: _Table, _: int | None) -> Tracks:
         for names in (FRAME_COLUMNS, SUBJECT_COLUMNS)
     )
     points = _point_columns(columns)
-    if {*SIDES} <= {*columns}:
+    if has_sides := {*SIDES} <= {*columns}:
         left, top, right, bottom = map(columns.index, SIDES)
         points = [(left, top), (right, bottom)]
     coordinates = [place for point in points for place in point]
@@ -156,7 +164,12 @@ def _rows(table: _Table, _: int | None) -> Tracks:
         names = [""] * len(chunk) if subject is None else chunk[subject].fillna("").tolist()
         subjects += [composed(name.strip()) for name in names]
         frames.append(np.zeros(len(chunk)) if frame is None else chunk[frame].to_numpy())
-        boxes.append(boxes_around(chunk[coordinates].to_numpy().reshape(len(chunk), -1, 2)))
+        values = chunk[coordinates].to_numpy().reshape(len(chunk), len(points), 2)
+        # A box needs all its sides, but a body not all its points.
+        is_lost = np.isnan(values).any(axis=(1, 2) if has_sides else 2, keepdims=True)
+        boxes.append(boxes_around(np.where(is_lost, np.nan, values)))
+    spelling = one_spelling(subjects)
+    subjects = [spelling[name] for name in subjects]
     # SLEAP also lists bodies that belong to no track.
     is_kept = ~np.isnan(np.concatenate(boxes)[:, 0]) & ((np.array(subjects) != "") == any(subjects))
     kept = [name for name, keep in zip(subjects, is_kept, strict=True) if keep]

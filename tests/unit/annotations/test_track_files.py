@@ -194,3 +194,16 @@ def test_tracks_beyond_the_limits_are_refused(tmp_path, rows):
     (tmp_path / "day.csv").write_text(f"frame,subject,x,y\n{rows}")
     with pytest.raises(DatasetError, match="expected"):
         read_tracks(tmp_path / "day.csv", tmp_path / "day.mp4")
+
+
+def test_boxes_as_people_type_them(tmp_path):
+    rows = [
+        "Cages",
+        "",
+        "Frame;Subject;Left;Top;Right;Bottom",
+        "0;hen;1,5;2;3;4",
+        "1;Hen.;#N/A;2;3;4",
+    ]
+    (tmp_path / "day.csv").write_text("\r\n".join([*rows, "2;hen;1,5;2;3;4"]), "utf-16")
+    tracks = read_tracks(tmp_path / "day.csv", tmp_path / "day.mp4")
+    np.testing.assert_array_equal(tracks.boxes, [[[1.5, 2, 3, 4], [np.nan] * 4, [1.5, 2, 3, 4]]])

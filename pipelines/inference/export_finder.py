@@ -44,7 +44,8 @@ def _facts(finder: EventFinder, member: EventsConfig, licence: str) -> Iterator[
     """What somebody must know who uses the model on other recordings."""
     shares = (f"{one.view.name} {100 * one.finding:.0f} %" for one in finder.scorers)
     yield f"**Finds events by** {', '.join(shares)}."
-    if any(one.view is PLACES and one.finding for one in finder.scorers):
+    has_places = any(one.view is PLACES and one.finding for one in finder.scorers)
+    if has_places and member.cutting == "whole":
         yield "**Expects** cameras that stand as in its training: places in the picture count."
     if member.cutting != "whole":
         yield "**Needs** a file of tracks beside each recording, as in its training."

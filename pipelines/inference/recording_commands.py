@@ -55,7 +55,7 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         "ask", help="answer yes or no to the likeliest moments of a rare class"
     )
     ask.set_defaults(command=_ask)
-    ask.add_argument("model", metavar="MODEL", help="model folder")
+    ask.add_argument("model_folder", type=Path, metavar="MODEL", help="model folder")
     ask.add_argument(
         "root", type=Path, metavar="RECORDINGS", help="the folder that it has learned from"
     )
@@ -147,10 +147,11 @@ def _write_page(page: Path, searched: Sequence["Searched"], classes: Sequence[st
 
 
 def _ask(args: argparse.Namespace) -> None:
+    workflow.check_model(args.model_folder)
     if not args.root.is_dir():
         found = "a file" if args.root.exists() else "nothing there"
         raise ConfigError(f"{args.root}: expected a folder of recordings, found {found}")
-    options = [f"--model={args.model}", f"--root={args.root}", f"--label={args.label}"]
+    options = [f"--model={args.model_folder}", f"--root={args.root}", f"--label={args.label}"]
     table = [f"--annotations={args.table}"] if args.table else []
     workflow.run_module("pipelines.web_pages.ask_about_recordings", *options, *table)
 

@@ -7,9 +7,11 @@ from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.data.annotations import marked_recordings
 from pipelines.events.learning import Marked, learn
 from pipelines.events.summaries import read_summaries
+from pipelines.inference.cli import build_parser, main
 from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
 from pipelines.inference.model_folder import write_model
+from pipelines.io.command import read_arguments
 from pipelines.io.errors import ConfigError
 from pipelines.settings.datasets import CsvOptions
 from pipelines.web_pages.ask_about_recordings import AskAboutRecordings, ask_answers, prepare
@@ -65,3 +67,17 @@ def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
     args.label = "jumps"
     with pytest.raises(ConfigError, match="a class of the model"):
         prepare(args)
+
+
+def test_motion_ask_starts_this_command(tmp_path, monkeypatch):
+    (tmp_path / "config.json").touch()
+    started = []
+    monkeypatch.setattr(
+        "pipelines.inference.workflow.run_module", lambda *args: started.extend(args)
+    )
+
+    main(build_parser().parse_args(["ask", str(tmp_path), str(tmp_path), "groom"]))
+
+    assert started[0] == AskAboutRecordings.__module__
+    expected = AskAboutRecordings(tmp_path, tmp_path, "groom")
+    assert read_arguments(AskAboutRecordings, started[1:]) == expected

@@ -175,13 +175,15 @@ def _tested(
 ) -> Iterator[Tested]:
     """The recordings that can test; `found` has the events of each cut in turn."""
     for recording, by_subject in read:
-        events = [event._replace(subject=name) for name in by_subject for event in next(found)]
-        first, *_ = cuts = [*by_subject.values()]
-        if not first.is_sampled:
-            true = [event for cut in cuts for event in cut.events]
+        found_by_subject = {name: next(found) for name in by_subject}
+        watched = {name: cut for name, cut in by_subject.items() if not cut.is_sampled}
+        if watched:
+            true = [event for cut in watched.values() for event in cut.events]
+            events = [e._replace(subject=name) for name in watched for e in found_by_subject[name]]
+            first, *_ = watched.values()
             seconds = len(first.summary) * STEP_SECONDS
             yield Tested(
-                recording.path, seconds, first.group, true, first.marked, events, [*by_subject]
+                recording.path, seconds, first.group, true, first.marked, events, [*watched]
             )
 
 

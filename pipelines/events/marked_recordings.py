@@ -81,14 +81,17 @@ def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | N
     events = [*filter(is_shown, recording.events)]
     answers = [answer for answer in recording.answers if is_shown(answer.event)]
     seconds = len(summary) * STEP_SECONDS
+    # An animal that has answers alone was not watched, whatever is marked of the others.
+    is_watched = bool(events or (recording.marked and not recording.events))
+    stretches = recording.marked if is_watched else ()
     return Marked(
         summary,
         recording.group,
         with_confirmed(events, [answer.event for answer in answers if answer.is_yes]),
-        [(start, seconds if end is None else end) for start, end in recording.marked],
+        [(start, seconds if end is None else end) for start, end in stretches],
         partial(look_once, kept_folder(video, [cut] if cut else []), video, cut=cut),
         denied=[answer.event for answer in answers if not answer.is_yes],
-        is_sampled=not (recording.events or recording.marked),
+        is_sampled=not is_watched,
         path=recording.path,
     )
 

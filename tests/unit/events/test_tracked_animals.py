@@ -10,6 +10,8 @@ import pytest
 from pipelines.data.annotations import marked_recordings
 from pipelines.events import learn_events
 from pipelines.events.compare_observers import compare, read_pairs
+from pipelines.events.kept_summaries import KeptSummaries
+from pipelines.events.marked_recordings import read_marked_recordings
 from pipelines.inference import export_finder
 from pipelines.inference.cli import build_parser, main
 from pipelines.io.errors import DatasetError
@@ -19,6 +21,25 @@ from pipelines.web_pages import build_recording_page
 from tests.benchmarks.drawn_recordings import FPS, draw_dish
 
 SECONDS = 24
+
+
+def test_an_answer_about_an_animal_does_not_make_it_watched(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    root = Path("flies")
+    draw_dish(Path("untracked"), root, num_recordings=1, seconds=4)
+    (root / "events.csv").write_text("video,start,end,label,subject\npair0.mp4,1,2,song,male")
+    (root / "answers.csv").write_text(
+        "video,start,end,label,answer,subject\npair0.mp4,1,3,song,yes,female"
+    )
+    recordings = marked_recordings(CsvOptions(root=str(root), fully_marked=True))
+
+    ((_, cuts),) = read_marked_recordings(
+        root, recordings, {"pair0.mp4": (4, FPS)}, KeptSummaries(None)
+    )
+
+    assert (cuts["male"].is_sampled, cuts["male"].marked) == (False, [(0, 4)])
+    assert (cuts["female"].is_sampled, cuts["female"].marked) == (True, [])
+    assert [event[:2] for event in cuts["female"].events] == [(1, 3)]
 
 
 def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):

@@ -31,7 +31,7 @@ from tests.benchmarks.material import ROOT, settings
 STAGES = (
     *("data", "frames", "motion", "trajectories", "encoding", "clips", "models", "objectives"),
     *("training", "clustering", "pretraining", "evaluation", "figures", "tables"),
-    *("own_clips", "workflow", "memory", "growth", "gpu"),
+    *("own_clips", "recordings", "workflow", "memory", "growth", "gpu"),
 )
 
 PAGE = ROOT / "docs/speed.md"

@@ -5,16 +5,16 @@ V videos or queries, K classes.
 
 import math
 from collections.abc import Mapping, Sequence
-from statistics import fmean, stdev
+from statistics import NormalDist, fmean, stdev
 from typing import NamedTuple
 
 import numpy as np
-from scipy.special import ndtri, stdtrit
 
 from pipelines.io.arrays import FloatArray
 
 # Probability that an interval covers the true value.
 LEVEL = 0.95
+NORMAL_QUANTILE = NormalDist().inv_cdf((1 + LEVEL) / 2)
 
 
 class Interval(NamedTuple):
@@ -45,7 +45,15 @@ def recall_percent(
 ) -> float:
     """R@k: share of queries with one of their class among the k nearest, which come first."""
     pairs = zip(neighbour_labels, labels, strict=True)
-    return 100.0 * fmean(label in list(found)[:k] for found, label in pairs)
+    return 100.0 * fmean(label in list(nearest)[:k] for nearest, label in pairs)
+
+
+def student_quantile(num_draws: int) -> float:
+    """How many standard errors the interval of the mean of two or more draws reaches."""
+    # Most commands do without SciPy, whose import would take a fifth of their time.
+    from scipy.special import stdtrit
+
+    return float(stdtrit(num_draws - 1, (1 + LEVEL) / 2))
 
 
 def confidence_interval(values: Sequence[float]) -> Interval:
@@ -53,8 +61,7 @@ def confidence_interval(values: Sequence[float]) -> Interval:
     mean = float(np.mean(values))
     if len(values) == 1:
         return Interval(mean, None, None)
-    quantile = float(stdtrit(len(values) - 1, (1 + LEVEL) / 2))
-    half = quantile * float(np.std(values, ddof=1)) / math.sqrt(len(values))
+    half = student_quantile(len(values)) * float(np.std(values, ddof=1)) / math.sqrt(len(values))
     return Interval(mean, mean - half, mean + half)
 
 
@@ -67,7 +74,7 @@ def wilson_interval(share: float, count: float) -> tuple[float, float]:
 
     It was found in `count` independent trials, at least one.
     """
-    z = float(ndtri((1 + LEVEL) / 2))
+    z = NORMAL_QUANTILE
     centre = share + z * z / (2 * count)
     half = z * math.sqrt(share * (1 - share) / count + (z / (2 * count)) ** 2)
     scale = 1 + z * z / count

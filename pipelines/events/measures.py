@@ -10,10 +10,9 @@ from operator import add
 from typing import NamedTuple
 
 import numpy as np
-from scipy.special import ndtri, stdtrit
 
 from pipelines.annotations.timed_events import Event
-from pipelines.evaluation.metrics import LEVEL, wilson_interval
+from pipelines.evaluation.metrics import NORMAL_QUANTILE, student_quantile, wilson_interval
 from pipelines.io.arrays import DoubleArray
 
 # A found event is a true one if they share so much of the time that either of them covers.
@@ -221,7 +220,6 @@ def _measured(parts: DoubleArray, num_events: float) -> Measured:
     variance = np.square(parts[:, 0] - share * parts[:, 1]).sum() / max(whole, 1e-9) ** 2
     variance *= num / (num - 1)
     trials = min(num_events, share * (1 - share) / variance) if variance else num_events
-    level = (1 + LEVEL) / 2
-    trials *= (ndtri(level) / stdtrit(num - 1, level)) ** 2
+    trials *= (NORMAL_QUANTILE / student_quantile(num)) ** 2
     low, high = wilson_interval(share, max(trials, 1e-9))
     return Measured(*(float(100 * value) for value in (share, low, high)))

@@ -9,7 +9,6 @@ N known moments or events, K classes, F features, A axes.
 from typing import NamedTuple, Self
 
 import numpy as np
-import scipy.linalg
 from numpy.typing import NDArray
 
 from pipelines.events.motion_windows import mirrored, parts_of
@@ -147,6 +146,9 @@ class Regression:
 
 
 def _solve(square: FloatArray, targets: FloatArray) -> FloatArray:
+    # Only training needs it, and `motion predict` imports this module.
+    import scipy.linalg
+
     try:
         return scipy.linalg.cho_solve(scipy.linalg.cho_factor(square), targets)
     except np.linalg.LinAlgError:

@@ -15,6 +15,14 @@ def test_help_needs_no_pytorch():
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
+def test_loading_a_model_needs_no_slow_imports():
+    code = "import sys, pipelines.inference.model_folder; print(*sys.modules)"
+
+    modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
+
+    assert not {"torch", "pandas", "sklearn", "scipy.linalg", "scipy.special"} & {*modules}
+
+
 def test_folders_and_files_are_classified_and_bad_ones_named(motion, videos, tmp_path, caplog):
     (tmp_path / "notes.txt").write_text("no video")
 

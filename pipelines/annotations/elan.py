@@ -220,7 +220,9 @@ def annotation_text(
     if comments:
         kind = {"CONSTRAINTS": "Symbolic_Association", "LINGUISTIC_TYPE_ID": _COMMENT_TIER}
         ElementTree.SubElement(document, "LINGUISTIC_TYPE", kind, TIME_ALIGNABLE="false")
-        ElementTree.SubElement(document, "CONSTRAINT", STEREOTYPE=kind["CONSTRAINTS"])
+        # The schema needs no description, but pympi does.
+        about = {"STEREOTYPE": kind["CONSTRAINTS"], "DESCRIPTION": "1-1 association with a parent"}
+        ElementTree.SubElement(document, "CONSTRAINT", about)
     ElementTree.indent(document)
     text: bytes = ElementTree.tostring(document, "UTF-8", xml_declaration=True)
     return text + b"\n"

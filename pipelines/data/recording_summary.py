@@ -47,7 +47,7 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
     classes = listed([f"{name} {count}" for name, count in events.most_common()])
     files = listed([*dict.fromkeys(_name(root, file) for file in found.sources.values())], 3)
     num = f"{len(marked)} of {len(found.recordings)}"
-    said = [f"{num} recordings have events with times in {files}: {classes}"]
+    said = [f"{num} recordings are marked in {files}: {classes}"]
     said += _aligned([*islice(_rows(root, found), min(len(marked), MAX_SHOWN))])
     if len(marked) > MAX_SHOWN:
         said.append(f"and {len(marked) - MAX_SHOWN} more recordings")

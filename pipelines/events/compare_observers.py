@@ -4,22 +4,16 @@ import logging
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import closing
-from itertools import takewhile
-from operator import eq
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import one_spelling
-from pipelines.annotations.event_files import read_annotations
 from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.data.annotation_files import Source, by_recording, joined_spans, last_look
+from pipelines.data.annotation_files import Source
 from pipelines.events import measures
 from pipelines.events.measures import Span
-from pipelines.io.csv_rows import composed
-from pipelines.io.errors import ConfigError, DatasetError, listed
-from pipelines.video.container import VideoContainer
-from pipelines.video.video_files import VIDEOS
+from pipelines.events.observations import Names, events_of, find_film, observed_spans, read_sources
+from pipelines.io.errors import DatasetError, listed
 
 log = logging.getLogger(__name__)
 
@@ -45,30 +39,6 @@ class Compared(NamedTuple):
     matched: int
     only_first: int
     only_second: int
-
-
-class _Names:
-    """Paths of recordings, to be found by their paths on another computer."""
-
-    def __init__(self, paths: Iterable[str]) -> None:
-        self._by_stem = defaultdict(list)
-        for path in paths:
-            self._by_stem[self._from_the_end(path)[0]].append(path)
-
-    def best(self, path: str) -> str:
-        """The one of the same name that shares most folders; "" for none, or for several."""
-        parts = self._from_the_end(path)
-        alike = self._by_stem.get(parts[0], [])
-        shared = [
-            sum(takewhile(bool, map(eq, parts, self._from_the_end(other)))) for other in alike
-        ]
-        return alike[shared.index(max(shared))] if shared.count(max(shared, default=0)) == 1 else ""
-
-    @staticmethod
-    def _from_the_end(path: str) -> list[str]:
-        whole = PurePosixPath(composed(path).casefold())
-        is_video = whole.suffix in VIDEOS.extensions
-        return [whole.stem if is_video else whole.name, *whole.parent.parts[::-1]]
 
 
 def compare(pairs: Sequence[Pair]) -> list[Compared]:
@@ -130,21 +100,22 @@ def kappa(times: Confusion, classes: frozenset[str]) -> float:
 
 def read_pairs(first: Path, second: Path, videos: Sequence[str], frame_rate: float) -> list[Pair]:
     """The recordings that both files name; `videos` are searched for their lengths."""
-    sources = [_read(path, frame_rate) for path in (first, second)]
+    sources = [read_sources(path, frame_rate) for path in (first, second)]
     partners = _partners(sources[0], sources[1], first, second)
     spelling = one_spelling(
         mark.event.label for side in sources for one in side.values() for mark in one.marks
     )
-    files = _Names(Path(video).absolute().as_posix() for video in videos)
+    files = Names.of_videos(videos)
     pairs, without_length = [], []
     for names in partners:
         both = [side[name] for side, name in zip(sources, names, strict=True)]
-        timing = _timing(names, both, files)
-        events = [_events(source, timing, spelling) for source in both]
+        films = (find_film(name, source, files) for name, source in zip(names, both, strict=True))
+        film = next(filter(None, films), None)
+        events = [events_of(source, film, spelling) for source in both]
         last = max((event.end for side in events for event in side), default=0.0)
-        seconds = timing[0] if timing else last + measures.POINT_SECONDS / 2
-        observed = measures.shared(*(_observed(source, seconds) for source in both))
-        if not timing and observed and observed[-1][1] == seconds:
+        seconds = film.seconds if film else last + measures.POINT_SECONDS / 2
+        observed = measures.shared(*(observed_spans(source, seconds) for source in both))
+        if not film and observed and observed[-1][1] == seconds:
             without_length.append(names[0])
         pairs += [
             Pair(*of_subject, observed)
@@ -160,26 +131,11 @@ def read_pairs(first: Path, second: Path, videos: Sequence[str], frame_rate: flo
     return pairs
 
 
-def _read(path: Path, frame_rate: float) -> dict[str, Source]:
-    if not path.is_file():
-        raise ConfigError(f"{path}: expected a file with events, found none there")
-    annotations = read_annotations(path, frame_rate)
-    for remark in annotations.remarks:
-        log.warning("%s", remark)
-    names = {one.video for one in annotations.marks} | {one.video for one in annotations.coded}
-    paths = {name: name.replace("\\", "/") for name in sorted(names)}
-    sources = by_recording(path, 0.0, annotations, paths)
-    kept = {name: last_look(source) for name, source in sources.items()}
-    if repeated := [name for name in kept if len(kept[name].marks) < len(sources[name].marks)]:
-        log.warning(f"{path} has several observations of {listed(repeated, 3)}; the last counts")
-    return kept
-
-
 def _partners(
     first: Mapping[str, Source], second: Mapping[str, Source], first_path: Path, second_path: Path
 ) -> list[tuple[str, str]]:
     """What the two files call each recording that they share."""
-    in_first, in_second = _Names(first), _Names(second)
+    in_first, in_second = Names(first), Names(second)
     partners = [
         (name, other)
         for name in first
@@ -201,41 +157,6 @@ def _partners(
                 f"no event there, give its table a row with label {NOTHING}"
             )
     return partners
-
-
-def _timing(
-    names: Sequence[str], sources: Sequence[Source], files: _Names
-) -> tuple[float, float] | None:
-    """The length and frame rate of a recording; None where its video is not found."""
-    for name, source in zip(names, sources, strict=True):
-        folder = source.file.parent
-        places = [Path(files.best(name)), folder / name, Path(name), folder / Path(name).name]
-        if video := next(filter(Path.is_file, places), None):
-            with closing(VideoContainer(video)) as file:
-                return file.seconds, file.fps
-    return None
-
-
-def _events(
-    source: Source, timing: tuple[float, float] | None, spelling: Mapping[str, str]
-) -> list[Event]:
-    events = []
-    for mark in source.marks:
-        if mark.counts_frames and not timing:
-            raise DatasetError(
-                f"{source.file} counts frames of {mark.video}, which was not found; add --videos "
-                "with its folder"
-            )
-        fps = timing[1] if timing and mark.counts_frames else 1.0
-        start, end, label, subject = mark.event
-        if label.casefold() != NOTHING:
-            events.append(Event(start / fps, end / fps, spelling[label], subject))
-    return events
-
-
-def _observed(source: Source, seconds: float) -> list[Span]:
-    spans = joined_spans((part.start, part.end) for part in source.coded) or [(0.0, seconds)]
-    return [(start, min(end, seconds)) for start, end in spans if start < seconds]
 
 
 def _by_subject(

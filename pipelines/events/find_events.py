@@ -17,6 +17,7 @@ from pipelines.classifiers.looks import PictureEncoder
 from pipelines.events.close_look import look_closely
 from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, required_tracks, warn_of_lost
 from pipelines.events.finder import EventFinder, Found, Search
+from pipelines.events.measures import Span
 from pipelines.events.summaries import read_summaries
 from pipelines.events.time_budget import Budget, time_budget
 from pipelines.io.atomic import short_name, write_bytes
@@ -44,6 +45,7 @@ class Searched(NamedTuple):
     fps: float
     events: Sequence[Found]
     subjects: tuple[str, ...] = ("",)  # the animals that were cut out; "" for the whole picture
+    observed: Sequence[Span] | None = None  # where an observer has not looked through all of it
 
 
 class Searcher:
@@ -220,7 +222,7 @@ def write_events(
 
 def budget_of(one: Searched, classes: Sequence[str], bin_seconds: float = math.inf) -> list[Budget]:
     events = [event.event for event in one.events]
-    return [*time_budget(events, one.seconds, classes, one.subjects, bin_seconds)]
+    return [*time_budget(events, one.seconds, classes, one.subjects, bin_seconds, one.observed)]
 
 
 def write_budget(

@@ -8,7 +8,8 @@ from statistics import fmean, stdev
 from typing import NamedTuple
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.measures import merged
+from pipelines.events.measures import Span, merged, shared
+from pipelines.events.measures import seconds as length_of
 
 
 class Budget(NamedTuple):
@@ -22,7 +23,7 @@ class Budget(NamedTuple):
     label: str
     bin: int  # from 1; 0 is the whole recording
     bin_start: float
-    observed: float  # the length of the bin
+    observed: float  # the length of the bin, without stretches that nobody looked through
     events: int
     total: float
     percent: float  # of the observed time
@@ -39,23 +40,31 @@ def time_budget(
     classes: Sequence[str],
     subjects: Sequence[str] = ("",),
     bin_seconds: float = math.inf,
+    observed: Sequence[Span] | None = None,
 ) -> Iterator[Budget]:
     """Rows for a whole recording of some seconds, and for its bins if it has several.
 
-    Classes that never happen have their rows too: a count of 0 is a result.
+    Classes that never happen have their rows too: a count of 0 is a result. Bins outside the
+    `observed` stretches have none.
     """
     by_kind = defaultdict(list)
     for event in sorted(events):
         by_kind[event.subject, event.label].append(event)
+    # A recording of ten minutes and a frame has one bin.
+    lengths = [None, bin_seconds] if seconds > bin_seconds + 1 else [None]
+    spans = [(0.0, math.inf)] if observed is None else observed
     for subject, label in product(subjects, classes):
-        yield from _binned(by_kind[subject, label], subject, label, seconds, None)
-        # A recording of ten minutes and a frame has one bin.
-        if seconds > bin_seconds + 1:
-            yield from _binned(by_kind[subject, label], subject, label, seconds, bin_seconds)
+        for length in lengths:
+            yield from _binned(by_kind[subject, label], subject, label, seconds, length, spans)
 
 
 def _binned(
-    events: Sequence[Event], subject: str, label: str, seconds: float, bin_seconds: float | None
+    events: Sequence[Event],
+    subject: str,
+    label: str,
+    seconds: float,
+    bin_seconds: float | None,
+    spans: Sequence[Span],
 ) -> Iterator[Budget]:
     length = bin_seconds or max(seconds, 1e-3)
     num_bins = max(1, math.ceil((seconds - min(1, length / 2)) / length))
@@ -73,7 +82,9 @@ def _binned(
         for number in range(bin_of(start), bin_of(end) + 1):
             totals[number] += max(0.0, min(end, borders[number + 1]) - max(start, borders[number]))
     for number, total in enumerate(totals):
-        observed = borders[number + 1] - borders[number]
+        observed = length_of(shared([(borders[number], borders[number + 1])], spans))
+        if not observed:
+            continue
         durations = [event.end - event.start for event in started[number]]
         yield Budget(
             subject,

@@ -5,6 +5,7 @@ motion predict results/mine_model new_clips/             what is seen in each vi
 motion find results/mine_model day.mp4 -o events.csv     a long recording: events with start and end
 motion predict results/mine_model day.mp4 --every 1s     or the probabilities of every second
 motion ask results/mine_model recordings/ groom          is this rare class here? yes or no
+motion budget corrected.boris --bin 5min                 counts and durations of marked events
 motion compare first.boris second.boris                  how well two observers agree
 motion embed results/mine_model clips/ -o clips.parquet  vectors that can be compared
 motion search results/mine_model query.mp4 --in clips.parquet

@@ -36,13 +36,7 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         help="file to write: .csv, .boris for BORIS, .eaf for ELAN, which has one per recording, "
         "or .json for FERAL. NAME_budget.csv and NAME_budget.html beside it get the time budget",
     )
-    find.add_argument(
-        "--bin",
-        type=seconds,
-        default="10min",
-        metavar="TIME",
-        help="length of the time bins of the budget (default: %(default)s)",
-    )
+    _add_bin(find)
     find.add_argument(
         "--sensitivity",
         type=_positive,
@@ -64,22 +58,56 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
 
     compare = commands.add_parser("compare", help="how well two files of events agree")
     compare.set_defaults(command=_compare)
-    compare.add_argument("first", type=Path, help="events of one observer: .boris, .eaf, .csv ...")
-    compare.add_argument("second", type=Path, help="those of another one, or of `motion find`")
     compare.add_argument(
+        "first", type=Path, help="events of one observer: .boris, .eaf, .csv ..., or a folder"
+    )
+    compare.add_argument("second", type=Path, help="those of another one, or of `motion find`")
+    _add_reading(compare)
+    compare.add_argument("-o", "--out", type=output_file(".csv"), help="table to write, .csv")
+
+    budget = commands.add_parser("budget", help="the time budget of marked or corrected events")
+    budget.set_defaults(command=_budget)
+    budget.add_argument("events", type=Path, help=".boris, .eaf, .csv ..., or a folder of them")
+    _add_bin(budget)
+    _add_reading(budget)
+    budget.add_argument(
+        "-o",
+        "--out",
+        type=output_file(".csv"),
+        help="table to write, with a page beside it (default: NAME_budget.csv beside the events)",
+    )
+
+
+def _add_bin(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--bin",
+        type=_bin_seconds,
+        default="10min",
+        metavar="TIME",
+        help="length of the time bins of the budget (default: %(default)s)",
+    )
+
+
+def _add_reading(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
         "--videos",
         dest="video_folders",
         nargs="+",
         metavar="FOLDER",
         help="the recordings, for their lengths, if they are not where the files say",
     )
-    compare.add_argument(
+    parser.add_argument(
         "--frame-rate",
         type=_positive,
         default=24.0,
         help="of a project in Label Studio (default: %(default)s)",
     )
-    compare.add_argument("-o", "--out", type=output_file(".csv"), help="table to write, .csv")
+
+
+def _bin_seconds(text: str) -> float:
+    if seconds(text) < LEAST_BIN_SECONDS:
+        raise argparse.ArgumentTypeError(f"expected a second or more, such as 5min, found {text}")
+    return seconds(text)
 
 
 def _positive(text: str) -> float:
@@ -98,8 +126,6 @@ def _find(args: argparse.Namespace) -> None:
     from pipelines.inference.model import usable
     from pipelines.inference.model_folder import load_model
 
-    if args.bin < LEAST_BIN_SECONDS:
-        raise ConfigError(f"--bin: expected a second or more, such as 5min, found {args.bin:g} s")
     if args.out:
         find_events.check_free(args.out, args.videos)
     model = load_model(args.model, "cpu")
@@ -126,31 +152,69 @@ def _find(args: argparse.Namespace) -> None:
     classes = [name for name in model.classes if name != NOTHING]
     searched = find_events.find_events(args.videos, args.out, searcher or judge, classes, **about)
     if args.out:
-        page = args.out.with_name(short_name(f"{args.out.stem}_budget.html"))
-        find_events.write_budget(page.with_suffix(".csv"), searched, classes, args.bin)
-        print_line(str(page.with_suffix(".csv")))
-        _write_page(page, searched, classes)
+        _write_budget(_budget_beside(args.out), searched, classes, args.bin)
 
 
-def _write_page(page: Path, searched: Sequence["Searched"], classes: Sequence[str]) -> None:
-    """Run the command that builds the page: pages are a layer above this one."""
+def _budget(args: argparse.Namespace) -> None:
+    from pipelines.annotations.event_files import is_event_file
+    from pipelines.events.find_events import Searched
+    from pipelines.events.finder import Found
+    from pipelines.events.observations import read_observations
+
+    out = args.out or _budget_beside(args.events if args.events.name else args.events.resolve())
+    if out.is_file() and is_event_file(out):
+        raise ConfigError(f"{out} has events, which would be lost. Name another file after -o")
+    videos = video_paths(args.video_folders) if args.video_folders else []
+    searched = [
+        Searched(
+            str(film.path),
+            film.seconds,
+            film.fps,
+            [Found(start, end, label, 1.0, subject) for start, end, label, subject in events],
+            tuple(sorted({event.subject for event in events})) or ("",),
+            observed,
+        )
+        for film, events, observed in read_observations(args.events, videos, args.frame_rate)
+    ]
+    classes = sorted({event.label for one in searched for event in one.events})
+    _write_budget(out, searched, classes, args.bin, str(args.events))
+
+
+def _budget_beside(events: Path) -> Path:
+    return events.with_name(short_name(f"{events.stem}_budget.html")).with_suffix(".csv")
+
+
+def _write_budget(
+    table: Path,
+    searched: Sequence["Searched"],
+    classes: Sequence[str],
+    bin_seconds: float,
+    source: str = "",
+) -> None:
+    """Write the table and the page. A command builds that: pages are a layer above this one."""
     import msgspec
 
+    from pipelines.events.find_events import write_budget
+
+    write_budget(table, searched, classes, bin_seconds)
+    print_line(str(table))
+    page = table.with_suffix(".html")
     with TemporaryDirectory() as folder:
         events, job = Path(folder, "searched.json"), Path(folder, "job.json")
         events.write_text(json.dumps(msgspec.to_builtins(searched)))
-        job.write_text(json.dumps({"searched": str(events), "classes": classes, "out": str(page)}))
+        settings = {"searched": str(events), "classes": classes, "source": source, "out": str(page)}
+        job.write_text(json.dumps(settings))
         command = [*workflow.START, "pipelines.web_pages.build_new_recordings_page", str(job)]
         if subprocess.run(command, env=workflow.environment(), check=False).returncode:
-            raise PipelineError(f"the events are written, but not {page}; the reason stands above")
+            raise PipelineError(f"{table} is written, but not {page}; the reason stands above")
     print_line(str(page))
 
 
 def _ask(args: argparse.Namespace) -> None:
     workflow.check_model(args.model_folder)
     if not args.root.is_dir():
-        found = "a file" if args.root.exists() else "nothing there"
-        raise ConfigError(f"{args.root}: expected a folder of recordings, found {found}")
+        there = "a file" if args.root.exists() else "nothing there"
+        raise ConfigError(f"{args.root}: expected a folder of recordings, found {there}")
     options = [f"--model={args.model_folder}", f"--root={args.root}", f"--label={args.label}"]
     table = [f"--annotations={args.table}"] if args.table else []
     workflow.run_module("pipelines.web_pages.ask_about_recordings", *options, *table)

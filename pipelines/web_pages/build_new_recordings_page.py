@@ -1,4 +1,4 @@
-"""Command: the page of `motion find`, with ethograms, time budgets and the least sure events."""
+"""Command: the page of `motion find` and `motion budget`, with ethograms and time budgets."""
 
 import json
 from pathlib import Path
@@ -20,18 +20,20 @@ class BuildNewRecordingsPage(Arguments):
     searched: Path  # list of `Searched`, as JSON
     classes: tuple[str, ...]
     out: Output
+    source: str = ""  # The events were read from this file. Without one a model has found them.
 
 
 def main(args: BuildNewRecordingsPage) -> None:
     searched = msgspec.convert(json.loads(args.searched.read_text()), list[Searched])
-    events = [(one.video, event) for one in searched for event in one.events]
+    events = [(one.video, event) for one in searched for event in one.events if not args.source]
     least_sure = sorted(events, key=lambda pair: pair[1].probability)[:MAX_FILMS]
-    timelines = [_timeline(one, args.classes) for one in searched[:MAX_RECORDINGS]]
+    timelines = [_timeline(one, args) for one in searched[:MAX_RECORDINGS]]
     content = {
         **shared_parts(timelines, args.classes),
         "name": args.out.stem,
         "classes": args.classes,
-        "num_events": len(events),
+        "source": args.source,
+        "num_events": sum(len(one.events) for one in searched),
         "num_recordings": len(searched),
         "num_shown": len(timelines),
         "minutes": sum(one.seconds for one in searched) / 60,
@@ -44,15 +46,16 @@ def main(args: BuildNewRecordingsPage) -> None:
     write_text(args.out, rendered("new_recordings.html", content))
 
 
-def _timeline(one: Searched, classes: tuple[str, ...]) -> Timeline:
+def _timeline(one: Searched, args: BuildNewRecordingsPage) -> Timeline:
     """A lane for each class that a subject shows."""
+    events = [event.event if args.source else event for event in one.events]
     lanes = [
         (
             ": ".join(filter(None, [subject, label])),
-            [event for event in one.events if (event.subject, event.label) == (subject, label)],
+            [event for event in events if (event.subject, event.label) == (subject, label)],
         )
         for subject in one.subjects
-        for label in classes
+        for label in args.classes
     ]
     return Timeline(one.video, Path(one.video), one.seconds, [lane for lane in lanes if lane[1]])
 

@@ -14,6 +14,7 @@ from pipelines.web_pages.clips import encoded, rendered
 
 STILL_SIZE = (135, 240)  # height, width in px
 FILM_SIZE = (144, 192)
+NUM_TICKS = 5
 # A film shows at least so much, so that one sees a moment.
 LEAST_FILM_SECONDS = 1.0
 
@@ -48,6 +49,7 @@ def _drawn(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:
         ],
         "stills": encoded(strip),
         "times": [*map(clock, times)],
+        "ticks": [*map(clock, np.linspace(0, timeline.seconds, NUM_TICKS).tolist())],
     }
 
 

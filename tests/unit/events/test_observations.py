@@ -1,0 +1,74 @@
+import csv
+
+import pytest
+
+from pipelines.annotations.timed_events import Event
+from pipelines.events.compare_observers import compare, read_pairs
+from pipelines.events.find_events import Searched, write_events
+from pipelines.events.finder import Found
+from pipelines.events.time_budget import time_budget
+from pipelines.inference.cli import build_parser, main
+from pipelines.io.errors import PipelineError
+from tests.unit.events.test_compare_observers import table
+from tests.unit.web_pages.conftest import write_clip
+
+
+def budget(*arguments):
+    main(build_parser().parse_args(["budget", *map(str, arguments)]))
+
+
+def test_corrected_events_get_a_budget_and_a_page(tmp_path):
+    write_clip(tmp_path / "day.avi", "down", seconds=10)
+    rows = (
+        "day.avi,1,3,<b>,hen",
+        "day.avi,4,7,<B>,Hen",
+        "day.avi,8,9,<b>,cock",
+        "day.avi,9,9,<b>,hen",
+    )
+
+    budget(table(tmp_path / "mine.csv", *rows), "--bin", "5s")
+
+    written = csv.DictReader((tmp_path / "mine_budget.csv").read_text().splitlines())
+    hen = [(row["events"], float(row["total"])) for row in written if row["subject"] == "hen"]
+    assert hen == [("3", 5), ("2", 3), ("1", 2)]
+    page = (tmp_path / "mine_budget.html").read_text()
+    assert "hen: &lt;b&gt;" in page
+    assert "sure" not in page.partition("<body>")[2]
+
+
+def test_a_folder_of_files_counts_as_one_file(tmp_path):
+    searched = []
+    for name in ("a", "b"):
+        write_clip(tmp_path / f"{name}.avi", "down", seconds=5)
+        searched.append(Searched(str(tmp_path / f"{name}.avi"), 5, 10, [Found(1, 2, "wave", 0.9)]))
+    write_events(tmp_path / "elan/found.eaf", searched)
+    (project,) = write_events(tmp_path / "found.boris", searched)
+
+    *_, both = compare(read_pairs(tmp_path / "elan", project, [], 24))
+
+    assert (both.kappa, both.matched) == (1, 2)
+
+
+def test_shares_refer_to_the_time_that_was_observed():
+    rows = time_budget([Event(12, 14, "a")], 30, ["a"], bin_seconds=10, observed=[(10, 24)])
+
+    assert [(row.bin, row.observed, round(row.percent)) for row in rows] == [
+        (0, 14, 14),
+        (2, 10, 20),
+        (3, 4, 0),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("row", "out", "message"),
+    [
+        ("day.avi,1,3,wave,", "mine.csv", "would be lost"),
+        ("night.avi,1,3,wave,", "budget.csv", "add --videos"),
+        ("day.avi,1000,3000,wave,", "budget.csv", "unit of the times"),
+    ],
+)
+def test_a_budget_that_would_be_wrong_or_do_harm_is_refused(tmp_path, row, out, message):
+    write_clip(tmp_path / "day.avi", "down", seconds=5)
+
+    with pytest.raises(PipelineError, match=message):
+        budget(table(tmp_path / "mine.csv", row), "-o", tmp_path / out)

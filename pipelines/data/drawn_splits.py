@@ -441,6 +441,16 @@ class _Upkeep:
         folders = {name for key in self.rows for name in key.split("/")[:-1]}
         labels = {key: self.table[key]["label"] for key in self.gone}
         classes = {label for key, label in labels.items() if label in key.split("/")[:-1]}
+        new_folders = {Path(key).name: Path(key).parent.name for key in self.new}
+        for key, label in labels.items():
+            renamed = new_folders.get(Path(key).name)
+            is_new = renamed and all(row["label"] != renamed for row in self.table.values())
+            if label in classes - folders and left[label] and is_new:
+                raise DatasetError(
+                    f"folder {label} is now called {renamed}, but {self.path} still labels other "
+                    f"clips as {label}. Replace {label} by {renamed} in its column label. If these "
+                    f"are two classes, delete its rows of the folder {label}"
+                )
         return [
             f"Folder {name} is gone, and {left[name]} clips elsewhere are still called so. If you "
             f"have renamed the class, rename it in {self.path}, too"

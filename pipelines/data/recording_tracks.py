@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.track_files import files_of, find_track_files, read_tracks
-from pipelines.io.errors import DatasetError, listed
+from pipelines.io.errors import DatasetError, did_you_mean, listed
 from pipelines.io.provenance import sampled_digest
 
 
@@ -60,17 +60,26 @@ def _names(
     has_subjects = any(names - {""} for names in subjects.values())
     if not has_subjects and any(len(names) > 1 for names in tracks.values()):
         return {}, f"No mark has a subject. {together}"
+    are_called_alike = any(
+        {*map(class_key, marked - {""})} & {*map(class_key, tracks[path])}
+        for path, marked in subjects.items()
+    )
     names: dict[str, dict[str, str]] = {}
     for path, marked in subjects.items():
         by_key, named = {class_key(name): name for name in tracks[path]}, sorted(marked - {""})
         if len(tracks[path]) == 1 and len(named) == 1:
             by_key[class_key(named[0])] = tracks[path][0]
         if unknown := [name for name in named if class_key(name) not in by_key]:
-            return {}, (
+            mismatch = (
                 f"{path} has marks of {listed(unknown, 3)}, but tracks of "
-                f"{listed([name or 'one animal' for name in tracks[path]], 5)}. To tell who does "
-                f"what, call the subjects like the tracks. {together}"
+                f"{listed([name or 'one animal' for name in tracks[path]], 5)}"
+                f"{did_you_mean(unknown[0], tracks[path])}. To tell who does what, call the "
+                "subjects like the tracks"
             )
+            # One slip must not cost hours of training a model that names no subjects.
+            if are_called_alike:
+                raise DatasetError(f"{mismatch}. An event without a subject counts for all animals")
+            return {}, f"{mismatch}. {together}"
         names[path] = {name: by_key[class_key(name)] for name in named}
     return names, "Each animal is cut out"
 

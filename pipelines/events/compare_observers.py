@@ -172,6 +172,11 @@ def _by_subject(
     if not named[0] & named[1]:
         yield [*first], [*second]
         return
+    if in_one_file := sorted(named[0] ^ named[1]):
+        log.warning(
+            f"{recording}: only one file has events of {listed(in_one_file, 3)}, so these count as "
+            "missed by the other. Check how the subjects are spelt"
+        )
     for subject in sorted({event.subject.casefold() for event in (*first, *second)}):
         yield _of(first, subject), _of(second, subject)
 

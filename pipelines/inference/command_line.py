@@ -45,7 +45,8 @@ def video_paths(paths: Sequence[str]) -> list[str]:
     for path in paths:
         if Path(path).is_dir():
             videos += [str(Path(path) / file.path) for file in find_video_files(Path(path))]
-            remarks.append(told_left_out(Path(path)))
+            # Tables of labels, answers and tracks belong there.
+            remarks.append(told_left_out(Path(path), known=[*Path(path).glob("*.csv")]))
         elif Path(path).exists():
             videos.append(path)
         else:

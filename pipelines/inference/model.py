@@ -151,10 +151,10 @@ class Model:
         """The one member, which must be a network."""
         if [type(member) for member in self.config.members] == [NetworkConfig]:
             return cast("Network", self.members[0])
-        kinds = ", ".join(type(member).__name__.lower() for member in self.members)
         raise ConfigError(
-            f"expected a model that is one network, found {kinds}, as `motion train` makes it by "
-            "default. `compare: [motionfit]` in the target of its settings trains a network"
+            "expected a model that is one network, found several classifiers or one without a "
+            "network, as `motion train` makes by default. `compare: [motionfit]` in the target of "
+            "its settings trains a network"
         )
 
     # A text is a sequence of texts, too.

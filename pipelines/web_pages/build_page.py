@@ -20,7 +20,7 @@ from pipelines.tables.compare_methods import Compared, MethodConfig, read_compar
 from pipelines.tables.publication import leak_notes
 from pipelines.video.probed_files import Problem, read_problems
 from pipelines.web_pages import findings
-from pipelines.web_pages.clips import Clips, DatasetConfig, rendered, run_again
+from pipelines.web_pages.clips import Clips, DatasetConfig, make_again, rendered, run_again
 from pipelines.web_pages.last_time import Score, since_last_time
 
 NUM_EXAMPLES = 5
@@ -57,27 +57,27 @@ def main(args: BuildPage) -> None:
     methods = read_comparison(args.comparison)
     (chosen,) = (row for row in methods if row.chosen)
     (files,) = (row.test for row in args.methods if row.method == chosen.method)
-    found = pd.concat([_read(Path(path)) for path in files], ignore_index=True)
-    clips = Clips(args.datasets, set(found["video_id"]))
+    predictions = pd.concat([_read(Path(path)) for path in files], ignore_index=True)
+    clips = Clips(args.datasets, set(predictions["video_id"]))
     leaks = [with_real_paths(line, clips.videos.values()) for line in leak_notes(args.overlap)]
     if all(row.method in FEATURE_ROWS for row in methods):
         # These methods don't learn from the clips that are tested.
         leaks = [line for line in leaks if line.startswith(WARNING)]
     warnings = [line for line in leaks if line.startswith(WARNING)]
-    classes = findings.class_results(found)
+    classes = findings.class_results(predictions)
     with ThreadPoolExecutor(1) as beside:
         # Half of all the time.
-        moving = beside.submit(motion, found, clips)
+        moving = beside.submit(motion, predictions, clips)
         content: dict[str, Any] = {
             "target": args.target,
             "methods": methods,
             "chosen": chosen,
-            **answer(args, methods, found, clips, warnings),
+            **answer(args, methods, predictions, clips, warnings),
             "summary": findings.summary(classes),
             "worst": classes[::-1][: findings.MOST_CLASSES],
             "num_classes": len(classes),
-            **mistakes(found, clips),
-            **alike(args, found, clips),
+            **mistakes(predictions, clips),
+            **alike(args, predictions, clips),
             **data(args, clips, [line for line in leaks if not line.startswith(WARNING)]),
             "next": next_steps(args, chosen.method, classes[-1]),
             "shape": f"{clips.size[1]} / {clips.size[0]}",
@@ -91,20 +91,22 @@ def main(args: BuildPage) -> None:
 
 def _read(path: Path) -> pd.DataFrame:
     """Predictions of a run, and what they would be if classes of background were no answer."""
-    found = read_predictions(path)
-    return found.assign(otherwise=findings.without_background(found, read_class_names(path)))
+    predictions = read_predictions(path)
+    return predictions.assign(
+        otherwise=findings.without_background(predictions, read_class_names(path))
+    )
 
 
 def answer(
     args: BuildPage,
     methods: Sequence[Compared],
-    found: pd.DataFrame,
+    predictions: pd.DataFrame,
     clips: Clips,
     warnings: Sequence[str],
 ) -> dict[str, object]:
     """How good the chosen method is, and what must be known of that."""
     (chosen,) = (row for row in methods if row.chosen)
-    chance = findings.guessing(found)
+    chance = findings.guessing(predictions)
     notes = [*(line.removeprefix(WARNING) for line in warnings), *findings.doubts(chosen, chance)]
     if args.is_smoke:
         notes = [
@@ -118,7 +120,7 @@ def answer(
             "The model sees how the clips move, not how they look, which often helps: "
             f"{args.without_looks}. Run the same command again when it can be reached."
         )
-    if not any(clips.videos[video_id].group for video_id in found["video_id"]):
+    if not any(clips.videos[video_id].group for video_id in predictions["video_id"]):
         notes.append(
             "If several clips were cut from one recording, expect less on new recordings: the "
             "model was then tested on recordings that it had learned from. For a fair test put the "
@@ -126,42 +128,42 @@ def answer(
             "in column group of annotations.csv, and delete the columns split1, split2 and so on."
         )
     recordings = {video_id: video.group or video_id for video_id, video in clips.videos.items()}
-    notes += findings.lost_to_background(found, recordings)
+    notes += findings.lost_to_background(predictions, recordings)
     return {
         "chance": chance,
         "notes": notes,
         "choice": f"“{chosen.name}” is chosen: {findings.why_chosen(methods)}. The choice "
         "was made without looking at the test below.",
-        "examples": shown(findings.examples(found, NUM_EXAMPLES), clips),
+        "examples": shown(findings.examples(predictions, NUM_EXAMPLES), clips),
     }
 
 
-def mistakes(found: pd.DataFrame, clips: Clips) -> dict[str, object]:
+def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
     """Which classes are mixed up, and the clips behind it."""
-    classes, rows = findings.confusion_rows(found)
+    classes, rows = findings.confusion_rows(predictions)
     matrix = {"classes": classes, "rows": rows}
     return {
         "matrix": matrix if len(classes) <= findings.MOST_CLASSES else None,
-        "wrong": shown(findings.surest(found, NUM_MISTAKES), clips),
+        "wrong": shown(findings.surest(predictions, NUM_MISTAKES), clips),
     }
 
 
-def shown(found: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:
+def shown(predictions: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:
     """Clips with their predictions, and how sure of them the method is, in percent."""
     return [
         clips.shown(row["video_id"], predicted=row["predicted"], sure=round(100 * row["sure"]))
-        for row in found.to_dict("records")
+        for row in predictions.to_dict("records")
     ]
 
 
-def motion(found: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:
+def motion(predictions: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:
     """Clips of several classes with their flow and tracks."""
-    one_each = found.drop_duplicates("video_id").drop_duplicates("label")
+    one_each = predictions.drop_duplicates("video_id").drop_duplicates("label")
     strips = [clips.motion(video_id) for video_id in one_each["video_id"].head(NUM_MOTION)]
     return [strip for strip in strips if strip is not None]
 
 
-def alike(args: BuildPage, found: pd.DataFrame, clips: Clips) -> dict[str, object]:
+def alike(args: BuildPage, predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
     """Neighbours of test clips and groups of unlabelled ones, where a model has seen them."""
     paths = [path for dataset in args.datasets for path in dataset.embeddings]
     if not paths:
@@ -170,12 +172,12 @@ def alike(args: BuildPage, found: pd.DataFrame, clips: Clips) -> dict[str, objec
     embedded = pd.concat([pd.read_parquet(path, columns=columns) for path in paths])
     embedded = embedded.drop_duplicates("video_id")
     embedded = embedded[~embedded["video_id"].isin(clips.repeated)].reset_index(drop=True)
-    known = found[found["video_id"].isin(embedded["video_id"])]
-    asked = findings.examples(known, NUM_QUERIES)["video_id"].tolist()
+    tested = predictions[predictions["video_id"].isin(embedded["video_id"])]
+    asked = findings.examples(tested, NUM_QUERIES)["video_id"].tolist()
     if len(embedded) > MOST_EMBEDDED:
         is_asked = embedded["video_id"].isin(asked)
-        others = embedded[~is_asked].sample(MOST_EMBEDDED - int(is_asked.sum()), random_state=0)
-        embedded = pd.concat([embedded[is_asked], others], ignore_index=True)
+        sample = embedded[~is_asked].sample(MOST_EMBEDDED - int(is_asked.sum()), random_state=0)
+        embedded = pd.concat([embedded[is_asked], sample], ignore_index=True)
     labelled = {
         video.video_id for videos in clips.by_dataset.values() for video in videos if video.label
     }
@@ -183,8 +185,8 @@ def alike(args: BuildPage, found: pd.DataFrame, clips: Clips) -> dict[str, objec
     near = {key: findings.neighbours(embedded, key, NUM_NEIGHBOURS) for key in asked}
     return {
         "queries": [
-            {"clip": clips.shown(key), "found": [*map(clips.shown, others)]}
-            for key, others in near.items()
+            {"clip": clips.shown(key), "found": [*map(clips.shown, nearest)]}
+            for key, nearest in near.items()
         ],
         "groups": [
             {**group._asdict(), "shown": [*map(clips.shown, group.shown)]}
@@ -196,18 +198,24 @@ def alike(args: BuildPage, found: pd.DataFrame, clips: Clips) -> dict[str, objec
 def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, object]:
     """What was learned from, what was left out, and what to beware of."""
     tables = [path for dataset in args.datasets for path in dataset.problems]
-    found = read_problems("build_manifest", *map(Path, tables))
+    problems = read_problems("build_manifest", *map(Path, tables))
     # Several stages may have met the same damage.
-    skipped = list({row.video_id: row for row in found if row.is_harmful}.values())
-    own, *sources = clips.by_dataset.values()
-    roles = [Counter(video.roles.get(split) for video in own) for split in args.splits]
-    lines = [*leaks, *warning_lines(own, []), *few_clips(own, args.splits), *motionless(found)]
+    skipped = list({row.video_id: row for row in problems if row.is_harmful}.values())
+    labelled, *sources = clips.by_dataset.values()
+    roles = [Counter(video.roles.get(split) for video in labelled) for split in args.splits]
+    lines = [
+        *leaks,
+        *warning_lines(labelled, []),
+        *few_clips(labelled, args.splits),
+        *motionless(problems),
+    ]
     return {
-        "num_labels": sum(bool(video.label) for video in own),
+        "num_labels": sum(bool(video.label) for video in labelled),
         "unlabelled": max(counts["unlabelled"] for counts in roles)
         + sum(map(len, sources))
         - len(clips.repeated),
-        "warnings": [with_real_paths(line.removeprefix(WARNING), own) for line in lines],
+        "warnings": [with_real_paths(line.removeprefix(WARNING), labelled) for line in lines],
+        "unlisted": listed([row.video_id for row in problems if row.kind == "unlisted"]),
         "num_skipped": len(skipped),
         "skipped": skipped[:NUM_SKIPPED],
     }
@@ -223,15 +231,17 @@ def few_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]
     named = [f"{label} ({count})" for label, count in sorted(few.items()) if count < FEW_CLIPS]
     if not named:
         return []
-    return [f"Few clips to learn from: {', '.join(named)}. More of them help most."]
+    return [
+        f"Few clips were left to learn from in a test: {', '.join(named)}. More of them help most."
+    ]
 
 
 def motionless(problems: Sequence[Problem]) -> list[str]:
     """A line that names clips which motion says nothing of, if any."""
-    found = {row.video_id: row.detail for row in problems if row.kind == "no-motion"}
-    if not found:
+    details = {row.video_id: row.detail for row in problems if row.kind == "no-motion"}
+    if not details:
         return []
-    named = listed([f"{video_id} ({detail})" for video_id, detail in found.items()], NUM_SKIPPED)
+    named = listed([f"{video_id} ({detail})" for video_id, detail in details.items()], NUM_SKIPPED)
     return [f"Clips that methods which look at motion can't tell apart: {named}."]
 
 
@@ -244,11 +254,11 @@ def next_steps(args: BuildPage, method: str, worst: findings.ClassResult) -> lis
         classify += " A clip that is unlike all labelled ones may get no class."
     steps = [(classify, f"motion predict results/{args.target}_model NEW_CLIPS/")]
     if args.is_drawn:
-        own = (
+        try_it = (
             "Try it with your own clips: put them into one folder per class, here clips/.",
             "motion train clips/",
         )
-        return [*steps, own]
+        return [*steps, try_it]
     begin = f" Begin with {worst.name}." if worst.right < 100 else ""
     more = ["--unlabelled", args.datasets[1].root] if len(args.datasets) == 2 else []
     label = shlex.join(["motion", "label", root, *more])
@@ -257,7 +267,8 @@ def next_steps(args: BuildPage, method: str, worst: findings.ClassResult) -> lis
     if args.larger_preset:
         change = shlex.quote(f"targets={{{args.target}: {{preset: {args.larger_preset}}}}}")
         what = f"On a computer with a GPU, try the preset {args.larger_preset}: an evening's work."
-        steps.append((what, f"{again} --config {change}"))
+        make = make_again(args.config_files, args.target)
+        steps.append((what, f"{make} --config {change}"))
     return steps
 
 

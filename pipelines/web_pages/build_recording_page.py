@@ -6,6 +6,7 @@ from typing import Any
 
 import numpy as np
 
+from pipelines.annotations.answers import ANSWERS
 from pipelines.annotations.timed_events import Event
 from pipelines.events import measures
 from pipelines.events.learn_events import Tested, classes_of, read_tested, tallies_of
@@ -41,7 +42,7 @@ def main(args: BuildRecordingPage) -> None:
         "minutes": sum(one.seconds for one in tested) / 60,
         "num_recordings": len(tested),
         "num_events": sum(len(one.true) for one in tested),
-        "notes": notes(tested, classes, Path(f"{args.target}.yaml")),
+        "notes": notes(tested, classes, Path(f"{args.target}.yaml")) + on_answers(args.root),
         "budgets": budgets(tested, classes),
         **shared_parts([timeline(args.root, one) for one in shown], classes),
         "mistakes": mistakes(args.root, tested),
@@ -79,6 +80,16 @@ def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> l
     if few:
         said.append(f"Few events to learn from: {', '.join(few)}. More of them help most.")
     return said
+
+
+def on_answers(root: Path) -> list[str]:
+    """A note that the answers to `motion ask` are not among the page's events, if there are any."""
+    if not (root / ANSWERS).is_file():
+        return []
+    return [
+        f"The model has also learned from your answers in {root / ANSWERS}. The counts on this "
+        "page are those of the marks alone, since answers can't tell what was missed."
+    ]
 
 
 def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, Any]]:

@@ -104,9 +104,9 @@ class Clips:
             self.by_dataset[dataset.name] = videos
             self.videos |= {video.video_id: video for video in videos}
             self._roots |= {video.video_id: Path(dataset.root) for video in videos}
-        first, *others = self.by_dataset.values()
-        known = {video.checksum for video in first if video.label}
-        self.repeated = {v.video_id for found in others for v in found if v.checksum in known}
+        first, *sources = self.by_dataset.values()
+        labelled = {video.checksum for video in first if video.label}
+        self.repeated = {v.video_id for videos in sources for v in videos if v.checksum in labelled}
         shape = median(
             self.videos[key].width / self.videos[key].height for key in tested or self.videos
         )
@@ -141,6 +141,11 @@ def run_again(config_files: Sequence[str], target: str, root: str, *pages: str) 
         usual = plain_name(Path(root).resolve().name)
         named = [] if target in (usual, f"my_{usual}") else ["--name", target]
         return shlex.join(["motion", "train", root, *named])
+    return make_again(config_files, *pages)
+
+
+def make_again(config_files: Sequence[str], *pages: str) -> str:
+    """The same by `motion make`, which also takes Snakemake's options."""
     given = ["--configfile", *config_files] if config_files else []
     return shlex.join(["motion", "make", *(f"results/{page}.html" for page in pages), *given])
 

@@ -50,7 +50,8 @@ class Labelling:
         self._labels = clips.read_labels()
         self._keys = ClassKeys(clips.table, clips.usual, self._labels.values())
         self._described: dict[int, Described] = {}
-        # What each clip was taken for when it was judged for the first time.
+        self._labels_at_start = {**self._labels}
+        # What each clip was taken for before any label was given, or when it was first judged.
         self._first: Mapping[int, Answer] = {}
         # By name, all clips of one class might come first.
         mixed = np.random.default_rng(0).permutation(len(self.clips))
@@ -91,13 +92,16 @@ class Labelling:
         while True:
             self._has_new.wait()
             self._has_new.clear()
-            if learned := learn({**self._described}, self._labels):
-                self._first = {**learned.answers, **self._first}
+            labels = self._labels
+            if learned := learn({**self._described}, labels):
+                earlier = {} if labels == self._labels_at_start else self._first
+                self._first = {**learned.answers, **earlier}
                 self._last = learned
 
     def state(self) -> dict[str, Any]:
         labels, last = self._labels, self._last
         keys = self._keys.by_class()
+        first = {} if labels == self._labels_at_start else self._first
         return {
             "classes": [*keys],
             "keys": [*keys.values()],
@@ -112,7 +116,7 @@ class Labelling:
             ],
             "next": last.next,
             "described": len(self._described),
-            "change": change(self._first, last.answers, labels),
+            "change": change(first, last.answers, labels),
         }
 
     def _doubt(self, labels: Mapping[int, str]) -> tuple[int, str, str] | None:

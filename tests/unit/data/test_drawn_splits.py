@@ -527,8 +527,27 @@ def elsewhere(clips, tmp_path_factory):
 
 
 @pytest.mark.usefixtures("elsewhere")
-def test_a_renamed_class_is_told_of_clips_that_keep_its_name(clips):
+@pytest.mark.parametrize("are_two_classes", [False, True])
+def test_a_renamed_class_that_other_clips_still_have_stops_the_run(clips, are_two_classes):
     (clips / "hug").rename(clips / "embrace")
+    table = clips / "annotations.csv"
+
+    with pytest.raises(DatasetError, match="hug is now called embrace"):
+        update(clips)
+
+    lines = table.read_text().splitlines(keepends=True)
+    if are_two_classes:
+        table.write_text("".join(line for line in lines if not line.startswith("hug/")))
+    else:
+        table.write_text("".join(lines).replace(",hug,", ",embrace,"))
+    update(clips)
+    labels = {row["label"] for row in rows(clips).values()}
+    assert ("embrace" in labels, "hug" in labels) == (True, are_two_classes)
+
+
+@pytest.mark.usefixtures("elsewhere")
+def test_a_removed_folder_is_told_of_clips_that_keep_its_name(clips, tmp_path_factory):
+    (clips / "hug").rename(tmp_path_factory.mktemp("away") / "hug")
 
     assert "Folder hug is gone, and 1 clips elsewhere" in update(clips)
 

@@ -23,6 +23,7 @@ from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
 from pipelines.inference.installation import check_commands
+from pipelines.io.exiting import exit_quickly
 from pipelines.plan import cost, legacy
 from pipelines.plan.explanations import describe_repeated_work, explain, show_results
 from pipelines.plan.links import link_all
@@ -47,12 +48,13 @@ class SnakemakeRun:
         programs = Path(sys.executable).parent
         os.environ["PATH"] = os.pathsep.join([str(programs), os.environ.get("PATH", "")])
         logging.getLogger("pipelines").parent = logger
-        # Garbage collection would take much of the time of a large plan.
-        gc.set_threshold(100_000, 20, 20)
+        exit_quickly()
         if not workflow.is_main_process:
             self._at_work = hold_for_job()
             return
         sys.excepthook = hide_interrupt
+        # A large plan keeps millions of objects, and searching them for garbage finds little.
+        gc.disable()
         # This is the only part of Snakemake that is wrapped. It has no hook before it plans, none
         # for a dry run and none for a run with nothing to do. Without the wrapper users would need
         # --unlock after a kill, and would lose the quiet terminal, help with misspelt targets, the
@@ -134,6 +136,8 @@ class SnakemakeRun:
 
     def begin(self) -> None:
         """Call this when jobs begin, after Snakemake has set its own signal handlers."""
+        gc.freeze()
+        gc.enable()
         # Files of earlier versions name their inputs by documented paths, which jobs may follow.
         self._link()
         waiting = [*self._workflow.dag.needrun_jobs()]

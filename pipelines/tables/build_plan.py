@@ -4,6 +4,7 @@ import csv
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
+from itertools import chain, groupby
 from pathlib import Path
 from typing import NamedTuple
 
@@ -167,7 +168,7 @@ class Decoding(Task):
     frames: FramesConfig
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        seen = sum(video.num_frames * video.height * video.width for video in videos) / 1e6
+        seen = _sum(videos, lambda video: video.num_frames * video.height * video.width) / 1e6
         kept = _stored_mp(videos, self.frames)
         speeds = (("decode", ""),)
         return Volume(seen, "MP of source frames", speeds, "frames", ("frames", ""), kept, False)
@@ -195,12 +196,13 @@ class Tracking(Task):
     num_videos: int | None = None
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        amount = 0.0
-        for video in videos:
+        def megapixels(video: AnyVideo) -> float:
             scale = min(1.0, (self.max_height_px or video.height) / video.height)
-            amount += video.num_frames * video.height * video.width * scale**2 / 1e6
+            return video.num_frames * video.height * video.width * scale**2 / 1e6
+
         speeds = (("trajectories", ""),)
-        amount *= min(1.0, (self.num_videos or len(videos)) / max(1, len(videos)))
+        share = min(1.0, (self.num_videos or len(videos)) / max(1, len(videos)))
+        amount = share * _sum(videos, megapixels)
         return Volume(amount, "MP of frames", speeds, "vectors", None, 0, False)
 
 
@@ -211,7 +213,7 @@ class PeopleDetection(Task):
     every_frames: int
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        amount = sum(math.ceil(video.num_frames / self.every_frames) for video in videos)
+        amount = _sum(videos, lambda video: math.ceil(video.num_frames / self.every_frames))
         speeds = (("people", self.detector),)
         return Volume(amount, "frames", speeds, "boxes", None, 0, False)
 
@@ -306,8 +308,7 @@ class FeatureExtraction(Task):
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         span = (self.clips.num_frames - 1) * self.clips.stride + 1
         step = self.step or span
-        spare = (max(0, stored_frames(video, self.frames) - span) for video in videos)
-        num_clips = sum(frames // step + 1 for frames in spare)
+        num_clips = _sum(videos, lambda v: max(0, stored_frames(v, self.frames) - span) // step + 1)
         speeds = (("evaluate", self.backbone),)
         amount = num_clips * _clip_mp(self.clips)
         volume = Volume(amount, "MP of clips", speeds, "features", ("feature", ""), num_clips)
@@ -372,10 +373,7 @@ def estimate(jobs: Iterable[Jobs], manifests: Manifests, measured: Measured) -> 
 def _estimate(
     jobs: Iterable[Jobs], videos_of: Callable[[Videos], Sequence[AnyVideo]], measured: Measured
 ) -> pd.DataFrame:
-    lines = [
-        _line(group, [video for part in group.videos for video in videos_of(part)], measured)
-        for group in jobs
-    ]
+    lines = [_line(group, [*chain(*map(videos_of, group.videos))], measured) for group in jobs]
     return pd.DataFrame(lines, columns=COLUMNS)
 
 
@@ -480,9 +478,14 @@ def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:
     return count if frames.max_frames is None else min(count, frames.max_frames)
 
 
+def _sum(videos: Iterable[AnyVideo], amount: Callable[[AnyVideo], float]) -> float:
+    """Add up an amount. A typical video, which stands for thousands, is looked at once."""
+    return sum(amount(video) * len([*copies]) for video, copies in groupby(videos))
+
+
 def _stored_mp(videos: Iterable[AnyVideo], frames: FramesConfig) -> float:
     """Megapixels of all stored frames."""
-    return sum(stored_frames(video, frames) * _frame_mp(video, frames.size) for video in videos)
+    return _sum(videos, lambda video: stored_frames(video, frames) * _frame_mp(video, frames.size))
 
 
 def _frame_mp(video: AnyVideo, size: Size) -> float:

@@ -65,12 +65,10 @@ with stopping():
     patterns = wildcard_patterns(plan.tables, plan.settings.targets)
 
 planned = Rules(plan, workflow, checkpoints)
-settings_of, files, computed, root = (
-    planned.settings_of,
-    planned.files,
-    planned.computed,
-    planned.root,
-)
+settings_of, command_of, files = planned.settings_of, planned.command_of, planned.files
+computed, uncompared = planned.computed, planned.uncompared
+# Moving a dataset's videos re-runs nothing.
+root = uncompared(Plan.root)
 session = SnakemakeRun(workflow, plan)
 shell.prefix(shell_prefix(plan.settings, ROOT))
 

@@ -10,7 +10,7 @@ rule describe_recordings:
         **growing(mem_mb=4000, runtime=1440),
     params:
         # Their times are only checked, so other marks re-run nothing.
-        recordings=lambda wildcards, output: computed(events.marks)(wildcards),
+        recordings=uncompared(events.marks),
     shell:
         "python -m pipelines.events.describe_recordings {input.settings} --videos {input.videos}"
         " --recordings {params.recordings} --out {output.out} --skipped {output.skipped}"

@@ -9,7 +9,7 @@ rule export_model:
         "results/{target}_model/model.safetensors",
         "results/{target}_model/README.md",
     params:
-        command=planned.command_of(inference.export_model),
+        command=command_of(inference.export_model),
     shell:
         "python -m pipelines.inference.{params.command} {input.settings} &> {log:q}"
 

@@ -24,7 +24,7 @@ rule pretrain:
         **on_gpus(vectors_mb=computed(cost.vectors_mb)),
     params:
         settings=settings_of(pretraining.pretrain),
-        command=lambda wildcards: plan.stages[wildcards.stage].command,
+        command=command_of(pretraining.pretrain),
     shell:
         "python $PIPELINE_TORCHRUN -m pipelines.pretraining.{params.command} {params.settings}"
         " --index {input.index} --frames {input.frames} --flow {input.flow} --edges {input.edges}"

@@ -12,7 +12,7 @@ rule build_page:
     resources:
         **QUICK,
     params:
-        command=planned.command_of(web_pages.build_page),
+        command=command_of(web_pages.build_page),
     shell:
         "python -m pipelines.web_pages.{params.command} {input.settings} --out {output.out}"
         " &> {log:q}"

@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -126,8 +127,6 @@ def sampled_digest(path: Path) -> str:
 def library_versions() -> dict[str, str]:
     versions = {"python": sys.version.split()[0]}
     for name in LIBRARIES:
-        try:
+        with suppress(importlib.metadata.PackageNotFoundError):
             versions[name] = importlib.metadata.version(name)
-        except importlib.metadata.PackageNotFoundError:
-            continue
     return versions

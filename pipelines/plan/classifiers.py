@@ -20,22 +20,18 @@ from pipelines.settings.values import LEGACY_MOTION_HEIGHT, MOTION_HEIGHT
 
 log = logging.getLogger(__name__)
 
-MOTION = "descriptors"  # its folder in results/
+MOTION = "descriptors"  # This is its folder in results/.
 # With more videos it is faster if each training compares some of them for itself.
 MOST_MATCHED = 1500
 
 
-def describe_motion(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage:
-    return Stage(_described(plan, labelled, dataset, shard) | motion_settings(plan))
-
-
 def describe_looks(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage:
-    return Stage(_described(plan, labelled, dataset, shard))
-
-
-def _described(plan: Plan, labelled: str, dataset: str, shard: str) -> Section:
     ids = plan.datasets.described_videos(dataset)[labelled][int(shard[:4])]
-    return {"ids": ids, "root": plan.root(dataset)}
+    return Stage({"ids": ids, "root": plan.root(dataset)})
+
+
+def describe_motion(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage:
+    return Stage(describe_looks(plan, labelled, dataset, shard).settings | motion_settings(plan))
 
 
 def compare_motion(plan: Plan, datasets: str) -> Stage:

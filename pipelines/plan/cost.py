@@ -130,10 +130,9 @@ def _tracking(_: Plan, stage: Stage) -> Work | None:
 
 def _people(_: Plan, stage: Stage) -> Work | None:
     people = stage.settings["people"]
-    is_detected = people["detector"] not in ("none", "file")
-    return (
-        costs.PeopleDetection(people["detector"], people["every_frames"]) if is_detected else None
-    )
+    if people["detector"] in ("none", "file"):
+        return None
+    return costs.PeopleDetection(people["detector"], people["every_frames"])
 
 
 def _features(plan: Plan, stage: Stage) -> Work:
@@ -215,20 +214,16 @@ def _videos(plan: Plan, rule: str, wildcards: Mapping[str, str]) -> tuple[Videos
     if "dataset" in wildcards:
         return (_counted(plan, wildcards["dataset"]),)
     if "source" in wildcards:
+        dataset_of = plan.datasets.dataset_of_view
         return tuple(
-            _counted(
-                plan, plan.datasets.dataset_of_view(one.name), one.split, one.roles, one.percent
-            )
-            for one in parts(wildcards["source"])
+            _counted(plan, dataset_of(part.name), part.split, part.roles, part.percent)
+            for part in parts(wildcards["source"])
         )
     made_from = plan.stages[wildcards["stage"]].made_from
-    roles = ("test",) if wildcards.get("role") == "test" else ("train",)
+    role = "test" if wildcards.get("role") == "test" else "train"
+    roles = ("train", "test") if rule == "retrieve" else (role,)
     split = wildcards.get("split") or made_from["split"]
-    return (
-        _counted(
-            plan, made_from["dataset"], split, ("train", "test") if rule == "retrieve" else roles
-        ),
-    )
+    return (_counted(plan, made_from["dataset"], split, roles),)
 
 
 @functools.cache

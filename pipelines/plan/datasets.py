@@ -7,9 +7,9 @@ split, ``ucf101.split1``.
 import itertools
 import logging
 import math
-import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
@@ -24,7 +24,7 @@ from pipelines.data.recordings import Recording
 from pipelines.data.select_source import read_classes
 from pipelines.data.select_split import encode_list, shard_files, split_videos
 from pipelines.data.splits import hold_out, percent_of, source_split, videos_in_role
-from pipelines.io.errors import ConfigError, DatasetError, PipelineError, check_one_of
+from pipelines.io.errors import ConfigError, DatasetError, PipelineError, not_among
 from pipelines.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part
 from pipelines.settings.load import Settings
@@ -33,14 +33,21 @@ from pipelines.video.probed_files import check_skipped_share
 
 log = logging.getLogger(__name__)
 
-_SHARD = re.compile(r"shard-\d{4}-of-(\d{4})\.\w+")
-
 # A shard is about ten minutes of work. Small datasets get smaller shards, to keep all cores busy.
 VIDEOS_PER_SHARD = 500
 VIDEOS_PER_SMALL_SHARD = 100
 NUM_CORES = 8
 # A dataset that was tried with a few videos first is divided again when it grows by this factor.
 MAX_GROWTH = 4
+
+
+@contextmanager
+def blaming(place: str) -> Iterator[None]:
+    """Begin the message of an error with the place in the configuration that leads to it."""
+    try:
+        yield
+    except PipelineError as error:
+        raise ConfigError(f"{place}: {error}") from error
 
 
 def choose_shard_count(dataset: str, num_videos: int, results: Path) -> int:
@@ -56,9 +63,8 @@ def choose_shard_count(dataset: str, num_videos: int, results: Path) -> int:
 
 def _present_counts(dataset: str, results: Path) -> set[int]:
     """The shard counts of a dataset's probed files on disk."""
-    paths = (results / "data" / dataset / "probed").glob("shard-*")
-    matches = (_SHARD.fullmatch(path.name) for path in paths)
-    return {int(match[1]) for match in matches if match}
+    paths = (results / "data" / dataset / "probed").glob("shard-????-of-????.parquet")
+    return {int(path.stem[-4:]) for path in paths}
 
 
 def check_shard_count(dataset: str, num_shards: int, results: Path) -> None:
@@ -139,17 +145,13 @@ class Datasets:
     @cache
     def splits(self, dataset: str) -> tuple[str, ...]:
         """Names of its splits; a ConfigError says which of them its table lacks."""
-        try:
+        with blaming(f"datasets.{dataset}"):
             return catalog.split_names(dataset, self._with_splits(dataset))
-        except PipelineError as error:
-            raise ConfigError(f"datasets.{dataset}: {error}") from error
 
     def check_split(self, place: str, dataset: str, split: str) -> None:
         """Raise a ConfigError with the choices unless a dataset has the split named at `place`."""
-        try:
-            check_one_of(place, split, self.splits(dataset))
-        except ConfigError as error:
-            raise ConfigError(f"{error}{self.unnamed_splits(dataset)}") from error
+        if split not in (splits := self.splits(dataset)):
+            raise ConfigError(f"{place}: {not_among(split, splits)}{self.unnamed_splits(dataset)}")
 
     def unnamed_splits(self, dataset: str) -> str:
         """A hint for an unknown split: the table's split columns that the configuration lacks."""
@@ -163,10 +165,8 @@ class Datasets:
         entry = self._with_splits(dataset)
         listing = catalog.list_videos(dataset, entry)
         limit = self._settings.limits["max_skipped_fraction"]
-        try:
+        with blaming(f"datasets.{dataset}"):
             check_skipped_share(listing.problems, len(listing.videos), limit=limit, least=1)
-        except PipelineError as error:
-            raise type(error)(f"datasets.{dataset}: {error}") from error
         unused = [problem for problem in listing.problems if problem.kind == "unlisted"]
         if unused and entry["adapter"] == "csv" and self._is_main_process:
             # This is an f-string because Snakemake's logger ignores a message's arguments.
@@ -176,8 +176,7 @@ class Datasets:
                 "classes, keep it in one. To use the others, add rows with their class, and "
                 "delete the split columns to have the splits drawn anew"
             )
-        remark = catalog.told_others(dataset, entry) if self._is_main_process else ""
-        if remark:
+        if self._is_main_process and (remark := catalog.told_others(dataset, entry)):
             log.info(f"Dataset {dataset}: {remark}")
         return listing
 
@@ -185,12 +184,8 @@ class Datasets:
     def recordings(self, dataset: str) -> Sequence[Recording]:
         """The dataset's recordings with their events; empty for a dataset of clips."""
         _, options = catalog.options_of(dataset, self._with_splits(dataset))
-        if not isinstance(options, CsvOptions):
-            return ()
-        try:
-            return marked_recordings(options)
-        except PipelineError as error:
-            raise type(error)(f"datasets.{dataset}: {error}") from error
+        with blaming(f"datasets.{dataset}"):
+            return marked_recordings(options) if isinstance(options, CsvOptions) else ()
 
     @cache
     def shards(self, dataset: str) -> list[str]:
@@ -233,14 +228,14 @@ class Datasets:
 
         "labelled" has all that some split trains or tests on, and "unlabelled" some of the rest.
         """
-        videos = {
-            video.video_id: set(video.roles.values()) for video in self.videos(dataset).videos
-        }
-        labelled = [key for key, roles in videos.items() if {"train", "test"} & roles]
-        unlabelled = sorted(videos.keys() - labelled, key=percent_of)[:MAX_UNLABELLED]
-        num_shards = len(self.shards(dataset))
+        videos, num_shards = self.videos(dataset).videos, len(self.shards(dataset))
+        labelled = [
+            video.video_id for video in videos if {"train", "test"} & {*video.roles.values()}
+        ]
+        rest = {video.video_id for video in videos} - {*labelled}
+        unlabelled = sorted(sorted(rest, key=percent_of)[:MAX_UNLABELLED])
         shard_ids: dict[str, list[list[str]]] = {}
-        for kind, keys in (("labelled", labelled), ("unlabelled", sorted(unlabelled))):
+        for kind, keys in (("labelled", labelled), ("unlabelled", unlabelled)):
             shard_ids[kind] = [[] for _ in range(num_shards)]
             for key in keys:
                 shard_ids[kind][shard_of(key, num_shards)].append(key)
@@ -311,12 +306,8 @@ class Datasets:
         """Classes that a view leaves out, from the configuration or the file named there."""
         views = self._settings.views
         classes: str | list[str] = views[name]["exclude_classes"] if name in views else []
-        if not isinstance(classes, str):
-            return classes
-        try:
-            return read_classes(Path(classes))
-        except PipelineError as error:
-            raise ConfigError(f"views.{name}.exclude_classes: {error}") from error
+        with blaming(f"views.{name}.exclude_classes"):
+            return read_classes(Path(classes)) if isinstance(classes, str) else classes
 
     @cache
     def source(self, target: str, split: str) -> str:

@@ -96,6 +96,14 @@ def test_model(plan: Plan, target: str, method: str, split: str, seed: int, role
     )
 
 
+def _from_initial(plan: Plan, target: str, method: str, split: str, seed: int, *more: str) -> Stage:
+    """A stage that starts from a row's initial weights, with some `more` sections of the preset."""
+    settings = plan.sections(plan.preset(target), CLIPS, *more) | {"split": split, "seed": seed}
+    settings["backbone"] = plan.setting(plan.preset(target), "backbones.appearance")
+    init_from = initial_model(plan, target, method, split, seed)
+    return Stage(settings, init_from=init_from, **_stores(plan, target, "rgb"))
+
+
 @addressed(FOLDER)
 def retrieve(plan: Plan, target: str, method: str, split: str, seed: int) -> Stage:
     if method == "mars":
@@ -104,13 +112,7 @@ def retrieve(plan: Plan, target: str, method: str, split: str, seed: int) -> Sta
             "is pretrained, or random"
         )
     _check_row(plan, target, method, split)
-    preset = plan.preset(target)
-    settings = {"backbone": plan.setting(preset, "backbones.appearance"), "split": split}
-    return Stage(
-        plan.sections(preset, CLIPS, "evaluation.retrieval") | settings | {"seed": seed},
-        init_from=initial_model(plan, target, method, split, seed),
-        **_stores(plan, target, "rgb"),
-    )
+    return _from_initial(plan, target, method, split, seed, "evaluation.retrieval")
 
 
 @addressed(FOLDER)
@@ -123,12 +125,7 @@ def finetune_detector(plan: Plan, target: str, method: str, split: str, seed: in
             f"targets.{target}: no detector of row {method!r}; mars has no weights of its own"
         )
     detection = "evaluation.detection.recipe", "evaluation.detection.widen_last_stage"
-    settings = {"backbone": plan.setting(preset, "backbones.appearance"), "split": split}
-    return Stage(
-        plan.sections(preset, CLIPS, "validation", *detection) | settings | {"seed": seed},
-        init_from=initial_model(plan, target, method, split, seed),
-        **_stores(plan, target, "rgb"),
-    )
+    return _from_initial(plan, target, method, split, seed, "validation", *detection)
 
 
 @addressed(FOLDER)

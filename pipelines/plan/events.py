@@ -3,8 +3,9 @@
 import msgspec
 
 from pipelines.data.recordings import check_testable
-from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import looks_encoder, without_looks
+from pipelines.plan.datasets import blaming
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage, scratch_file
 
@@ -30,10 +31,8 @@ def learn_events(plan: Plan, target: str) -> Stage:
             f"targets.{target}: expected a dataset whose table says when something happens in "
             f"recordings, in columns start and end; that of {dataset} has none"
         )
-    try:
+    with blaming(f"datasets.{dataset}"):
         check_testable(plan.datasets.recordings(dataset))
-    except DatasetError as error:
-        raise DatasetError(f"datasets.{dataset}: {error}") from error
     settings = {"recordings": marks(plan, dataset), "dataset": dataset, "root": plan.root(dataset)}
     return Stage(
         settings | {"seed": plan.settings.targets[target]["seeds"][0]},

@@ -9,6 +9,7 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.runs import compared, declared, final_run, runs
 from pipelines.plan.stage import Stage
 from pipelines.settings.methods import ENCODER_ROWS, LEARN_UNLABELLED, LOOKS_ROWS
+from pipelines.settings.sections import Section
 from pipelines.tables.runs_store import RunConfig
 
 
@@ -18,9 +19,7 @@ def export_model(plan: Plan, target: str) -> Stage:
     if has_recordings(plan, target):
         folder = f"results/events/{target}"
         files = {"finder": f"{folder}/model.safetensors", "tested": f"{folder}/tested.parquet"}
-        stage = Stage(files | {"model": model}, files=[*files.values()])
-        stage.command = "export_finder"
-        return stage
+        return Stage(files | {"model": model}, command="export_finder", files=[*files.values()])
     first_runs, retrained = _first_runs(plan, target), []
     if plan.settings.targets[target]["final_labels"] == "all":
         retrained = [_model(final_run(plan, target, _best_method(plan, target)))]
@@ -58,7 +57,7 @@ def _best_method(plan: Plan, target: str) -> str:
 
 def predict_videos(plan: Plan, target: str, dataset: str, shard: str) -> Stage:
     """Videos are not read again if their features are stored."""
-    stored: dict[str, list[str]] = {}
+    stored: Section = {}
     methods = {row["method"] for row in compared(plan, target)}
     if plan.settings.targets[target]["encoder"] and _best_method(plan, target) in ENCODER_ROWS:
         folder = features_folder(plan, target, ENCODER_ROWS[0])

@@ -22,7 +22,7 @@ from snakemake.exceptions import IncompleteCheckpointException
 from pipelines.io.atomic import digest_of, write_text
 from pipelines.plan.links import documented, link
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Job, Snakemake, is_stored
+from pipelines.plan.rules import Job, Snakemake
 from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable
 from pipelines.settings.sections import Section, canonical
 
@@ -71,7 +71,7 @@ class Adoption:
     def __init__(self, plan: Plan) -> None:
         self._plan, self._rules = plan, plan.rules
         self._names: dict[str, str] = json.loads(FORMER_NAMES.read_bytes())
-        self._times: dict[str, int] = {}  # of files whose time was changed here
+        self._times: dict[str, int] = {}  # These are the former times of touched files.
         self.left_behind: list[str] = []
 
     def is_current(self, path: str) -> bool:
@@ -90,8 +90,8 @@ class Adoption:
     def _adopt(self, job: Job) -> bool:
         address, settings = job.wildcards.get("stage"), None
         if not address and job.function:
-            settings = self._rules.settings_path(job.function, job.wildcards)
-            if is_stored(settings, job.stage):
+            settings = job.stage.path
+            if job.stage.is_stored():
                 return True
         are_current = all([self.is_current(str(path)) for path in job.inputs])  # noqa: C419
         if job.name == "learn_classifiers":

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 class Plan:
     """Everything that stage functions may ask about."""
 
-    rules: "Rules"  # is set once Snakemake reads the rules
+    rules: "Rules"  # This is set once Snakemake reads the rules.
 
     def __init__(
         self,
@@ -34,7 +34,7 @@ class Plan:
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
         self.stages = Stages()
-        self.missing_rows: dict[str, list[str]] = {}  # lists rows by table and reason
+        self.missing_rows: dict[str, list[str]] = {}  # Its keys name a table and a reason.
 
     def preset(self, target: str) -> str:
         return str(self.settings.targets[target]["preset"])
@@ -46,6 +46,9 @@ class Plan:
         """The splits that a target is tested on: its own choice, or all of its dataset."""
         splits: list[str] = self.settings.targets[target]["splits"]
         return splits or [*self.datasets.splits(self.dataset(target))]
+
+    def is_based_on(self, target: str, preset: str) -> bool:
+        return preset in (self.preset(target), *self.settings.bases_of(self.preset(target)))
 
     def root(self, dataset: str) -> str:
         return str(self.settings.datasets[dataset]["root"])

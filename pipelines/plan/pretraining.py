@@ -30,9 +30,8 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
         made_from |= {"watched_dataset": watched["dataset"], "watched_split": watched["split"]}
         made_from["watched_frames"] = frames_for(plan, preset, f"{place}.clips")
     backbone = plan.setting(preset, "backbones.appearance")
-    stage = Stage({"backbone": backbone, "recipe": as_given(values), "seed": seed}, **made_from)
-    stage.command = f"pretrain_{values['objective']}"
-    return stage
+    settings = {"backbone": backbone, "recipe": as_given(values), "seed": seed}
+    return Stage(settings, command=f"pretrain_{values['objective']}", **made_from)
 
 
 def recipe_of(plan: Plan, preset: str, recipe: str) -> Section:

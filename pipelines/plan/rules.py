@@ -5,7 +5,7 @@ import itertools
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, NoReturn
@@ -15,7 +15,6 @@ from snakemake.logging import logger
 
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, PipelineError
-from pipelines.io.provenance import results_version
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import FOLDERS, SETTINGS, SETTINGS_FOLDER, Stage, new_input, scratch_file
 from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK
@@ -116,17 +115,15 @@ class Rules:
         self._plan, self._workflow, self._checkpoints = plan, workflow, checkpoints
         self.is_dry = True  # A dry run writes no settings into results/.
         self.waits_for_comparisons = True
-        self._stages: dict[Path, Stage] = {}
-        self._settings_files: dict[tuple[Path, bool], str] = {}
         plan.rules = self
 
     def computed(self, function: PlanFunction) -> Callable[[Wildcards], Any]:
         """An input, parameter or resource that a function of the plan computes."""
-        return lambda wildcards: self._call(function, wildcards)
+        return lambda wildcards: self._call(function, *_arguments(function, wildcards))
 
-    def root(self, wildcards: Wildcards, output: object) -> str:
-        """The folder of a dataset. Since it takes `output`, moving the videos re-runs nothing."""
-        return self._plan.root(wildcards["dataset"])
+    def uncompared(self, function: PlanFunction) -> Callable[[Wildcards, object], Any]:
+        """A parameter whose changes re-run nothing: Snakemake compares none that takes `output`."""
+        return lambda wildcards, output: self.computed(function)(wildcards)
 
     def settings_of(self, function: PlanFunction) -> Callable[[Wildcards], str]:
         """The file with a job's settings, which a function named like the rule computes.
@@ -136,20 +133,14 @@ class Rules:
         """
 
         def path(wildcards: Wildcards) -> str:
-            if "stage" in wildcards.keys():  # noqa: SIM118 - Snakemake's wildcards are a list
-                stage = self.stage(function, wildcards)
-                file = Path(stage.folder, SETTINGS)
-                return str(file) if file.exists() else scratch_file(stage.text())
-            key = self.settings_path(function, wildcards), self.is_dry
-            if key not in self._settings_files:
-                self._settings_files[key] = self._current(key[0], self.stage(function, wildcards))
-            return self._settings_files[key]
+            file_of = self._in_folder if wildcards.get("stage") else self._as_input
+            return file_of(self.stage(function, wildcards))
 
         path.function = function  # type: ignore[attr-defined]
         return path
 
     def command_of(self, function: PlanFunction) -> Callable[[Wildcards], str]:
-        return lambda wildcards: self.stage(function, wildcards).version.split()[0]
+        return lambda wildcards: self.stage(function, wildcards).command
 
     def files(self, pattern: str, function: PlanFunction | None = None) -> Callable[..., Any]:
         """The files of a pattern whose placeholders are wildcards or the stage's `made_from`.
@@ -186,31 +177,34 @@ class Rules:
                     self._plan.stages.save(address)
                 return self._plan.stages[address]
         assert function
-        path = self.settings_path(function, wildcards)
-        if path not in self._stages and not self._workflow.is_main_process:
-            self._stages[path] = Stage.read(path)
-        if path not in self._stages:
-            stage = self._stages[path] = self._call(function, wildcards)
-            stage.version = results_version(stage.command or function.__name__)
-        return self._stages[path]
+        return self._without_address(function, *_arguments(function, wildcards))
 
-    def _call(self, function: PlanFunction, wildcards: Wildcards) -> Any:  # noqa: ANN401
-        values = [(int if key == "seed" else str)(wildcards[key]) for key in _parameters(function)]
-        with stopping():
-            return function(self._plan, *values)
-
-    @staticmethod
-    def settings_path(function: PlanFunction, wildcards: Wildcards) -> Path:
-        """Each file has a folder: Snakemake would miss a new file in one that it has listed."""
-        names = [function.__name__, *(wildcards[name] for name in _parameters(function))]
-        return SETTINGS_FOLDER.joinpath(*names, SETTINGS)
+    @cache
+    def _without_address(self, function: PlanFunction, *arguments: str | int) -> Stage:
+        # Each file has a folder: Snakemake would miss a new file in one that it has listed.
+        folder = SETTINGS_FOLDER.joinpath(function.__name__, *map(str, arguments))
+        if not self._workflow.is_main_process:
+            return Stage.read(folder / SETTINGS)
+        stage: Stage = self._call(function, *arguments)
+        stage.name_command(function.__name__)
+        stage.folder = str(folder)
+        return stage
 
     @stopping()
-    def _current(self, path: Path, stage: Stage) -> str:
+    def _call(self, function: PlanFunction, *arguments: str | int) -> Any:  # noqa: ANN401
+        return function(self._plan, *arguments)
+
+    @cache
+    def _in_folder(self, stage: Stage) -> str:
+        return str(stage.path) if stage.path.exists() else scratch_file(stage.text())
+
+    @cache
+    @stopping()
+    def _as_input(self, stage: Stage) -> str:
         """Bring a settings file up to date. Its time changes only if its results would."""
         if not self._workflow.is_main_process:
-            return str(path)
-        text, is_same = stage.text(), is_stored(path, stage)
+            return str(stage.path)
+        path, text, is_same = stage.path, stage.text(), stage.is_stored()
         is_frozen = self._plan.stages.is_frozen and path.exists()
         if self.is_dry and not is_same and not is_frozen:
             return new_input(text)
@@ -233,10 +227,8 @@ class Rules:
 
     def forget_jobs(self) -> None:
         """Plan again from now on, since files have appeared or comparisons are waited for."""
-        for cached in (self._stages, self._settings_files):
-            cached.clear()
-        Rules.job_of.cache_clear()
-        Rules.job.cache_clear()
+        for method in (self._without_address, self._in_folder, self.job_of, self.job):
+            method.cache_clear()
 
     def jobs_behind(self, files: Iterable[str]) -> list[Job]:
         """All jobs that some files come from, finished or not, mostly the first ones first."""
@@ -258,14 +250,11 @@ class Rules:
         job = self.job_of(pattern.format(ANY_ADDRESS))
         if job is not None and job.function is None:
             # An index shares the stage of its shards.
-            job = self.job_of(
-                pattern.format(ANY_ADDRESS).rpartition("/")[0] + "/shard-0000-of-0001.h5"
-            )
+            job = self.job_of(str(Path(job.outputs[0]).with_name("shard-0000-of-0001.h5")))
         if job is None or job.function is None:
             return ""
-        return pattern.format(
-            self._call(job.function, job.wildcards | {"preset": name, "target": name})
-        )
+        address = self.computed(job.function)(job.wildcards | {"preset": name, "target": name})
+        return pattern.format(address)
 
     def asked(self) -> set[str]:
         """The files that the command line names."""
@@ -279,13 +268,11 @@ class Rules:
         return path
 
 
+def _arguments(function: PlanFunction, wildcards: Wildcards) -> list[str | int]:
+    """The wildcards that a function's parameters after the plan are named after."""
+    return [(int if name == "seed" else str)(wildcards[name]) for name in _parameters(function)]
+
+
 @cache
 def _parameters(function: PlanFunction) -> list[str]:
     return [*inspect.signature(function).parameters][1:]
-
-
-def is_stored(path: Path, stage: Stage) -> bool:
-    """Whether a settings file describes the same results as a stage."""
-    with suppress(OSError, ValueError, KeyError):
-        return Stage.read(path).digest() == stage.digest()
-    return False

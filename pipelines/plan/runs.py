@@ -1,5 +1,6 @@
 """The runs behind tables and pages: one for each row, split and seed of a target."""
 
+import itertools
 from collections.abc import Iterable, Sequence
 from functools import cache
 
@@ -147,12 +148,11 @@ def compared(plan: Plan, target: str) -> list[Section]:
         raise ConfigError(f"targets.{target}.compare: none of its methods can be measured: {why}")
     check_videos(plan, target, runs(plan, target, methods), "train", "test")
     rows: list[Section] = [{"method": method, "validation": []} for method in methods]
-    for role in validated_roles(plan, target):
-        for row in rows:
-            # A supervised network has seen the labels of the clips that would be held out.
-            is_source = plan.dataset(target) in plan.datasets.in_target(target)
-            if role == "test" or row["method"] != "supervised" or not is_source:
-                row[role] = [run.predictions for run in runs(plan, target, [row["method"]], role)]
+    is_source = plan.dataset(target) in plan.datasets.in_target(target)
+    for role, row in itertools.product(validated_roles(plan, target), rows):
+        # A supervised network has seen the labels of the clips that would be held out.
+        if role == "test" or row["method"] != "supervised" or not is_source:
+            row[role] = [run.predictions for run in runs(plan, target, [row["method"]], role)]
     return rows
 
 
@@ -173,10 +173,7 @@ def quick_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
     if plan.settings.targets[target]["final_labels"] == "all":
         planned += [final_run(plan, target, method) for method in methods]
     datasets = {plan.dataset(target), *plan.datasets.in_target(target)}
-    if (
-        not planned
-        or len(planned) * sum(map(plan.datasets.num_described, datasets)) > MOST_IN_ONE_JOB
-    ):
+    if planned and len(planned) * sum(map(plan.datasets.num_described, datasets)) > MOST_IN_ONE_JOB:
         return {}
     return {ADDRESS.findall(run.predictions)[0]: run for run in planned}
 

@@ -54,7 +54,7 @@ class SnakemakeRun:
             return
         sys.excepthook = hide_interrupt
         # A large plan keeps millions of objects, and searching them for garbage finds little.
-        gc.disable()
+        gc.set_threshold(5_000_000)
         # This is the only part of Snakemake that is wrapped. It has no hook before it plans, none
         # for a dry run and none for a run with nothing to do. Without the wrapper users would need
         # --unlock after a kill, and would lose the quiet terminal, help with misspelt targets, the
@@ -77,10 +77,8 @@ class SnakemakeRun:
     def execute(self, *args: Any, **kwargs: Any) -> None:  # noqa: ANN401 - Snakemake's
         """Run, one at a time in a folder, with a quiet terminal and the results at the end."""
         workflow, plan = self._workflow, self._plan
-        execute, output = (
-            functools.partial(self._execute, *args, **kwargs),
-            workflow.output_settings,
-        )
+        execute = functools.partial(self._execute, *args, **kwargs)
+        output = workflow.output_settings
         plan.stages.is_frozen = RerunTrigger.PARAMS not in workflow.dag_settings.rerun_triggers
         plan.rules.is_dry = plan.datasets.is_planned_only = output.dryrun
         has_lock = workflow.execution_settings.lock and not output.dryrun
@@ -137,7 +135,7 @@ class SnakemakeRun:
     def begin(self) -> None:
         """Call this when jobs begin, after Snakemake has set its own signal handlers."""
         gc.freeze()
-        gc.enable()
+        gc.set_threshold(10_000)
         # Files of earlier versions name their inputs by documented paths, which jobs may follow.
         self._link()
         waiting = [*self._workflow.dag.needrun_jobs()]
@@ -156,7 +154,7 @@ class SnakemakeRun:
         # Snakemake would let running jobs finish, and a training takes days.
         signal.signal(signal.SIGINT, self._end_quietly)
         signal.signal(signal.SIGTERM, self._end_quietly)
-        if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # as nohup sets it
+        if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # nohup ignores it.
             signal.signal(signal.SIGHUP, self._end_quietly)
 
     def tell_failed_jobs(self) -> None:

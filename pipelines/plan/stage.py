@@ -10,9 +10,10 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec
+from typing import TYPE_CHECKING, Any, TypeVarTuple
 
 from pipelines.io.atomic import digest_of, write_text
 from pipelines.io.errors import ConfigError
@@ -23,7 +24,7 @@ from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 if TYPE_CHECKING:
     from pipelines.plan.plan import Plan
 
-P = ParamSpec("P")
+Names = TypeVarTuple("Names")
 
 ADDRESS = re.compile(r"(?<![0-9a-f])[0-9a-f]{12}(?![0-9a-f])")
 SETTINGS = "settings.json"
@@ -57,21 +58,29 @@ class Stage:
 
     `made_from` fills the placeholders of the rule's input patterns with addresses, names or paths.
     Its entry `content` is a digest of what no pattern shows, such as a user's own weights.
+    `command` is given where it is not named like the function that describes the stage.
     """
 
-    command = ""  # is set where the command is not named like the rule
     version = folder = ""
 
-    def __init__(self, settings: Section, **made_from: Any) -> None:  # noqa: ANN401 - JSON
-        self.settings, self.made_from = settings, made_from
+    def __init__(self, settings: Section, command: str = "", **made_from: Any) -> None:  # noqa: ANN401
+        self.settings, self.command, self.made_from = settings, command, made_from
 
     @classmethod
     def read(cls, path: Path) -> "Stage":
         stored = json.loads(path.read_bytes())
-        stage = cls(stored["settings"], **stored["made_from"])
+        stage = cls(stored["settings"], stored["version"].split()[0], **stored["made_from"])
         stage.version, stage.folder = stored["version"], str(path.parent)
-        stage.command = stage.version.split()[0]
         return stage
+
+    @property
+    def path(self) -> Path:
+        return Path(self.folder, SETTINGS)
+
+    def name_command(self, rule: str) -> None:
+        """Fill in the command and the version of its results."""
+        self.command = self.command or rule
+        self.version = results_version(self.command)
 
     def _described(self) -> Section:
         return {"version": self.version, "made_from": self.made_from, "settings": self.settings}
@@ -82,6 +91,12 @@ class Stage:
 
     def digest(self) -> str:
         return digest_of(comparable(self._described()).encode())
+
+    def is_stored(self) -> bool:
+        """Whether its settings file describes the same results."""
+        with suppress(OSError, ValueError, KeyError):
+            return Stage.read(self.path).digest() == self.digest()
+        return False
 
 
 def comparable(value: object) -> str:
@@ -109,7 +124,7 @@ class Stages(dict[str, Stage]):
             self.last = json.loads(LAST_ADDRESSES.read_bytes())
         # These are the presets or targets that lead to an address.
         self.names: defaultdict[str, set[str]] = defaultdict(set)
-        self.is_frozen = False  # keeps the last addresses, whatever the settings say now
+        self.is_frozen = False  # A frozen run keeps the last addresses, whatever the settings say.
         self._saved: set[str] = set()
 
     def __missing__(self, address: str) -> Stage:
@@ -132,10 +147,8 @@ class Stages(dict[str, Stage]):
 
     def save(self, address: str) -> None:
         """Write the settings files of a stage and of those before it."""
-        if address in self._saved:
-            return
-        for unsaved in self.with_earlier([address]) - self._saved:
-            write_if_changed(Path(self[unsaved].folder, SETTINGS), self[unsaved].text())
+        for unsaved in self.with_earlier({address} - self._saved) - self._saved:
+            write_if_changed(self[unsaved].path, self[unsaved].text())
             self._saved.add(unsaved)
 
     def remember(self) -> None:
@@ -146,29 +159,27 @@ class Stages(dict[str, Stage]):
 
 def addressed(
     folder: str,
-) -> Callable[[Callable[Concatenate["Plan", P], Stage]], Callable[Concatenate["Plan", P], str]]:
+) -> Callable[[Callable[["Plan", *Names], Stage]], Callable[["Plan", *Names], str]]:
     """Let a function that describes a stage return the stage's address below `folder`.
 
     The function is named like its command. Its argument after the plan is a preset or a target.
     """
     FOLDERS.add(folder)
 
-    def decorate(
-        describe: Callable[Concatenate["Plan", P], Stage],
-    ) -> Callable[Concatenate["Plan", P], str]:
+    def decorate(describe: Callable[["Plan", *Names], Stage]) -> Callable[["Plan", *Names], str]:
         @wraps(describe)
-        def address(plan: "Plan", /, *args: P.args, **kwargs: P.kwargs) -> str:
-            stages, call = plan.stages, " ".join(map(str, [describe.__name__, *args]))
+        def address(plan: "Plan", *names: *Names) -> str:
+            stages, call = plan.stages, " ".join(map(str, [describe.__name__, *names]))
             if call not in stages.planned:
-                stage = describe(plan, *args, **kwargs)
-                stage.version = results_version(stage.command or describe.__name__)
+                stage = describe(plan, *names)
+                stage.name_command(describe.__name__)
                 digest = stage.digest()[:12]
                 stage.folder = f"{folder}/{digest}"
                 if stages.is_frozen and Path(folder, stages.last.get(call, "?")).is_dir():
                     digest = stages.last[call]
                     stage = stages[digest]
                 stages[digest], stages.planned[call] = stage, digest
-                stages.names[digest].add(str(args[0]))
+                stages.names[digest].add(call.split()[1])
             return stages.planned[call]
 
         return address

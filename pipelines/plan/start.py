@@ -1,5 +1,6 @@
 """Runs a module such as Snakemake. Ctrl-C shows no traceback, even during its imports."""
 
+import gc
 import os
 import runpy
 import sys
@@ -22,7 +23,9 @@ def hide_interrupt(
 
 if __name__ == "__main__":
     exit_quickly()
+    # Imports make many objects and little garbage.
+    gc.set_threshold(100_000)
     sys.excepthook = hide_interrupt
-    # As `python -m` does with the arguments that follow.
+    # The module sees its arguments as `python -m` would pass them.
     del sys.argv[0]
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -14,6 +14,7 @@ from pipelines.io.errors import ConfigError, PipelineError, check_one_of
 from pipelines.models import encoder_files
 from pipelines.plan.classifiers import features_folder
 from pipelines.plan.cost import grouped
+from pipelines.plan.datasets import blaming
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs, unavailable
 from pipelines.plan.stage import Stage
@@ -77,7 +78,7 @@ def _headline_config(plan: Plan, target: str, table: str) -> Section:
         "backbone": preset["backbones"]["appearance"],
         "num_frames": preset["evaluation"]["clips"]["num_frames"],
         "resolution": preset["evaluation"]["clips"]["crop_px"],
-        "is_smoke": is_smoke(plan, target),
+        "is_smoke": plan.is_based_on(target, "smoke"),
         "methods": methods,
         "unavailable": {method: unavailable(plan, target, method) for method in methods},
         "runs": [asdict(run) for run in runs(plan, target, methods)],
@@ -98,24 +99,21 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         row["runs"] = [*map(asdict, row["runs"])]
         if row["unavailable"]:
             plan.missing_rows.setdefault(f"{name}: {row['unavailable']}", []).append(row["name"])
-    settings = {"title": about.title, "target": target, "is_smoke": is_smoke(plan, target)}
-    return Stage(
-        settings | {"rows": rows, "others": about.others(plan.dataset(target))},
-        tested=target,
-        runs=declared(plan, target, paths),
-    )
+    settings: Section = {"title": about.title, "target": target, "rows": rows}
+    settings["is_smoke"] = plan.is_based_on(target, "smoke")
+    settings["others"] = about.others(plan.dataset(target))
+    return Stage(settings, tested=target, runs=declared(plan, target, paths))
 
 
 def _row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Section:
-    try:
+    with blaming(f"{table}, row {row.name}"):
         reason = encoder_files.used_frozen_alone(_encoder(plan, target)) if row.on_encoder else ""
         variants = (target,) if reason else _row_targets(plan, target, table, row)
-    except PipelineError as error:
-        raise ConfigError(f"{table}, row {row.name}: {error}") from error
     values = plan.settings.targets[variants[0]]
     preset = plan.settings.presets[values["preset"]]
     dataset, role = values["dataset"], _role(row)
     reason = reason or row.unavailable or _row_unavailable(plan, variants[0], row)
+    network = "motion" if row.method == "motion_teacher" else "appearance"
     splits = plan.splits(variants[0])[: 1 if definition(plan, table).splits == "first" else None]
     planned = [
         replace(run, draw=draw)
@@ -129,9 +127,7 @@ def _row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Sect
     return {
         "name": row.name,
         "method": row.method,
-        "backbone": preset["backbones"][
-            "motion" if row.method == "motion_teacher" else "appearance"
-        ],
+        "backbone": preset["backbones"][network],
         "num_frames": clips["num_frames"],
         "resolution": clips["crop_px"],
         "source": "+".join(values["source"]) if is_learnt else "",
@@ -259,11 +255,6 @@ def build_summary(plan: Plan, target: str) -> Stage:
     )
 
 
-def is_smoke(plan: Plan, target: str) -> bool:
-    """Whether a target's numbers mean nothing."""
-    return "smoke" in (plan.preset(target), *plan.settings.bases_of(plan.preset(target)))
-
-
 def build_sweep(plan: Plan, sweep: str) -> Stage:
     if sweep not in plan.settings.trials:
         choices = ", ".join(plan.settings.trials) or "none defined"
@@ -304,7 +295,7 @@ def _tables_of_papers(plan: Plan, target: str) -> dict[str, list[str]]:
 
     A table about another dataset belongs to that dataset's target, if its videos are there.
     """
-    if "paper" not in (plan.preset(target), *plan.settings.bases_of(plan.preset(target))):
+    if not plan.is_based_on(target, "paper"):
         return {}
     papers: dict[str, list[str]] = {"MotionFit": [f"{target}_table5"]}
     for table in plan.tables:

@@ -335,7 +335,7 @@ class Terminal(logging.Handler):
         return Group(lines, Text(", ".join(whole), style="bold"))
 
     def _time_left(self, jobs: Iterable[tuple[RunningJob, Logged | None]]) -> str:
-        """A range, a lower bound if some work is unknown, or "" if nothing can be details."""
+        """A range, a lower bound if some work is unknown, or "" if nothing can be said."""
         planned = self.planned_seconds()
         if not planned or self._failed:  # Jobs that need a failed one will not run.
             return ""

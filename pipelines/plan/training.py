@@ -37,16 +37,11 @@ def teacher_model(plan: Plan, preset: str, teacher: str) -> str:
 @addressed("results/clustering/features")
 def extract_features(plan: Plan, preset: str, teacher: str) -> Stage:
     _, modality, _ = parse_teacher(teacher)
-    is_flow = modality == "flow"
-    store = (
-        f"motion/flow/{extract_flow(plan, preset)}"
-        if is_flow
-        else f"frames/{decode_frames(plan, preset)}"
-    )
+    store = (extract_flow if modality == "flow" else decode_frames)(plan, preset)
     return Stage(
         plan.sections(preset, "clips", "clustering.features") | {"modality": modality},
         network=train_teacher(plan, preset, *parse_teacher(teacher)),
-        frames_or_flow=store,
+        frames_or_flow=plan.stages[store].folder.removeprefix("results/"),
     )
 
 

@@ -9,9 +9,9 @@ from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import features_folder, is_legacy_motion, without_looks
 from pipelines.plan.events import has_recordings
 from pipelines.plan.plan import Plan
-from pipelines.plan.runs import compared, declared, learned, quick_runs
+from pipelines.plan.runs import compared, learned, quick_runs
 from pipelines.plan.stage import Stage
-from pipelines.plan.tables import compare_methods, is_smoke
+from pipelines.plan.tables import compare_methods
 from pipelines.plan.video import decode_frames
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.methods import FEATURE_ROWS, LOOKS_ROWS
@@ -26,12 +26,12 @@ def build_page(plan: Plan, target: str) -> Stage:
         root, tested = plan.root(plan.dataset(target)), f"results/events/{target}/tested.parquet"
         # Whoever asks for the page wants the model, too.
         files = [tested, f"results/{target}_model/config.json"]
-        stage = Stage({"tested": tested, "target": target, "root": root}, files=files, content=root)
-        stage.command = "build_recording_page"
-        return stage
+        settings = {"tested": tested, "target": target, "root": root}
+        return Stage(settings, command="build_recording_page", files=files, content=root)
     preset, methods = plan.preset(target), compared(plan, target)
     asked = plan.settings.targets[target]["compare"] or plan.setting(preset, "compare")
-    wants_looks = {*LOOKS_ROWS} & {*asked} and plan.setting(preset, "looks")
+    has_encoder = plan.setting(preset, "looks")
+    wants_looks = {*LOOKS_ROWS} & {*asked} and has_encoder and not is_legacy_motion(plan)
     overlap = f"results/data/overlap/{target}.parquet"
     if quick_runs(plan, target):
         overlap = learned(plan, target, "overlap.parquet")
@@ -40,14 +40,12 @@ def build_page(plan: Plan, target: str) -> Stage:
         "comparison": f"results/{target}.csv",
         "overlap": overlap,
         "methods": methods,
-        "is_smoke": is_smoke(plan, target),
+        "is_smoke": plan.is_based_on(target, "smoke"),
         "is_drawn": plan.datasets.adapter(plan.dataset(target)).is_generated,
         "larger_preset": "gpu" if preset == "cpu" and "gpu" in plan.settings.presets else "",
-        "without_looks": "",
+        "without_looks": without_looks(plan, preset) if wants_looks else "",
     }
-    if wants_looks and not is_legacy_motion(plan):
-        stage.settings["without_looks"] = without_looks(plan, preset)
-    predictions = declared(plan, target, compare_methods(plan, target).made_from["predictions"])
+    predictions = compare_methods(plan, target).made_from["predictions"]
     stage.made_from["files"] += [f"results/{target}.csv", overlap, *predictions]
     return stage
 

@@ -19,9 +19,8 @@ from pipelines.settings.motion import FLOW_NETWORKS
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size
 
-# What jobs cost: their work, counted in the videos of manifests, at speeds that were measured.
+# A job's cost is its work, counted in the videos of manifests, at speeds that were measured.
 #
-# Conventions
 # - A megapixel (MP) is 10^6 px of one frame: of the source in decoding, of a stored frame in frames
 #   and flow, of the crop in everything that networks see.
 # - Every video of a split is counted, held-out ones too: they are scored as the others are trained.
@@ -33,8 +32,8 @@ from pipelines.settings.values import Config, Size, short_side_size
 #   networks and devices, never guessed.
 
 MEASURED = Path(__file__).with_name("measured_throughputs.csv")
-# (work, variant, device): network or method, "" where there is one alone; device "cpu" (one core),
-# "gpu" (one) or "disk". Units an hour, or bytes a unit.
+# A key is (work, variant, device). The variant is a network or method, or "" if there is only one.
+# The device is "cpu" (one core), "gpu" or "disk". Values are units an hour, or bytes a unit.
 Measured = Mapping[tuple[str, str, str], float]
 Manifests = Mapping[str, Sequence[ProbedVideo]]
 
@@ -63,9 +62,9 @@ class PlanRow(NamedTuple):
 
 COLUMNS = PlanRow._fields
 SUMS = ["cpu_hours", "gpu_hours", "disk_gb", "loading_hours"]
-# Of a film, annotated.
+# AVA annotates this many seconds of each film.
 AVA_SECONDS = 897
-# Whose speed on a GPU was measured: others are as much slower as they have more operations.
+# This network's speed on a GPU was measured; that of others follows from their operations.
 KNOWN_ON_GPU = "r2plus1d-18"
 # Going through the distances of K-means takes as long as so many columns of features.
 PAIR_COLUMNS = 200
@@ -88,7 +87,7 @@ class TypicalVideo(NamedTuple):
         return f"{length} of {self.width} x {self.height} px"
 
 
-# By adapter. Kinetics has the size to which it is usually converted.
+# The keys are adapters. Kinetics has the size to which it is usually converted.
 TYPICAL_VIDEOS = {
     "ucf101": TypicalVideo(180, 25.0, 240, 320),
     "hmdb51": TypicalVideo(95, 30.0, 240, 320),
@@ -99,7 +98,7 @@ TYPICAL_VIDEOS = {
     "demo": TypicalVideo(50, 25.0, 120, 160),
     "ava_demo": TypicalVideo(72, 12.0, 80, 128),
 }
-# For the user's own folders, and for Kinetics' validation part, which is read as one.
+# This serves the user's own folders, and Kinetics' validation part, which is read as one.
 OTHER_VIDEO = TYPICAL_VIDEOS["kinetics"]
 AnyVideo = ProbedVideo | TypicalVideo
 
@@ -134,21 +133,21 @@ class Videos(Config):
 class Volume(NamedTuple):
     """An amount of work, and what it leaves on disk."""
 
-    amount: float  # of `unit`
+    amount: float
     unit: str
-    speeds: tuple[tuple[str, str], ...]  # (work, variant) of every measured speed that counts
+    speeds: tuple[tuple[str, str], ...]  # These (work, variant) name its measured speeds.
     artifact: str
-    size: tuple[str, str] | None  # (work, variant) of its measured size; None where it is small
+    size: tuple[str, str] | None  # This names its measured size, unless it is small.
     num_kept: float
-    is_on_gpu: bool = True  # whether a GPU can do it
-    loaded_mp: tuple[tuple[str, float], ...] = ()  # (store, MP that loaders read from it)
+    is_on_gpu: bool = True  # A GPU can do it.
+    loaded_mp: tuple[tuple[str, float], ...] = ()  # Loaders read so many MP from each store.
 
 
 class Loading(Config):
     """What loaders read of a video each time that a network sees it."""
 
-    store: str  # "frames", "flow" or "motion maps"
-    size: Size  # as stored
+    store: str  # It is "frames", "flow" or "motion maps".
+    size: Size  # Frames are stored at this size.
     num_frames: int
 
     def megapixels(self, videos: Sequence[AnyVideo], num_visits: int) -> tuple[str, float]:
@@ -347,10 +346,10 @@ class Jobs(Config):
 
     rule: str
     num_jobs: int
-    work: Work | None = None  # what they do; None is not estimated
+    work: Work | None = None  # Without it the jobs are not estimated.
     videos: tuple[Videos, ...] = ()
-    repeats: int = 1  # how often all of the videos are gone through; jobs of shards do it together
-    rows: tuple[str, ...] = ()  # rows of the table that need them
+    repeats: int = 1  # Together the jobs go through all of the videos this often.
+    rows: tuple[str, ...] = ()  # These rows of the table need them.
 
 
 @cache
@@ -420,10 +419,10 @@ class Total(NamedTuple):
     """The sums of an estimate when a GPU does what it can, and cores do the rest."""
 
     gpu_hours: float
-    cpu_hours: float  # without loading
+    cpu_hours: float  # They leave out loading.
     loading_hours: float
     disk_gb: float
-    unmeasured: tuple[str, ...]  # rules whose speed is not known on any device
+    unmeasured: tuple[str, ...]  # The speed of these rules is not known on any device.
 
     @classmethod
     def of(cls, table: pd.DataFrame) -> "Total":
@@ -580,7 +579,7 @@ class Paper(Config):
 
 
 class BuildPlan(Arguments, kw_only=True):
-    manifests: Files  # by name of their dataset
+    manifests: Files  # They are sorted by the names of their datasets.
     jobs: tuple[Jobs, ...]
     papers: tuple[Paper, ...] = ()
     out: Output

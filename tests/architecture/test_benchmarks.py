@@ -21,12 +21,12 @@ def test_ratio_is_the_median_of_neighbours_after_the_warm_up():
 
 @pytest.mark.parametrize("stage", STAGES)
 def test_every_stage_can_be_imported_and_compared(stage, monkeypatch):
-    name, known = f"tests.benchmarks.bench_{stage}", len(BENCHMARKS)
+    name, num_before = f"tests.benchmarks.bench_{stage}", len(BENCHMARKS)
     # Whoever collects doctests has imported it before.
     monkeypatch.delitem(sys.modules, name, raising=False)
     importlib.import_module(name)
 
-    assert any(benchmark.peer for benchmark in BENCHMARKS[known:])
+    assert any(benchmark.peer for benchmark in BENCHMARKS[num_before:])
 
 
 def test_the_page_gets_new_tables_and_what_falls_short_stands_first():
@@ -42,10 +42,10 @@ def test_the_page_gets_new_tables_and_what_falls_short_stands_first():
         "# Speed\n\n## One GPU\n\nkept\n\n## Two cores, no GPU\n\nold\n\n## Encoders\n\nkept too\n"
     )
 
-    found = with_results(page, rows)
+    written = with_results(page, rows)
 
-    assert found.index("clips: slow") < found.index("clips: plain")
-    assert "old" not in found
-    assert found.startswith("# Speed\n\n## One GPU\n\nkept\n\n## Two cores, no GPU\n\na machine")
-    assert found.endswith("## Encoders\n\nkept too\n")
-    assert with_results(found, rows) == found
+    assert written.index("clips: slow") < written.index("clips: plain")
+    assert "old" not in written
+    assert written.startswith("# Speed\n\n## One GPU\n\nkept\n\n## Two cores, no GPU\n\na machine")
+    assert written.endswith("## Encoders\n\nkept too\n")
+    assert with_results(written, rows) == written

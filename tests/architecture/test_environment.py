@@ -29,6 +29,6 @@ def test_everything_pinned_is_installed_as_pinned():
     # In a clean clone make setup installs the pins and nothing else, so what they lack shows.
     requirements = [Requirement(line) for line in PINS.read_text().splitlines() if line]
     wanted = [r for r in requirements if r.marker is None or r.marker.evaluate()]
-    found = {r.name: importlib.metadata.version(r.name).split("+")[0] for r in wanted}
+    installed = {r.name: importlib.metadata.version(r.name).split("+")[0] for r in wanted}
 
-    assert [name for name, version in found.items() if version not in pinned(name)] == []
+    assert [name for name, version in installed.items() if version not in pinned(name)] == []

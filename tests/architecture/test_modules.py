@@ -10,7 +10,7 @@ PACKAGE = ROOT / "pipelines"
 # The manifest is the one table that every stage reads; it declares its schema where the records
 # are, so it is a store in all but name.
 STORES = {"pipelines.data.manifest"}
-# Subcommands of `motion`.
+# These modules hold the subcommands of `motion`.
 COMMAND_LINES = {
     "pipelines.inference.command_line",
     "pipelines.inference.own_clips",
@@ -42,14 +42,14 @@ def commands() -> frozenset[str]:
 
 def imported(tree: ast.Module) -> set[str]:
     """Dotted names of what a module imports, members included."""
-    found: set[str] = set()
+    names: set[str] = set()
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
-            found |= {alias.name for alias in node.names}
+            names |= {alias.name for alias in node.names}
         elif isinstance(node, ast.ImportFrom):
             base = "." * node.level + (node.module or "")
-            found |= {base} | {f"{base}.{alias.name}" for alias in node.names}
-    return found
+            names |= {base} | {f"{base}.{alias.name}" for alias in node.names}
+    return names
 
 
 def calls(tree: ast.Module) -> list[str]:
@@ -100,7 +100,7 @@ def test_no_path_of_one_machine():
     mark = re.compile(r"""["'\s=](/home|/root|/Users|/work|/scratch)/""")
     folders = ("pipelines", "rules", "workflow", "tests", "envs", ".ci")
     files = [p for f in folders for p in (ROOT / f).rglob("*") if p.is_file()]
-    # What Python and the digests of code have left there.
+    # Compiled modules name the paths of their sources.
     files = [path for path in files if "__pycache__" not in path.parts]
     files += [ROOT / name for name in ("Makefile", "pyproject.toml", "config.yaml")]
     text = {path: path.read_text() for path in files if path.suffix != ".png"}

@@ -222,8 +222,8 @@ def kill_jobs(nodes: Collection[str]) -> None:
     for process in psutil.process_iter():
         with suppress(psutil.Error):
             if process.environ().get("SLURMD_NODENAME") in nodes:
-                for own in (process, *filter(is_step_daemon, process.parents())):
-                    own.kill()
+                for part_of_job in (process, *filter(is_step_daemon, process.parents())):
+                    part_of_job.kill()
 
 
 def is_step_daemon(process: psutil.Process) -> bool:
@@ -233,9 +233,9 @@ def is_step_daemon(process: psutil.Process) -> bool:
 def free_ports(count: int) -> list[int]:
     """Ports of loopback that nobody listens on now."""
     sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [int(each.getsockname()[1]) for each in sockets]
-    for each in sockets:
-        each.close()
+    ports = [int(listener.getsockname()[1]) for listener in sockets]
+    for listener in sockets:
+        listener.close()
     return ports
 
 

@@ -80,7 +80,7 @@ def in_preset(path, value):
         ),
         pytest.param(in_preset("clustering.kmeans.num_clusters", 3), CLUSTERED, id="clusters"),
         pytest.param(
-            # random has a rate of its repeated.
+            # The row random has a rate of its own.
             in_preset("evaluation.finetuning.optimizer.learning_rate", 0.00123),
             {"finetune": 4, "test_model": 4, "build_table5": 1},
             id="fine-tuning rate",
@@ -146,7 +146,7 @@ def test_a_documented_path_follows_the_settings(mine, tmp_path):
 
 
 def test_clips_that_need_larger_frames_are_cut_from_frames_of_their_own(smoke):
-    # Crops larger than all other stored frames.
+    # The crops are larger than all other stored frames.
     larger = {"frame_size": [64, 80], "crop_px": 56, "num_frames": 8}
     preset = {
         "training": {"self_training": {"clips": larger}},
@@ -165,7 +165,7 @@ def test_clips_that_need_larger_frames_are_cut_from_frames_of_their_own(smoke):
         "results/smoke_table5.csv", "results/smoke_leaderboard.csv", overlay=overlay
     )
 
-    # One decoding for all of them; the teacher and its pseudo-labels stay.
+    # One decoding serves all of them; the teacher and its pseudo-labels stay.
     assert (counts["decode_frames"], counts["index_frames"]) == (2, 1)
     assert (counts["self_train"], counts["pretrain"], counts["finetune"]) == (1, 2, 4)
     assert not {"extract_flow", "train_teacher", "assign_pseudolabels"} & counts.keys()

@@ -20,7 +20,7 @@ from tests.workflow.workspace import Workspace, environment
 
 TABLE = "results/smoke_table5.csv"
 ROWS = "results/evaluation/smoke"
-# Takes long enough to be stopped.
+# Its job takes long enough to be stopped.
 DEMO = "results/data/demo/annotations.csv"
 LOG = "logs/evaluation/finetune/*-random-split1-seed0.log"
 WAIT_SECONDS = 900
@@ -131,8 +131,8 @@ def locks_of(work):
 
 def times_of(work):
     """Modification time of every artifact but the table's."""
-    found = (path for path in work.folder.glob("results/[!.]*/**/*") if path.is_file())
-    return {str(path.relative_to(work.folder)): path.stat().st_mtime_ns for path in found}
+    files = (path for path in work.folder.glob("results/[!.]*/**/*") if path.is_file())
+    return {str(path.relative_to(work.folder)): path.stat().st_mtime_ns for path in files}
 
 
 def test_a_live_run_is_neither_unlocked_nor_joined(killed):
@@ -158,18 +158,18 @@ def test_a_run_that_is_stopped_ends_its_jobs_and_says_so(workspace, sent):
     try:
         assert any(" begin " in line for line in process.stdout)
         if sent == signal.SIGINT:
-            # As a terminal does.
+            # A terminal sends it to the whole group.
             os.killpg(process.pid, sent)
         else:
             process.send_signal(sent)
-        told, _ = process.communicate(timeout=WAIT_SECONDS)
+        printed, _ = process.communicate(timeout=WAIT_SECONDS)
     finally:
         has_ended = ended(process.pid)
     assert has_ended
     assert process.returncode == 130
-    # Two, and once more the line that the signal met while it was printed.
-    assert len(told.splitlines()) <= 3, told
-    assert "Traceback" not in told
+    # There are two lines, and a line that the signal met while it was printed may come again.
+    assert len(printed.splitlines()) <= 3, printed
+    assert "Traceback" not in printed
 
 
 def test_no_job_outlives_the_run_that_started_it(killed):
@@ -211,9 +211,11 @@ def test_weights_and_predictions_are_bit_identical(killed, smoke, method):
         pd.testing.assert_frame_equal(
             pd.read_parquet(again / name), pd.read_parquet(before / name), check_exact=True
         )
-    found, wanted = (torch.load(path / "model.pt", weights_only=True) for path in (again, before))
-    assert found["state"].keys() == wanted["state"].keys()
-    assert all(torch.equal(found["state"][name], wanted["state"][name]) for name in wanted["state"])
+    resumed, wanted = (torch.load(path / "model.pt", weights_only=True) for path in (again, before))
+    assert resumed["state"].keys() == wanted["state"].keys()
+    assert all(
+        torch.equal(resumed["state"][name], wanted["state"][name]) for name in wanted["state"]
+    )
 
 
 def test_a_job_that_failed_is_not_forgotten(smoke, tmp_path):

@@ -40,7 +40,7 @@ def test_kinetics_is_decoded_once_in_each_size_for_all_tables(papers):
         if group.rule == "decode_frames" and group.videos[0].dataset == "kinetics400"
     ]
 
-    # MotionFit's two squeezed sizes, and the shorter sides of the other papers.
+    # These are MotionFit's two squeezed sizes, and the shorter sides of the other papers.
     assert sorted(decoded, key=str) == [
         ((128, 171), 1),
         ((256, 342), 1),

@@ -6,7 +6,7 @@ from pipelines.io.command import filled
 from pipelines.tables.build_plan import BuildPlan, datasets_of, estimate
 from tests.workflow.workspace import write_ucf101
 
-# Done when a plan is made.
+# These rules have run by the time a plan is made.
 MANIFESTS = ("generate_demo", "probe_videos", "build_manifest", "select_split")
 SPLITS = ["split1", "split2"]
 

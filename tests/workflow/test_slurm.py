@@ -31,10 +31,10 @@ def profile() -> Section:
 
 def test_gpu_rules_and_they_alone_go_to_the_gpu_partition():
     gpu = {name for name, body in RULES.items() if re.search(r"gpu=|on_gpus|\*\*NETWORK,", body)}
-    routed = {rule for rule, chosen in profile()["set-resources"].items()}
+    routed = set(profile()["set-resources"])
 
     assert routed == gpu != set()
-    assert {chosen["slurm_partition"] for chosen in profile()["set-resources"].values()} == {"gpu"}
+    assert {needs["slurm_partition"] for needs in profile()["set-resources"].values()} == {"gpu"}
 
 
 def test_motion_maps_ask_for_a_gpu_where_a_network_finds_their_flow(workspace):
@@ -60,17 +60,17 @@ def finished(smoke, tmp_path_factory):
     def make(folder):
         # Another session may have begun since this file was read.
         folder.mkdir()
-        found = {"obstacle": obstacle()}
-        if found["obstacle"] is None:
-            found |= run_on_cluster(smoke.copy(folder / "work"), folder)
-        (folder / "found.json").write_text(json.dumps(found))
+        outcome = {"obstacle": obstacle()}
+        if outcome["obstacle"] is None:
+            outcome |= run_on_cluster(smoke.copy(folder / "work"), folder)
+        (folder / "outcome.json").write_text(json.dumps(outcome))
 
     folder = once(tmp_path_factory, "slurm", make)
-    found = SimpleNamespace(**json.loads((folder / "found.json").read_text()))
-    if found.obstacle:
-        pytest.skip(found.obstacle)
-    found.local, found.work = smoke.folder, folder / "work"
-    return found
+    outcome = SimpleNamespace(**json.loads((folder / "outcome.json").read_text()))
+    if outcome.obstacle:
+        pytest.skip(outcome.obstacle)
+    outcome.local, outcome.work = smoke.folder, folder / "work"
+    return outcome
 
 
 def run_on_cluster(work, folder):

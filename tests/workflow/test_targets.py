@@ -67,7 +67,7 @@ def test_every_table_plans_with_the_values_of_the_papers(workspace):
 
 
 def test_a_sweep_tries_recipes_of_any_name(workspace):
-    # More trials than two digits number.
+    # The trials need three digits.
     trials = {"evaluation.methods.video_ir.schedule.length": list(range(2, 103))}
     stanza = {"target": "smoke", "overrides": {"validation.fraction": 0.5}}
     work = workspace(sweeps={"rates": stanza | {"grids": {"video_ir": trials}}})
@@ -94,7 +94,7 @@ def test_where_networks_look_is_drawn_from_the_runs_of_a_table(workspace):
     assert counts["draw_attention"] == counts["draw_pretext"] == 1
     # What is retrieved by is as pretrained: nothing is fine-tuned for it.
     assert counts["draw_retrieval"] == counts["retrieve"] == 1
-    # MoSI's network, and the flow that it is compared with.
+    # The figures need MoSI's network, and the flow that it is compared with.
     assert counts["pretrain"] == alone["pretrain"] + 1
     assert counts["extract_flow"] == 2
     # MoDist's probe is the table's; random weights have none there.

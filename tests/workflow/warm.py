@@ -28,11 +28,11 @@ CLIENT = """\
 import json, os, socket, sys
 if sys.argv[1] != "-m" or not sys.argv[2].startswith("pipelines."):
     os.execv({python!r}, [{python!r}, *sys.argv[1:]])
-told = json.dumps([sys.argv[2:], os.getcwd(), dict(os.environ)]).encode()
+request = json.dumps([sys.argv[2:], os.getcwd(), dict(os.environ)]).encode()
 with socket.socket(socket.AF_UNIX) as server:
     server.connect({address!r})
-    socket.send_fds(server, [len(told).to_bytes(8, "big")], [0, 1, 2])
-    server.sendall(told)
+    socket.send_fds(server, [len(request).to_bytes(8, "big")], [0, 1, 2])
+    server.sendall(request)
     sys.exit(int(server.recv(8) or 1))
 """
 
@@ -78,13 +78,13 @@ def serve(address: str) -> None:
 
 def _answer(client: socket.socket) -> None:
     size, streams, _, _ = socket.recv_fds(client, 8, 3)
-    told = b""
-    while len(told) < int.from_bytes(size, "big"):
-        told += client.recv(1 << 16)
+    request = b""
+    while len(request) < int.from_bytes(size, "big"):
+        request += client.recv(1 << 16)
     job = os.fork()
     if job == 0:
         client.close()
-        _run(*json.loads(told), streams)
+        _run(*json.loads(request), streams)
     _, status = os.waitpid(job, 0)
     client.sendall(str(os.waitstatus_to_exitcode(status) & 255).encode())
     os._exit(0)

@@ -88,7 +88,7 @@ class Workspace:
         answer = self.snakemake(*files, "-n", overlay=overlay)
         assert answer.returncode == 0, answer.stdout
         jobs = _JOB.findall(answer.stdout)
-        # Guards against a pattern that misses jobs.
+        # The total shows whether the pattern has missed a job.
         total = re.search(r"^total +(\d+)$", answer.stdout, re.MULTILINE)
         assert len(jobs) == (int(total[1]) if total else 0), answer.stdout
         assert jobs or "Nothing to be done" in answer.stdout, answer.stdout
@@ -117,9 +117,9 @@ class Workspace:
 def environment(code: Path) -> dict[str, str]:
     """This environment's programs and that checkout's modules first, one thread per process."""
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
-    own = {"PATH": path, "PYTHONPATH": str(code), "OMP_NUM_THREADS": "1"}
+    variables = {"PATH": path, "PYTHONPATH": str(code), "OMP_NUM_THREADS": "1"}
     # Compiled modules and known digests are kept for the next run.
-    return os.environ | own | {"PYTHONDONTWRITEBYTECODE": ""}
+    return os.environ | variables | {"PYTHONDONTWRITEBYTECODE": ""}
 
 
 def copied_code(folder: Path) -> Path:

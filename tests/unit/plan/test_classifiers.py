@@ -48,7 +48,7 @@ def first_methods(make_plan, encoder):
 
 
 def test_without_the_encoder_motion_decides_alone_and_the_page_says_so(make_plan):
-    # Downloaded before, and not to be had.
+    # The first encoder was downloaded before, and the second can't be had.
     assert first_methods(make_plan, "facebook/dinov2-small") == (
         ["motion_and_looks", "motion_histogram"],
         "",

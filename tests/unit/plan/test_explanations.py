@@ -139,10 +139,10 @@ NAMES = {"table": ["table1", "mosi_table2"], "page": ["table5", "table1"], "role
     ],
 )
 def test_who_asks_for_no_file_of_a_rule_is_told_the_choices(path, message):
-    told = explain(path, PATTERNS, NAMES, ["mine", "demo"])
+    message = explain(path, PATTERNS, NAMES, ["mine", "demo"])
 
-    assert told.startswith(f"{path}: ")
-    assert message in told
+    assert message.startswith(f"{path}: ")
+    assert message in message
 
 
 @pytest.mark.parametrize(
@@ -158,8 +158,8 @@ def test_who_asks_for_no_file_of_a_rule_is_told_the_choices(path, message):
     ],
 )
 def test_the_best_guess_comes_first_and_few_others_follow(asked, guess):
-    told = explain(asked, PATTERNS, NAMES, ["mine", "demo", "demo_3seeds"])
+    message = explain(asked, PATTERNS, NAMES, ["mine", "demo", "demo_3seeds"])
 
-    named = re.findall(r"results/\w+\.(?:csv|html)", told.removeprefix(asked))
+    named = re.findall(r"results/\w+\.(?:csv|html)", message.removeprefix(asked))
     assert named[0] == f"results/{guess}"
     assert len(named) <= 3

@@ -14,7 +14,7 @@ from pipelines.plan.machine import (
     hold_for_run,
 )
 
-# Says "held" once it has the lock, then keeps it until it is killed.
+# This program says "held" once it has the lock, then keeps it until it is killed.
 HOLDER = (
     "import sys; from pipelines.plan import machine as run_lock; "
     "handle = getattr(run_lock, sys.argv[1])(); print('held', flush=True); sys.stdin.read()"

@@ -98,7 +98,7 @@ def test_the_model_zoos_numbers_have_its_recipes_beside_them(jobs):
     recipes = {name: job.settings["recipe"] for name, (job, _) in jobs("mosi_model_zoo").items()}
 
     rates = {name: recipe["optimizer"]["learning_rate"] for name, recipe in recipes.items()}
-    videos = {name: each["batch_size"] * each["grad_accum_steps"] for name, each in recipes.items()}
+    videos = {name: one["batch_size"] * one["grad_accum_steps"] for name, one in recipes.items()}
     assert rates == {"r2d3d": 0.004, "r2plus1d": 0.0015}
     assert videos == {"r2d3d": 1024, "r2plus1d": 384}
 
@@ -127,7 +127,7 @@ def test_modist_counts_frames_as_slowfast(jobs, table):
 
 def test_modists_tables_share_one_pretraining_and_one_pass_for_each_kind_of_motion(jobs):
     rows = [pair for table in MODIST for pair in jobs(table).values()]
-    own = {
+    pretrainings = {
         (job.made_from["init_from"], initial.made_from["edges"])
         for job, initial in rows
         if initial is not None
@@ -138,13 +138,14 @@ def test_modists_tables_share_one_pretraining_and_one_pass_for_each_kind_of_moti
     }
     maps = {pair[1].made_from["edges"] for pair in rows if pair[1] and "edges" in pair[1].made_from}
 
-    assert len(own) == 1
-    # Edges, and the differences of frames and raw flow of Table 3b.
+    assert len(pretrainings) == 1
+    # They are edges, and the differences of frames and raw flow of Table 3b.
     assert len(maps) == 3
 
 
 SUPERVISED = {
-    # torchvision's, 45 epochs of 5 clips a video; SlowFast's SLOW_8x8_R50; Hara et al.
+    # The recipes are torchvision's (45 epochs of 5 clips a video), SlowFast's SLOW_8x8_R50 and
+    # that of Hara et al.
     "table5": ("r2plus1d-18", 0.02667, 64, 225, 0.0),
     "modist_table4": ("slow-r50", 0.1, 64, 196, 0.5),
     "modist_table5": ("slow-r50", 0.1, 64, 196, 0.5),
@@ -157,7 +158,7 @@ SUPERVISED = {
 
 @pytest.mark.parametrize("table", SUPERVISED)
 def test_supervised_networks_are_trained_as_those_whose_numbers_are_printed(jobs, table):
-    found = {
+    recipes = {
         (
             initial.settings["backbone"],
             initial.settings["recipe"]["optimizer"]["learning_rate"],
@@ -169,7 +170,7 @@ def test_supervised_networks_are_trained_as_those_whose_numbers_are_printed(jobs
         if name.startswith("supervised")
     }
 
-    assert found == {SUPERVISED[table]}
+    assert recipes == {SUPERVISED[table]}
 
 
 def test_each_video_la_network_is_pretrained_once_for_all_tables(jobs):

@@ -42,7 +42,7 @@ def test_an_edit_of_one_row_moves_that_row_alone(rows_of):
 def test_few_labels_are_drawn_several_times_and_all_labels_once(rows_of):
     rows = rows_of("demo", "mosi_table3")
 
-    # Of 8 videos of a class 3, 5 or 7 in three draws, and all of them; 9 and more are not there.
+    # A class has 8 videos. Rows draw 3, 5 or 7 of them three times, and one row takes all.
     assert len(runs(rows, "model")) == len(runs(rows, "predictions")) == 2 * (3 * 3 + 1)
     # MoSI is pretrained once.
     assert len(runs(rows, "initial") - {""}) == 1
@@ -68,10 +68,10 @@ def test_a_rows_change_of_detection_is_made_and_of_labels_is_not(rows_of):
         "one_label": "evaluation.detection.max_labels_per_frame: 1",
         "few": "evaluation.labels.fraction: 0.5",
     }
-    own = "".join(row.format(name, change) for name, change in changes.items())
+    lines = "".join(row.format(name, change) for name, change in changes.items())
 
     rows = rows_of(
-        "action_smoke", "modist_table5", lambda text: f"{text.partition('rows:')[0]}rows:\n{own}"
+        "action_smoke", "modist_table5", lambda text: f"{text.partition('rows:')[0]}rows:\n{lines}"
     )
 
     addresses = [row["retrievals"][0].split("/")[2] for row in rows]

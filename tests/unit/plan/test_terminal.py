@@ -158,11 +158,11 @@ def test_jobs_that_fail_alike_share_their_reason(tmp_path):
         log.write_text(f"12:00:00 ERROR DatasetError: {text}\n")
         jobs.append(("build_manifest", {"dataset": name}, [str(log)]))
 
-    told = last_words(jobs)
+    message = last_words(jobs)
 
-    assert told.startswith("3 jobs failed:")
-    assert told.count("no video") == told.count("no disk") == 1
-    assert told.index("videos, a") < told.index("videos, c") < told.index("no video")
+    assert message.startswith("3 jobs failed:")
+    assert message.count("no video") == message.count("no disk") == 1
+    assert message.index("videos, a") < message.index("videos, c") < message.index("no video")
 
 
 # --- time left ------------------------------------------------------------------------------------

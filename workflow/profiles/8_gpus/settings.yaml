@@ -1,6 +1,7 @@
-# One machine with 8 GPUs and 72 cores or more. `set` is for all presets: results differ from those in float32.
+# These settings fit one machine with 8 GPUs and 72 cores or more.
+# `set` applies to all presets, whose results then differ from those in float32.
 compute: {num_processes: 8, num_workers: 8}
 set: training.common.precision=bfloat16
 presets:
-  # As many videos a step as by default, ten on each GPU.
+  # A step has as many videos as by default, ten at a time on each GPU.
   paper: {pretraining: {mosi: {batch_size: 80, grad_accum_steps: 2}}}

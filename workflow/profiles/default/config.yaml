@@ -2,7 +2,7 @@
 cores: all
 rerun-incomplete: true
 keep-going: true
-# Without `code`: a command says by its version when its results change.
+# `code` is left out, since a command says by its version when its results change.
 rerun-triggers: [mtime, params, input, software-env]
 # The default scheduler starts a program each time that a job ends.
 scheduler: greedy

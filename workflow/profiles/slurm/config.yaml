@@ -12,10 +12,10 @@ rerun-triggers: [mtime, params, input, software-env]
 show-failed-logs: true
 max-checksum-file-size: 10MB
 latency-wait: 60
-# slurm_account: mylab, below, where the cluster wants one.
+# If the cluster wants an account, add `slurm_account: mylab` below.
 default-resources:
   slurm_partition: cpu
-# Every rule with a `gpu` in rules/.
+# These are all rules with a `gpu` in rules/.
 set-resources:
   extract_edges: {slurm_partition: gpu}
   extract_features: {slurm_partition: gpu}
@@ -31,10 +31,10 @@ set-resources:
   detect_actions: {slurm_partition: gpu}
   test_model: {slurm_partition: gpu}
   predict_videos: {slurm_partition: gpu}
-# No slurm-array-jobs: a shard whose job is ready before all others of its rule is then never
+# slurm-array-jobs is off: with it a job that is ready before all others of its rule is never
 # submitted, and the run waits forever (snakemake-executor-plugin-slurm issue 473, seen with 2.8).
 # squeue asks slurmctld itself; sacct, where there is no accounting database, never answers.
 slurm-status-command: squeue
 slurm-jobname-prefix: motion
-# Logs of Slurm itself, of failed jobs alone; the job's own are below logs/.
+# Slurm keeps its logs of failed jobs here; the commands' logs are below logs/.
 slurm-logdir: logs/slurm

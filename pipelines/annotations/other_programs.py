@@ -43,6 +43,14 @@ _BY_CONTENT = {
 }
 # In tables that name films.
 _FILM = rf"(?i)\w({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})\b"
+_BUDGET = re.compile(r"video\W+subject\W+label\W+bin\W")
+# `motion find` says how sure it is in a column of tables, and in comments for BORIS and ELAN.
+_BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability|[">]\d+ % sure["<]')
+
+
+def is_model_labelled(path: Path) -> bool:
+    """Whether `motion find` has written a file; somebody may have corrected it since."""
+    return bool(_BY_MODEL.search(beginning_of(path)))
 
 
 def why_not_read(path: Path) -> Unread | None:
@@ -52,4 +60,6 @@ def why_not_read(path: Path) -> Unread | None:
         return _BY_ENDING[ending]
     patterns = {_FILM: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
     text = beginning_of(path) if patterns else ""
+    if _BUDGET.match(text):
+        return None
     return next((why for pattern, why in patterns.items() if re.search(pattern, text)), None)

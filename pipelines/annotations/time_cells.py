@@ -26,7 +26,7 @@ def time_reader(
     """
     texts = [row.values[name] for row in rows for name in units]
     factors = {name: SECONDS_IN.get(unit, 1) for name, unit in units.items()}
-    decimal_marks = {*filter(None, map(_decimal_mark, texts))}
+    decimal_marks = {*filter(None, map(decimal_mark, texts))}
     if {*units.values()} == {"seconds"}:
         if not decimal_marks:
             _check_order(path, rows)
@@ -51,7 +51,7 @@ def time_reader(
     return read
 
 
-def _decimal_mark(text: str) -> str:
+def decimal_mark(text: str) -> str:
     """The mark before the fraction of a number, where it can be nothing else."""
     if found := _THOUSANDS.fullmatch(text):
         return (found["rest"] or "")[:1]

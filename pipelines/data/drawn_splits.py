@@ -392,12 +392,19 @@ class _Upkeep:
             if not {"train", "test"} & {rows[key].get(name) for name in self.splits}
             and (key in new or not recorded.get(key, {}).get("label"))
         ]
+        undrawn += filter(self._was_alone_in_its_class, changed)
         said = [*self._renamed(), *self._give_roles(undrawn)]
         before = replace(self.record, rows={**recorded})
         self.record.add(rows, changed)
         columns = [*dict.fromkeys([*self.columns, "group", *self.splits, *self.own_splits])]
         said = [_counted(rows), *self._changes(), *_untested(rows, self.splits, new), *said]
         return Draft(said, columns, rows, self.record, before)
+
+    def _was_alone_in_its_class(self, key: str) -> bool:
+        """Whether a clip was dealt to no test, as one with a misspelt label is."""
+        versions = self.rows[key], self.record.rows.get(key, {})
+        roles = {row.get(name) for row in versions for name in self.splits}
+        return len(self.splits) > 1 and self.splits != self.own_splits and roles == {"train"}
 
     def _give_roles(self, undrawn: Collection[str]) -> list[str]:
         """Draw the roles of new clips; in splits of the user's own they train, or follow others."""

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pipelines.annotations.event_table import read_event_table, table_marks, time_units
+from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.data.listing import nameable_files
 from pipelines.io.atomic import check_unedited, update_file
@@ -52,7 +53,7 @@ def change_event(
                 rows.append(values)
         if changed:
             same |= {"label": changed.label, "subject": changed.subject}
-            rows.append(same | _times(changed.start, changed.end))
+            rows.append(same | _times(changed, table))
         added = ["subject"] if new and new.subject and "subject" not in table.columns else []
         check_unedited(path, table.form.digest)
         write_csv_rows(path, [*table.columns, *added], rows, table.form)
@@ -66,8 +67,12 @@ def _is_joined(one: Event, other: Event) -> bool:
     return is_same and one.start <= other.end and other.start <= one.end
 
 
-def _times(start: float, end: float) -> Values:
-    return {"start": seconds_text(start), "end": seconds_text(end)}
+def _times(event: Event, table: Table) -> Values:
+    """Its times with the table's decimal mark: beside 2,5 the time 28.683 would be thousands."""
+    marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
+    mark = "," if "," in marks else "."
+    times = {"start": event.start, "end": event.end}
+    return {name: seconds_text(time).replace(".", mark) for name, time in times.items()}
 
 
 def _read(path: Path) -> Table:
@@ -79,9 +84,9 @@ def _read(path: Path) -> Table:
             f"{path}: expected columns {', '.join(COLUMNS)}, found {', '.join(table.columns)}; "
             "write the end of each event in place of its duration"
         )
-    if others := {*time_units(table).values()} - {"seconds"}:
+    if units := {*time_units(table).values()} - {"seconds"}:
         raise DatasetError(
-            f"{path}: expected times in seconds, found numbers of {listed(sorted(others))}; write "
+            f"{path}: expected times in seconds, found numbers of {listed(sorted(units))}; write "
             "seconds, and call the columns start and end"
         )
     return table
@@ -91,6 +96,6 @@ def _rows(path: Path, table: Table) -> Iterator[tuple[str | None, Event, Values]
     """The video of each row, None for a missing one, its event, and the row."""
     names = VideoNames(nameable_files(path.parent)[0])
     marks = table_marks(path, table)
-    known = names.find((mark.video for mark in marks), path, path.parent)
+    videos = names.find((mark.video for mark in marks), path, path.parent)
     for row, mark in zip(table.rows, marks, strict=True):
-        yield known.get(mark.video), mark.event, row.values
+        yield videos.get(mark.video), mark.event, row.values

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.event_files import ending_of
-from pipelines.annotations.other_programs import Unread
+from pipelines.annotations.other_programs import Unread, is_model_labelled
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.annotation_files import USUAL_TABLE
 from pipelines.data.annotations import annotated
@@ -39,37 +39,43 @@ MAX_SHOWN = 10
 
 def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
     """What to tell the user about the marks in recordings; empty for a folder of clips."""
-    found = read_marked(root, options, table)
-    if not found.recordings:
+    dataset = read_marked(root, options, table)
+    if not dataset.recordings:
         return []
-    marked = [one for one in found.recordings if one.path in found.sources]
+    marked = [one for one in dataset.recordings if one.path in dataset.sources]
     events = Counter(event.label for one in marked for event in one.events)
     classes = listed([f"{name} {count}" for name, count in events.most_common()])
-    files = listed([*dict.fromkeys(_name(root, file) for file in found.sources.values())], 3)
-    num = f"{len(marked)} of {len(found.recordings)}"
+    files = listed([*dict.fromkeys(_name(root, file) for file in dataset.sources.values())], 3)
+    num = f"{len(marked)} of {len(dataset.recordings)}"
     said = [f"{num} recordings are marked in {files}: {classes}"]
-    said += _aligned([*islice(_rows(root, found), min(len(marked), MAX_SHOWN))])
+    said += _aligned([*islice(_rows(root, dataset), min(len(marked), MAX_SHOWN))])
     if len(marked) > MAX_SHOWN:
         said.append(f"and {len(marked) - MAX_SHOWN} more recordings")
     said += likely_slips(events)
-    if found.passed_over:
+    if dataset.passed_over:
         by_file = defaultdict(list)
-        for recording, file in found.passed_over:
+        for recording, file in dataset.passed_over:
             by_file[_name(root, file)].append(recording)
-        others = [f"{file} for {listed(names, 3)}" for file, names in by_file.items()]
+        unused = [f"{file} for {listed(names, 3)}" for file, names in by_file.items()]
         said.append(
             f"For each recording one file counts: {USUAL_TABLE}, or else the newest. Not used: "
-            f"{listed(others, 3)}"
+            f"{listed(unused, 3)}"
         )
-    if found.missing:
+    if dataset.missing:
         said.append(
-            f"Left out because the video is missing: {len(found.missing)} "
-            f"({listed(found.missing, 3)}). To learn from all, move the videos to {root}, or "
+            f"Left out because the video is missing: {len(dataset.missing)} "
+            f"({listed(dataset.missing, 3)}). To learn from all, move the videos to {root}, or "
             "correct their names"
         )
-    said += [*_told_unread(root, found.unread), *found.remarks[:MAX_SHOWN]]
-    if len(found.remarks) > MAX_SHOWN:
-        said.append(f"and {len(found.remarks) - MAX_SHOWN} more remarks on annotation files")
+    said += [*_told_unread(root, dataset.unread), *dataset.remarks[:MAX_SHOWN]]
+    if len(dataset.remarks) > MAX_SHOWN:
+        said.append(f"and {len(dataset.remarks) - MAX_SHOWN} more remarks on annotation files")
+    by_model = [_name(root, f) for f in sorted({*dataset.sources.values()}) if is_model_labelled(f)]
+    if by_model:
+        said.append(
+            f"WARNING: {listed(by_model, 3)} began as model-labelled events. Unless you have "
+            f"corrected them, move them out of {root}: a model would be tested against guesses"
+        )
     if not any(one.marked for one in marked):
         said.append(
             "No stretch is marked throughout, so nobody knows which events that are found "
@@ -97,29 +103,29 @@ def _told_unread(root: Path, files: Mapping[Path, Unread]) -> list[str]:
 
 def write_summary(path: Path, options: CsvOptions) -> bool:
     """Write what was read, and what was left out and why; nothing for a folder of clips."""
-    root, found = Path(options.root), annotated(options)
-    if not found.recordings:
+    root, dataset = Path(options.root), annotated(options)
+    if not dataset.recordings:
         return False
     empty = dict.fromkeys(COLUMNS, "")
-    missing = [{"recording": name, "remark": "the video is missing"} for name in found.missing]
+    missing = [{"recording": name, "remark": "the video is missing"} for name in dataset.missing]
     unread = [
         {"file": _name(root, file), "remark": f"not read ({why.kind}): {why.remedy}"}
-        for file, why in found.unread.items()
+        for file, why in dataset.unread.items()
     ]
-    remarks = [{"remark": remark} for remark in found.remarks]
+    remarks = [{"remark": remark} for remark in dataset.remarks]
     left_out = [empty | row for row in (*missing, *unread, *remarks)]
-    write_csv_rows(path, COLUMNS, [*_rows(root, found), *left_out])
+    write_csv_rows(path, COLUMNS, [*_rows(root, dataset), *left_out])
     return True
 
 
-def _rows(root: Path, found: Marked) -> Iterator[dict[str, str]]:
+def _rows(root: Path, dataset: Marked) -> Iterator[dict[str, str]]:
     """A row for each recording, those with annotations first."""
-    others = defaultdict(list)
-    for path, file in found.passed_over:
-        others[path].append(_name(root, file))
-    for one in sorted(found.recordings, key=lambda one: one.path not in found.sources):
-        source = found.sources.get(one.path)
-        unused = f"not used: {', '.join(others[one.path])}" if others[one.path] else ""
+    passed_over = defaultdict(list)
+    for path, file in dataset.passed_over:
+        passed_over[path].append(_name(root, file))
+    for one in sorted(dataset.recordings, key=lambda one: one.path not in dataset.sources):
+        source = dataset.sources.get(one.path)
+        unused = f"not used: {', '.join(passed_over[one.path])}" if passed_over[one.path] else ""
         yield {
             "recording": one.path,
             "events": str(len(one.events)),

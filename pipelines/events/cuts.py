@@ -6,6 +6,7 @@ A animals, F frames.
 import logging
 import warnings
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import Literal, NamedTuple, TypeVar
 
@@ -15,6 +16,7 @@ from pipelines.annotations.track_files import find_track_files, read_tracks
 from pipelines.annotations.tracks import Tracks, boxes_around
 from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.io.errors import DatasetError, listed
+from pipelines.video.container import VideoContainer
 from pipelines.video.decoding import VideoReader
 
 log = logging.getLogger(__name__)
@@ -31,6 +33,8 @@ USUAL_BODY = 0.08
 MAX_GAP_SECONDS = 1.0
 # The user is warned of animals that are lost for more of the time.
 MOST_LOST = 0.2
+# Tracks may have this share of frames more than their video seems to have.
+MOST_SURPLUS = 0.05
 
 
 class Box(NamedTuple):
@@ -98,6 +102,7 @@ def tracks_in_px(tracks_path: Path, video: Path) -> tuple[Tracks, IntArray, floa
     with VideoReader(video, (2, 2), min_frames=1) as reader:
         next(iter(reader))
         picture, fps = np.array(reader.stored_size()[::-1]), reader.recorded_fps
+    _check_length(tracks.boxes.shape[1], fps, tracks_path, video)
     boxes = tracks.boxes * np.tile(picture, 2).astype("f4") if tracks.is_relative else tracks.boxes
     boxes = np.where(np.isfinite(boxes).all(axis=2, keepdims=True), boxes, np.float32("nan"))
     _check_in_picture(boxes, picture, tracks_path, video)
@@ -146,6 +151,18 @@ def warn_of_lost(video: Path, seconds: float, cuts: Sequence[Cut]) -> None:
                 f"{video}: the tracks lack {cut.subject or 'the animal'} for {100 * lost:.0f} % of "
                 "the time, in which it has no events"
             )
+
+
+def _check_length(num_tracked: int, fps: float, path: Path, video: Path) -> None:
+    """Refuse the tracks of a copy with more frames; they would lag behind the animals."""
+    with closing(VideoContainer(video)) as file:
+        num_frames = round(file.seconds * fps)
+    # The frame rate and the length that a file states are not exact.
+    if 0 < num_frames < (num_tracked - fps) / (1 + MOST_SURPLUS):
+        raise DatasetError(
+            f"{path}: expected tracks of the {num_frames} frames of {video.name}, found "
+            f"{num_tracked}. Track this very file, not a copy with another frame rate or length"
+        )
 
 
 def _check_in_picture(boxes: FloatArray, picture: IntArray, path: Path, video: Path) -> None:

@@ -3,6 +3,7 @@
 import contextlib
 import logging
 import math
+import shlex
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
@@ -163,7 +164,10 @@ def check_free(out: Path, videos: Sequence[str]) -> None:
     paths = (out, *event_paths(out, [*map(Path, videos)]))
     taken = next((path for path in paths if path.exists()), None)
     if taken and not Unfinished(out, Searched).path.exists():
-        raise PipelineError(f"{taken} exists and may have corrections. Name another file after -o")
+        raise PipelineError(
+            f"{taken} exists and may have corrections. Name another file after -o, or make the "
+            f"time budget of this one: {shlex.join(['motion', 'budget', str(taken)])}"
+        )
 
 
 def event_paths(out: Path, videos: Sequence[Path]) -> list[Path]:

@@ -129,6 +129,12 @@ def events_of(source: Source, film: Film | None, spelling: Mapping[str, str]) ->
         fps = film.fps if film and mark.counts_frames else 1.0
         start, end, label, subject = mark.event
         if label.casefold() != NOTHING:
+            if film and start / fps > film.seconds + 1:
+                raise DatasetError(
+                    f"{source.file}: expected events within the {film.seconds:.1f} s of "
+                    f"{film.path}, found one at {start / fps:g} s; check the video and the unit of "
+                    "the times"
+                )
             end = min(end / fps, max(start / fps, film.seconds)) if film else end
             events.append(Event(start / fps, end, spelling[label], subject))
     return events
@@ -156,9 +162,4 @@ def read_observations(
                 "--videos with its folder"
             )
         events = [e._replace(subject=subjects[e.subject]) for e in events_of(source, film, classes)]
-        if late := [event.start for event in events if event.start > film.seconds + 1]:
-            raise DatasetError(
-                f"{source.file}: expected events within the {film.seconds:.1f} s of {film.path}, "
-                f"found one at {late[0]:g} s; check the video and the unit of the times"
-            )
         yield Observation(film, sorted(events), observed_spans(source, film.seconds))

@@ -1,18 +1,18 @@
 """Learn to tell your video clips apart, and use the model on new videos.
 
-motion train clips/                                      clips/wave/1.mp4, clips/point/2.mp4 ...
-motion predict results/mine_model new_clips/             what is seen in each video
-motion find results/mine_model day.mp4 -o events.csv     a long recording: events with start and end
-motion predict results/mine_model day.mp4 --every 1s     or the probabilities of every second
-motion ask results/mine_model recordings/ groom          is this rare class here? yes or no
-motion budget corrected.boris --bin 5min                 counts and durations of marked events
-motion compare first.boris second.boris                  how well two observers agree
-motion embed results/mine_model clips/ -o clips.parquet  vectors that can be compared
-motion search results/mine_model query.mp4 --in clips.parquet
-motion label clips/ --unlabelled others/                 label clips in the browser
-motion label mine_labels.csv --into clips                take labels from a table
-motion export results/network_model --format onnx        for networks only, not the default model
-motion make results/demo.html                            any other result of the workflow
+motion train clips/                                       clips/wave/1.mp4, clips/point/2.mp4 ...
+motion predict results/clips_model new_clips/             what is seen in each video
+motion find results/clips_model day.mp4 -o events.csv     a recording: events with start and end
+motion predict results/clips_model day.mp4 --every 1s     or the probabilities of every second
+motion ask results/clips_model recordings/ groom          is this rare class here? yes or no
+motion budget corrected.boris --bin 5min                  counts and durations of marked events
+motion compare first.boris second.boris                   how well two observers agree
+motion embed results/clips_model clips/ -o clips.parquet  vectors that can be compared
+motion search results/clips_model query.mp4 --in clips.parquet
+motion label clips/ --unlabelled others/                  label clips in the browser
+motion label mine_labels.csv --into clips                 take labels from a table
+motion export results/network_model --format onnx         for networks only, not the default model
+motion make results/demo.html                             any other result of the workflow
 """
 
 import argparse

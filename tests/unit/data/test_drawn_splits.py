@@ -582,3 +582,15 @@ def test_a_table_of_events_may_replace_a_drawn_one(clips):
     update(clips)
     (clips / "annotations.csv").write_text("video,start,end,label\nhug/1.mp4,1,2,wave\n")
     assert "events" in update(clips)
+
+
+def test_a_clip_is_tested_once_its_misspelt_label_is_corrected(clips):
+    update(clips)
+    add(clips, "hugs/x.mp4")
+    update(clips)
+    assert roles(rows(clips)["hugs/x.mp4"]) == {"train": 5}
+
+    edit(clips, ",hugs,", ",hug,")
+    update(clips)
+
+    assert roles(rows(clips)["hugs/x.mp4"]) == {"train": 4, "test": 1}

@@ -150,8 +150,9 @@ def test_what_was_found_beside_recordings_is_read_once_corrected(root, ending):
 
     events = {one.path: one.events for one in recordings if one.events}
     assert events == {"day2.mp4": (Event(1, 2.4, "peck"),)}
-    (said, *_) = update_annotations("mine", {"adapter": "csv", "root": str(root)})
+    (said, *remarks) = update_annotations("mine", {"adapter": "csv", "root": str(root)})
     assert said == f"1 of 3 recordings are marked in events.{ending}: peck 1"
+    assert any("began as model-labelled" in remark for remark in remarks)
 
 
 @pytest.mark.parametrize("ending", ["csv", "boris", "eaf"])

@@ -70,3 +70,12 @@ def test_files_about_other_recordings_are_refused(tmp_path):
     first = table(tmp_path / "first.csv", "a.avi,1,3,wave,", "b.avi,1,3,wave,")
     with pytest.raises(DatasetError, match=r"c\.avi"):
         read_pairs(first, table(tmp_path / "second.csv", "c.avi,2,4,wave,"), [], 24)
+
+
+def test_a_subject_of_one_file_alone_is_named(tmp_path, caplog):
+    first = table(tmp_path / "first.csv", "day.avi,1,3,wave,hen", "day.avi,1,3,wave,cock")
+    second = table(tmp_path / "second.csv", "day.avi,1,3,wave,hen", "day.avi,1,3,wave,cok")
+
+    read_pairs(first, second, [], 24)
+
+    assert "only one file has events of cock, cok" in caplog.text

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from pipelines.annotations.event_files import is_event_file, read_marks
+from pipelines.annotations.other_programs import why_not_read
 from pipelines.annotations.timed_events import Event
 from pipelines.events.find_events import (
     Searched,
@@ -92,6 +93,7 @@ def test_a_time_budget_beside_recordings_is_not_taken_for_marks(tmp_path):
     searched = [Searched("day.mp4", 20.0, 25.0, FOUND)]
     write_budget(tmp_path / "budget.csv", searched, ["wave"], bin_seconds=5)
     assert not is_event_file(tmp_path / "budget.csv")
+    assert why_not_read(tmp_path / "budget.csv") is None
 
 
 def test_a_stopped_search_goes_on(tmp_path):

@@ -10,6 +10,7 @@ import pytest
 from pipelines.data.annotations import marked_recordings
 from pipelines.events import learn_events
 from pipelines.events.compare_observers import compare, read_pairs
+from pipelines.events.cuts import read_cuts
 from pipelines.events.kept_summaries import KeptSummaries
 from pipelines.events.marked_recordings import read_marked_recordings
 from pipelines.inference import export_finder
@@ -74,3 +75,21 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     assert [row["subject"] for row in budget] == ["male", "male", "female", "female"]
     with pytest.raises(DatasetError, match="tracks"):
         main(build_parser().parse_args(["find", "model", "untracked"]))
+
+
+def test_a_misspelt_subject_stops_the_run_before_it_trains(tmp_path):
+    draw_dish(tmp_path / "untracked", tmp_path / "flies", num_recordings=1, seconds=4)
+    (tmp_path / "flies/events.csv").write_text(
+        "video,start,end,label,subject\npair0.mp4,1,2,song,female\npair0.mp4,2,3,song,mlae"
+    )
+
+    with pytest.raises(DatasetError, match="did you mean 'male'"):
+        marked_recordings(CsvOptions(root=str(tmp_path / "flies")))
+
+
+def test_tracks_of_a_copy_with_more_frames_are_refused(tmp_path):
+    for seconds in (4, 8):
+        draw_dish(tmp_path / "untracked", tmp_path / str(seconds), 1, seconds=seconds)
+
+    with pytest.raises(DatasetError, match=f"the {4 * FPS} frames of pair0.mp4, found {8 * FPS}"):
+        read_cuts(tmp_path / "8/pair0_boxes.csv", tmp_path / "4/pair0.mp4", "each")

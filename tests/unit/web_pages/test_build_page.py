@@ -1,6 +1,8 @@
 import io
 import json
+import shlex
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
@@ -9,10 +11,12 @@ import pytest
 from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.data.report_overlap import OVERLAP_SCHEMA
 from pipelines.evaluation.prediction_store import Prediction, write_predictions
+from pipelines.inference.cli import build_parser
 from pipelines.io.parquet import write_table
 from pipelines.tables.compare_methods import MethodConfig, compare, write_comparison
 from pipelines.video.probed_files import Problem, write_problems
 from pipelines.web_pages import build_page, choose_clips
+from pipelines.web_pages.clips import DatasetConfig
 from tests.browser import Browser
 from tests.commands import run_command
 
@@ -110,6 +114,25 @@ def test_the_page_says_what_must_be_known(page):
     assert "mine/cut" in text
     assert "pool/cut" in text
     assert "--configfile &#39;my own.yaml&#39;" in text.replace("&#34;", "&#39;")
+
+
+@pytest.mark.parametrize("settings", ["mine.yaml", "my own.yaml"])
+def test_every_next_step_is_a_command_that_motion_takes(settings):
+    dataset = DatasetConfig("mine", "my clips", "", ())
+    args = SimpleNamespace(
+        target="mine",
+        datasets=[dataset],
+        config_files=[settings],
+        is_drawn=False,
+        larger_preset="gpu",
+    )
+
+    steps = build_page.next_steps(args, "motion_and_looks", SimpleNamespace(name="a", right=50))
+
+    commands = [shlex.split(line) for _, lines in steps for line in lines.splitlines()]
+    assert len(commands) == 4
+    for command in commands:
+        build_parser().parse_args(command[1:])
 
 
 def test_labels_are_clicked_and_saved(page, tmp_path, monkeypatch):

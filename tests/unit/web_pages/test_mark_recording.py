@@ -54,6 +54,12 @@ def test_keys_are_held_while_things_last_and_borders_are_dragged(recording, serv
         assert browser.ask("queue.then(() => state.events.length)") == 1
         assert events_in(recording.with_name("annotations.csv")) == [eat]
 
+        # The first undoes the deletion, and the second the drag.
+        for _ in range(2):
+            browser.tell("Input.dispatchKeyEvent", type="keyDown", key="z", modifiers=2)
+        assert browser.ask("queue.then(() => state.events.length)") == 2
+        assert sorted(events_in(recording.with_name("annotations.csv"))) == [eat, sit]
+
 
 def test_an_event_changes_and_all_others_stay(recording):
     table = recording.with_name("annotations.csv")
@@ -93,3 +99,13 @@ def test_marks_are_of_the_tracked_animal_that_is_selected(tmp_path, served):
         Event(1, 1, "peck", "cock"),
         Event(4, 5, "peck"),
     ]
+
+
+def test_a_table_with_decimal_commas_keeps_them(recording):
+    table = recording.with_name("annotations.csv")
+    table.write_text("video;start;end;label\nday.avi;2,02;4,77;sit\n")
+
+    change_event(table, recording, 30.0, None, Event(27.75, 28.683, "eat"))
+
+    assert "27,75;28,683" in table.read_text()
+    assert read_events(table, recording)[-1] == Event(27.75, 28.683, "eat")

@@ -52,29 +52,29 @@ def main(args: DetectActions) -> None:
     if source.frames is None:
         raise ConfigError("action detection reads RGB; give --frames")
     boxes, held = read_action_boxes(args.annotated), args.validation.fraction
-    found = annotated_frames(boxes, args.manifest, args.split, source, held, args.seed)
+    annotated = annotated_frames(boxes, args.manifest, args.split, source, held, args.seed)
     model, meta = load_classifier(args.model, "finetune_detector")
-    if meta.classes != found.classes:
+    if meta.classes != annotated.classes:
         raise ContractError(
-            f"{args.model}: its classes are not the {len(found.classes)} actions of "
+            f"{args.model}: its classes are not the {len(annotated.classes)} actions of "
             f"{args.annotated}; {remedy('finetune_detector')}"
         )
     if args.widen_last_stage:
         widen_last_stage(model.backbone)
     model.to(device).eval()
-    is_evaluated = np.array([name in found.evaluated for name in found.classes])
+    is_evaluated = np.array([name in annotated.evaluated for name in annotated.classes])
     rows = []
-    for frame in found.test:
+    for frame in annotated.test:
         done = [
-            [found.classes[place] for place in np.flatnonzero(each)]
-            for each in frame.actions & is_evaluated
+            [annotated.classes[place] for place in np.flatnonzero(is_action)]
+            for is_action in frame.actions & is_evaluated
         ]
         rows += _rows(frame, True, done, [[1.0] * len(names) for names in done])
-    looked_at = _with_boxes(found.test, args)
-    log.info("boxes: %s; %d of %d frames have any", args.boxes, len(looked_at), len(found.test))
+    looked_at = _with_boxes(annotated.test, args)
+    log.info("boxes: %s; %d of %d frames have any", args.boxes, len(looked_at), len(annotated.test))
     if looked_at:
         dataset = KeyFrameDataset(source.frames, looked_at, args.clips, train=False)
-        names = np.array(found.classes)[is_evaluated].tolist()
+        names = np.array(annotated.classes)[is_evaluated].tolist()
         for frame, scores in zip(looked_at, _scores(model, dataset, device), strict=True):
             # Frames with fewer boxes than the most of any are padded.
             found_scores = scores[: len(frame.boxes), is_evaluated].tolist()
@@ -93,13 +93,13 @@ def _with_boxes(frames: list[KeyFrame], args: DetectActions) -> list[KeyFrame]:
     dataset = frames[0].video_id.split("/")[0]
     given = read_given_boxes(Path(args.boxes), dataset, args.min_box_score)
     num_classes = frames[0].actions.shape[1]
-    found = []
+    boxed_frames = []
     for frame in frames:
         boxes = given.get((frame.video_id, frame.timestamp))
         if boxes is not None:
             unknown = np.zeros((len(boxes), num_classes), dtype=bool)
-            found.append(frame._replace(boxes=boxes, actions=unknown))
-    return found
+            boxed_frames.append(frame._replace(boxes=boxes, actions=unknown))
+    return boxed_frames
 
 
 def read_given_boxes(
@@ -115,7 +115,7 @@ def read_given_boxes(
             f"{path}: no such file; expected boxes of people as rows of video, timestamp, x1, y1, "
             "x2, y2, action, score, or evaluation.detection.boxes: annotated"
         )
-    found: dict[tuple[str, int], list[list[float]]] = defaultdict(list)
+    by_frame: dict[tuple[str, int], list[list[float]]] = defaultdict(list)
     with path.open(newline="", encoding="utf-8") as source:
         reader = csv.reader(source)
         for row in filter(None, reader):
@@ -128,8 +128,8 @@ def read_given_boxes(
                     f"score, found {','.join(row)}"
                 ) from error
             if score >= min_score:
-                found[place].append(corners)
-    return {place: np.clip(np.array(boxes), 0, 1) for place, boxes in found.items()}
+                by_frame[place].append(corners)
+    return {place: np.clip(np.array(boxes), 0, 1) for place, boxes in by_frame.items()}
 
 
 @torch.inference_mode()

@@ -159,7 +159,9 @@ def average_precisions(
             scores[row, [position[name] for name in names]] = values
         true_scores = scores[is_true] > 0
         frames.append(ScoredFrame(boxes[is_true], true_scores, boxes[~is_true], scores[~is_true]))
-    found = frame_average_precisions(frames, max_labels_per_frame).tolist()
+    precisions = frame_average_precisions(frames, max_labels_per_frame).tolist()
     return {
-        name: value for name, value in zip(classes, found, strict=True) if not math.isnan(value)
+        name: value
+        for name, value in zip(classes, precisions, strict=True)
+        if not math.isnan(value)
     }

@@ -146,8 +146,8 @@ def annotated_frames(
     train, validation, test = (
         key_frames((box for box in used if box.video_id in part), classes) for part in ids
     )
-    for name, found in (("training", train), ("test", test)):
-        if not found:
+    for name, role_frames in (("training", train), ("test", test)):
+        if not role_frames:
             raise DatasetError(f"{manifest}: split {split} has no annotated {name} frame")
     evaluated = frozenset(box.action for box in used if box.is_evaluated)
     return AnnotatedFrames(classes, evaluated, train, validation, test)
@@ -163,14 +163,14 @@ def key_frames(boxes: Iterable[ActionBox], classes: Sequence[str]) -> list[KeyFr
         done = frame.setdefault(person, set())
         if box.action != NO_ACTION:
             done.add(position[box.action])
-    found = []
+    annotated = []
     for (video_id, timestamp, at_seconds), persons in sorted(people.items()):
         actions = np.zeros((len(persons), len(classes)), dtype=bool)
         for row, done in enumerate(persons.values()):
             actions[row, list(done)] = True
         corners = np.array([person[:4] for person in persons], dtype=np.float64)
-        found.append(KeyFrame(video_id, timestamp, at_seconds, corners, actions))
-    return found
+        annotated.append(KeyFrame(video_id, timestamp, at_seconds, corners, actions))
+    return annotated
 
 
 class FinetuneDetector(TrainingArguments, kw_only=True):
@@ -191,19 +191,19 @@ def main(args: FinetuneDetector) -> None:
     if source.frames is None:
         raise ConfigError("action detection reads RGB; give --frames")
     boxes, held_share = read_action_boxes(args.boxes), args.validation.fraction
-    found = annotated_frames(boxes, args.manifest, args.split, source, held_share, args.seed)
-    model = starting_model(args.backbone, args.init_from, len(found.classes), recipe, args.seed)
+    annotated = annotated_frames(boxes, args.manifest, args.split, source, held_share, args.seed)
+    model = starting_model(args.backbone, args.init_from, len(annotated.classes), recipe, args.seed)
     if args.widen_last_stage:
         widen_last_stage(model.backbone)
-    train = KeyFrameDataset(source.frames, found.train, args.clips, train=True)
-    held = KeyFrameDataset(source.frames, found.validation, args.clips, train=False)
+    train = KeyFrameDataset(source.frames, annotated.train, args.clips, train=True)
+    held = KeyFrameDataset(source.frames, annotated.validation, args.clips, train=False)
     training = Training(
         task=ActionDetection(model),
         clips=args.clips,
         num_videos=len(train),
         batches=clip_sources.sampled_batches(train, len(train), recipe.batch_size, args.seed),
         validate=clip_sources.sampled_score(held, len(held), args.seed),
-        classes=found.classes,
+        classes=annotated.classes,
     )
     train_and_publish(args, training)
 

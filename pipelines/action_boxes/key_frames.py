@@ -69,12 +69,12 @@ class KeyFrameDataset(Dataset[Item]):
         boxes = frame.boxes if crop is None else cropped_boxes(frame.boxes, crop, size)
         return item | self._padded(boxes, frame.actions) | key.entries()
 
-    def _padded(self, boxes: DoubleArray, found: NDArray[np.bool_]) -> Item:
+    def _padded(self, boxes: DoubleArray, actions: NDArray[np.bool_]) -> Item:
         missing = [(0, self._num_boxes - len(boxes)), (0, 0)]
         is_box = (boxes[:, 2:] > boxes[:, :2]).all(axis=1)
         return {
             "boxes": torch.from_numpy(np.pad(boxes, missing)).float(),
-            "actions": torch.from_numpy(np.pad(found, missing)).float(),
+            "actions": torch.from_numpy(np.pad(actions, missing)).float(),
             "is_box": torch.from_numpy(np.pad(is_box, missing[0])),
         }
 
@@ -89,7 +89,7 @@ def _centres(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> list[int]:
     for frame in key_frames:
         last[frame.video_id] = max(last[frame.video_id], frame.timestamp)
     times = {video_id: frames.times(video_id) for video_id in last}
-    found = []
+    frame_numbers = []
     for frame in key_frames:
         shown, step = times[frame.video_id], 1 / frames.fps[frame.video_id]
         end = float(shown[-1]) + step
@@ -103,8 +103,8 @@ def _centres(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> list[int]:
         place = float(np.interp(at_seconds, shown, np.arange(len(shown))))
         beyond = max(0.0, at_seconds - float(shown[-1])) / step
         # Rounding errors of times must not decide between two frames that are equally far.
-        found.append(round(round(place + beyond, 6)))
-    return found
+        frame_numbers.append(round(round(place + beyond, 6)))
+    return frame_numbers
 
 
 def centred_indices(
@@ -125,10 +125,12 @@ def cropped_boxes(boxes: DoubleArray, crop: Crop, size: tuple[int, int]) -> Doub
     """Boxes (M, 4) as shares of a crop, cut off at its border; those outside have no area."""
     scale = np.array([size[1], size[0], size[1], size[0]], dtype=np.float64)
     corner = np.array([crop.left, crop.top, crop.left, crop.top], dtype=np.float64)
-    found = np.clip((boxes * scale - corner) / crop.side, 0, 1)
+    cropped = np.clip((boxes * scale - corner) / crop.side, 0, 1)
     if crop.is_flipped:
-        found = np.stack([1 - found[:, 2], found[:, 1], 1 - found[:, 0], found[:, 3]], axis=1)
-    return np.asarray(found, np.float64)
+        cropped = np.stack(
+            [1 - cropped[:, 2], cropped[:, 1], 1 - cropped[:, 0], cropped[:, 3]], axis=1
+        )
+    return np.asarray(cropped, np.float64)
 
 
 def ordered_items(dataset: KeyFrameDataset, num_workers: int) -> DataLoader[Item]:

@@ -49,13 +49,13 @@ def one_spelling(names: Iterable[str]) -> dict[str, str]:
 
 def joined_names(spellings: Mapping[str, str]) -> list[str]:
     """Sentences on names that `one_spelling` has joined, if there are any."""
-    others = defaultdict(list)
+    variants = defaultdict(list)
     for name, usual in spellings.items():
         if name != usual:
-            others[usual].append(name)
+            variants[usual].append(name)
     return [
         f"{listed(sorted(names))} and {usual} are taken for one name, {usual}"
-        for usual, names in sorted(others.items())
+        for usual, names in sorted(variants.items())
     ]
 
 
@@ -152,21 +152,21 @@ class AnnotationTable:
 
     def by_clip(self) -> Rows:
         """What the table means, with the first row of each clip."""
-        found: Rows = {}
+        clip_rows: Rows = {}
         roles = {split: self.roles(split) for split in self.splits}
         for row in self.rows:
             meant = row.values | {"label": self.classes.get(row.values["label"], "")}
             if "group" in meant:
                 meant["group"] = self.groups.get(meant["group"], "")
-            meant |= {split: known[row.values[split]] for split, known in roles.items()}
-            if found.setdefault(row.clip, meant)["label"] != meant["label"]:
+            meant |= {split: meanings[row.values[split]] for split, meanings in roles.items()}
+            if clip_rows.setdefault(row.clip, meant)["label"] != meant["label"]:
                 raise DatasetError(
                     f"{self.path} line {row.line}: {row.clip} has class {meant['label']!r} here "
-                    f"and {found[row.clip]['label']!r} above. If it is a clip, "
+                    f"and {clip_rows[row.clip]['label']!r} above. If it is a clip, "
                     "leave one of the rows. If it is a recording in which both happen, say when, "
                     "in seconds, in columns `start` and `end`"
                 )
-        return found
+        return clip_rows
 
     def changed(self, clips: Rows) -> list[dict[str, str]]:
         """The table's rows where its clips have become others; what has not stays as typed."""
@@ -208,8 +208,8 @@ def read_annotations(
         plain = video_files.path_below(root, video_files.plain_path(text) or text)
         for name in dict.fromkeys([clip, plain]):
             for folder in folders:
-                if found := names.find(str(folder / name)):
-                    return video_files.path_from(root, found), True, ""
+                if video_path := names.find(str(folder / name)):
+                    return video_files.path_from(root, video_path), True, ""
         parts = plain.strip("/").split("/")
         tails = ("/".join(parts[number:]) for number in range(1, len(parts)))
         near = next(filter(None, (names.find(f"{root}/{tail}") for tail in tails)), "")
@@ -223,9 +223,9 @@ def read_annotations(
 
 def _renamed(root: Path, path: Path, rows: Sequence[Annotation]) -> list[Annotation]:
     """Find missing clips among those without a row, by names that other programs have changed."""
-    known = {row.clip for row in rows if row.is_there}
-    names = VideoNames({file.path for file in video_files.find_video_files(root)} - known)
-    found: dict[str, str] = {}
+    present = {row.clip for row in rows if row.is_there}
+    names = VideoNames({file.path for file in video_files.find_video_files(root)} - present)
+    new_paths: dict[str, str] = {}
     hints: dict[str, str] = {}
     for text in {row.values["video"] for row in rows if not row.is_there}:
         try:
@@ -235,13 +235,13 @@ def _renamed(root: Path, path: Path, rows: Sequence[Annotation]) -> list[Annotat
             continue
         # Clips of several classes often have one name, so the folder has to fit where it is there.
         if fit and (not fit.is_elsewhere or "/" not in video_files.plain_path(text)):
-            found[text] = fit.path
+            new_paths[text] = fit.path
         elif fit:
             hints[text] = f"; {root}/{fit.path} has its name: write paths from {root}"
-    counts = Counter(found.values())
+    counts = Counter(new_paths.values())
     return [
-        row._replace(clip=found[text], is_there=True, hint="")
-        if counts[found.get(text := row.values["video"], "")] == 1
+        row._replace(clip=new_paths[text], is_there=True, hint="")
+        if counts[new_paths.get(text := row.values["video"], "")] == 1
         else row._replace(hint=row.hint or hints.get(text, ""))
         for row in rows
     ]

@@ -267,7 +267,7 @@ def project_text(
     Of these the length in seconds, the frames per second and the events are given. Its behaviours
     are those of the events and all `classes`. `comments` stand at the starts of their events.
     """
-    events = [event for *_, found in recordings.values() for event in found]
+    events = [event for *_, observation in recordings.values() for event in observation]
     points = {event.label for event in events if event.end == event.start}
     states = {event.label for event in events if event.end > event.start} | {*classes} - points
     stems = Counter(path.stem for path in recordings)
@@ -298,9 +298,9 @@ def project_text(
         },
         "observations": {
             path.stem if stems[path.stem] == 1 else str(path): _observation(
-                path, *found, states, date, (comments or {}).get(path, {})
+                path, *observation, states, date, (comments or {}).get(path, {})
             )
-            for path, found in recordings.items()
+            for path, observation in recordings.items()
         },
         "behavioral_categories": [],
         "independent_variables": {},

@@ -171,8 +171,8 @@ def title(text: str) -> Title:
     words = re.findall(r"[^\W\d_]+|\d+", text)
     parts = {word: _parts(word) for word in words}
     return Title(
-        frozenset(_KINDS[part] for found in parts.values() for part in found),
-        frozenset(word for word, found in parts.items() if not found),
+        frozenset(_KINDS[part] for word_parts in parts.values() for part in word_parts),
+        frozenset(word for word, word_parts in parts.items() if not word_parts),
     )
 
 
@@ -180,15 +180,15 @@ def _parts(word: str) -> list[str]:
     """The words of `_WORDS` that a word is joined from; none where there is more in it."""
     if word in _KINDS:
         return [word]
-    found = []
+    pieces = []
     while word:
         ends = range(min(len(word), _LONGEST), 0, -1)
         part = next((word[:end] for end in ends if word[:end] in _PARTS), "")
         if not part:
             return []
-        found.append(part)
+        pieces.append(part)
         word = word[len(part) :]
-    return found
+    return pieces
 
 
 def column_names(header: Sequence[str]) -> list[str]:
@@ -224,9 +224,9 @@ def event_columns(header: Sequence[str]) -> list[str]:
         # Beside a date it is a time of day.
         _name_best(names, header, "start", partial(_time_rank, "time"))
     _name_best(names, header, "subject", _subject_rank)
-    others = [number for number, name in enumerate(names) if name not in _NAMES]
-    if {*EVENT_COLUMNS} - {*names} == {"label"} and len(others) == 1:
-        names[others[0]] = "label"
+    unnamed = [number for number, name in enumerate(names) if name not in _NAMES]
+    if {*EVENT_COLUMNS} - {*names} == {"label"} and len(unnamed) == 1:
+        names[unnamed[0]] = "label"
     return names
 
 
@@ -237,11 +237,11 @@ def _name_best(
     if wanted in names:
         return
     ranks = {
-        number: found
+        number: column_rank
         for number, text in enumerate(header)
-        if names[number] not in _NAMES and (found := rank(title(text))) is not None
+        if names[number] not in _NAMES and (column_rank := rank(title(text))) is not None
     }
-    best = [number for number, found in ranks.items() if found == min(ranks.values())]
+    best = [number for number, column_rank in ranks.items() if column_rank == min(ranks.values())]
     if len(best) == 1:
         names[best[0]] = wanted
 

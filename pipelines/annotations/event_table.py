@@ -127,5 +127,5 @@ def _check_is_whole(values: Values, place: str) -> None:
             "without length ends when it starts"
         )
     if not has_start and (end or label.casefold() != NOTHING):
-        found = f"the {end} {values[end]} alone" if end else "no times"
-        raise DatasetError(f"{place}: expected the start of {label}, found {found}")
+        times_given = f"the {end} {values[end]} alone" if end else "no times"
+        raise DatasetError(f"{place}: expected the start of {label}, found {times_given}")

@@ -67,12 +67,12 @@ def labels_text(
     looks for them in one folder, and from there they are named.
     """
     folder = os.path.commonpath([path.absolute().parent for path in recordings])
-    events = [event for *_, found in recordings.values() for event in found]
+    events = [event for *_, recording_events in recordings.values() for event in recording_events]
     names = sorted({event.label for event in events} | {*classes} - {_OTHER})
     shown = {}
-    for path, (seconds, fps, found) in recordings.items():
+    for path, (seconds, fps, recording_events) in recordings.items():
         frames = np.zeros((round(seconds * fps), len(names)), np.int64)
-        for event in found:
+        for event in recording_events:
             first = min(round(event.start * fps), len(frames) - 1)
             frames[first : max(round(event.end * fps), first + 1), names.index(event.label)] = 1
         shown[path.absolute().relative_to(folder).as_posix()] = frames

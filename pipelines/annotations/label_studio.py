@@ -90,9 +90,9 @@ def _regions(task: Mapping[str, Any]) -> dict[str, list[Mapping[str, Any]]]:
         return {}
     # JSON-MIN and CSV have a row for each annotation, and no fixed key for its regions.
     lists = (value for value in task.values() if isinstance(value, list))
-    found: list[Mapping[str, Any]]
-    found = [region for regions in lists for region in regions if isinstance(region, dict)]
-    return {f"annotation {task['annotation_id']}": found}
+    valid_regions: list[Mapping[str, Any]]
+    valid_regions = [region for regions in lists for region in regions if isinstance(region, dict)]
+    return {f"annotation {task['annotation_id']}": valid_regions}
 
 
 def _precedence(annotation: Mapping[str, Any]) -> tuple[bool, str]:
@@ -131,5 +131,5 @@ def _video(data: Mapping[str, Any]) -> str:
     films = [text for text in texts.values() if _FILM.search(text)]
     # An address may hide the file's name.
     addresses = [text for text in texts.values() if "/" in text]
-    found = [*filter(None, [texts.get("video")]), *films, *addresses]
-    return _UPLOADED.sub("", found[0]) if found else ""
+    candidates = [*filter(None, [texts.get("video")]), *films, *addresses]
+    return _UPLOADED.sub("", candidates[0]) if candidates else ""

@@ -40,11 +40,11 @@ def time_reader(
 
     def read(row: CsvRow, name: str) -> float:
         text = unicodedata.normalize("NFKC", row.values[name])
-        if found := _THOUSANDS.fullmatch(text):
+        if match := _THOUSANDS.fullmatch(text):
             is_whole = units[name] in ("frames", "milliseconds")
-            is_other_mark = decimal_marks and found[1] not in decimal_marks
+            is_other_mark = decimal_marks and match[1] not in decimal_marks
             if is_whole or is_other_mark or not _UNCLEAR.fullmatch(text):
-                text = text.replace(found[1], "")
+                text = text.replace(match[1], "")
         seconds = parse_seconds(text, f"{path} line {row.line}")
         return round(_number(text) * factors[name], 6) if _NUMBER.fullmatch(text) else seconds
 
@@ -53,8 +53,8 @@ def time_reader(
 
 def decimal_mark(text: str) -> str:
     """The mark before the fraction of a number, where it can be nothing else."""
-    if found := _THOUSANDS.fullmatch(text):
-        return (found["rest"] or "")[:1]
+    if match := _THOUSANDS.fullmatch(text):
+        return (match["rest"] or "")[:1]
     return "".join({*text} & {*".,"}) if _NUMBER.fullmatch(text) else ""
 
 

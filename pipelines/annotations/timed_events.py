@@ -112,15 +112,15 @@ def parse_seconds(text: str, place: str) -> float:
     if clock:
         hours = int(clock[1]) % 12 + 12 * (clock[3].lower() == "p")
         text = f"{hours}{clock[2]}"
-    found = _CLOCK.fullmatch(text) or _WITH_UNITS.fullmatch(text)
-    if not found or not text:
+    match = _CLOCK.fullmatch(text) or _WITH_UNITS.fullmatch(text)
+    if not match or not text:
         counts_frames = re.fullmatch(r"\d+:\d+:\d+[:;]\d+", text)
         hint = ". Its last number counts frames: write a fraction of a second" * bool(counts_frames)
         raise DatasetError(
             f"{place}: expected a time in seconds, such as 62.5, or 1:02.5, found {text!r}{hint}"
         )
-    parts = ((part or "0").replace(",", ".") for part in found.groupdict().values())
-    factors = (SECONDS_IN[unit] for unit in found.groupdict())
+    parts = ((part or "0").replace(",", ".") for part in match.groupdict().values())
+    factors = (SECONDS_IN[unit] for unit in match.groupdict())
     return round(sum(float(p) * f for p, f in zip(parts, factors, strict=True)), 6)
 
 

@@ -263,8 +263,8 @@ def step_batches(
         keys = []
         for number in range(first, first + batch_size)[part]:
             epoch, place = divmod(number, num_videos)
-            own = np.random.SeedSequence([seed, number]).generate_state(1, np.uint64)
-            keys.append(SampleKey(int(permutation(epoch)[place]), int(own[0])))
+            sample_seed = np.random.SeedSequence([seed, number]).generate_state(1, np.uint64)
+            keys.append(SampleKey(int(permutation(epoch)[place]), int(sample_seed[0])))
         yield keys
 
 

@@ -162,8 +162,8 @@ def recoloured_together(
                 _ADJUSTMENTS[operation](result[start:end], amounts[start:end, operation])
     if not grey_first:
         grey(result, colours.is_grey[places])
-    found = result[np.argsort(places)].reshape(frames.shape)
-    return normalised(found.transpose(1, 2), mean, std)
+    in_order = result[np.argsort(places)].reshape(frames.shape)
+    return normalised(in_order.transpose(1, 2), mean, std)
 
 
 # These change the frames in place, each by its own entry of the second argument, shape ``(F,)``.
@@ -278,8 +278,8 @@ def network_input(
     if jitter is None:
         return normalised(flat.float().div_(255), mean, std).reshape(clips.shape)
     rows = draw_colours(map(np.random.default_rng, seeds), jitter, clips.shape[1])
-    told = rows.repeated(clips.shape[3]), jitter.grey_first, mean, std
-    return recoloured(flat.transpose(1, 2), *told).reshape(clips.shape)
+    jitter_arguments = rows.repeated(clips.shape[3]), jitter.grey_first, mean, std
+    return recoloured(flat.transpose(1, 2), *jitter_arguments).reshape(clips.shape)
 
 
 def normalised(clips: Tensor, mean: Sequence[float], std: Sequence[float]) -> Tensor:

@@ -29,8 +29,10 @@ class ClipFrames(NamedTuple):
 
     def indices(self, start: int, video_frames: int) -> IntArray:
         """Frame indices (T,) of the clip that starts at a frame."""
-        found = start + self.offsets
-        return found % video_frames if self.is_looping else np.minimum(found, video_frames - 1)
+        positions = start + self.offsets
+        return (
+            positions % video_frames if self.is_looping else np.minimum(positions, video_frames - 1)
+        )
 
 
 def clip_frames(

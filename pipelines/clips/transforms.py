@@ -92,8 +92,8 @@ def resized_window(frames: Frames, crop: Crop, side: int) -> NDArray[np.uint8]:
     if crop.side == side:
         return window
     pixels = torch.from_numpy(window).permute(0, 3, 1, 2)
-    found = functional.interpolate(pixels, size=(side, side), mode="bilinear", antialias=True)
-    return found.permute(0, 2, 3, 1).numpy()
+    scaled = functional.interpolate(pixels, size=(side, side), mode="bilinear", antialias=True)
+    return scaled.permute(0, 2, 3, 1).numpy()
 
 
 def rgb_clips(clips: Iterable[Frames], crops: Iterable[Crop], config: ClipConfig) -> FloatArray:

@@ -80,7 +80,7 @@ def fit_kmeans(
     if not np.isfinite(middle).all():
         raise ValueError("features have NaN or infinite values")
     shifted = features - middle
-    found = []
+    clusterings = []
     for restart in range(num_restarts):
         derived = np.random.SeedSequence([seed, restart]).generate_state(1)
         start_seed = int(derived[0]) if restart else seed
@@ -88,8 +88,8 @@ def fit_kmeans(
         centres, done = lloyd(shifted, start, config.num_iterations, start_seed)
         _, distances = assign(shifted, centres)
         inertia = float(np.square(distances, dtype=np.float64).sum())
-        found.append(Clustering(centres + middle, inertia, done))
-    return min(found, key=lambda clustering: clustering.inertia)
+        clusterings.append(Clustering(centres + middle, inertia, done))
+    return min(clusterings, key=lambda clustering: clustering.inertia)
 
 
 def _lloyd_faiss(
@@ -199,18 +199,18 @@ def describe_clusterings(
 
     Clusters and distances are (M, V); a label is None where it is not known.
     """
-    known = [place for place, label in enumerate(labels) if label is not None]
-    classes, found = [labels[place] for place in known], []
-    for number, own in enumerate(clusters):
-        totals = {"num_videos": len(own)}
-        if known:
-            totals["nmi_labels"] = normalized_mutual_info_score(classes, own[known])
+    labelled = [place for place, label in enumerate(labels) if label is not None]
+    classes, tables = [labels[place] for place in labelled], []
+    for number, assignment in enumerate(clusters):
+        totals = {"num_videos": len(assignment)}
+        if labelled:
+            totals["nmi_labels"] = normalized_mutual_info_score(classes, assignment[labelled])
         for other, theirs in enumerate(clusters):
             if other != number:
-                totals[f"nmi_clustering_{other}"] = normalized_mutual_info_score(own, theirs)
-        described = describe_clusters(own, distances[number], num_clusters, totals)
-        found.append(described.assign(clustering=number))
-    return pd.concat(found, ignore_index=True)
+                totals[f"nmi_clustering_{other}"] = normalized_mutual_info_score(assignment, theirs)
+        described = describe_clusters(assignment, distances[number], num_clusters, totals)
+        tables.append(described.assign(clustering=number))
+    return pd.concat(tables, ignore_index=True)
 
 
 NUM_STARTS = 10
@@ -229,9 +229,9 @@ def grouped(features: FloatArray, num_clusters: int, seed: int) -> tuple[IntArra
 
 def members(clusters: IntArray, distances: FloatArray, num_members: int) -> list[list[int]]:
     """Per cluster the places of its videos nearest to the centre, nearest first."""
-    found = []
+    by_cluster = []
     for cluster in range(int(clusters.max()) + 1):
         places = np.flatnonzero(clusters == cluster)
         order = np.argsort(distances[places], kind="stable")
-        found.append(places[order][:num_members].tolist())
-    return found
+        by_cluster.append(places[order][:num_members].tolist())
+    return by_cluster

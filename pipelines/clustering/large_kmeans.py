@@ -24,13 +24,13 @@ def lloyd(
     """Centres (K, D) after at most `num_iterations`, and how many were done; nothing is drawn."""
     with _all_cores():
         chosen = _device()
-        units, found = torch.from_numpy(features).to(chosen), torch.from_numpy(centres).to(chosen)
+        units, current = torch.from_numpy(features).to(chosen), torch.from_numpy(centres).to(chosen)
         for iteration in range(num_iterations):
-            moved = _moved(units, found)
-            if torch.equal(moved, found):
+            moved = _moved(units, current)
+            if torch.equal(moved, current):
                 return moved.cpu().numpy(), iteration + 1
-            found = moved
-        return found.cpu().numpy(), num_iterations
+            current = moved
+        return current.cpu().numpy(), num_iterations
 
 
 def nearest(features: FloatArray, centres: FloatArray) -> tuple[IntArray, FloatArray]:

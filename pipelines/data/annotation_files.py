@@ -49,19 +49,19 @@ def possible_files(root: Path, options: CsvOptions, table: Path) -> list[Path]:
     elif options.annotations == USUAL_TABLE:
         written = tuple(f"{Path.cwd() / name}{os.sep}" for name in WRITTEN)
         files = (file for file in files_below(root) if not str(file.absolute()).startswith(written))
-    found = sorted({*files} - {table})
-    return [table, *found] if table.is_file() else found
+    candidates = sorted({*files} - {table})
+    return [table, *candidates] if table.is_file() else candidates
 
 
 def by_recording(
-    file: Path, saved: float, found: Annotations, paths: Mapping[str, str]
+    file: Path, saved: float, annotations: Annotations, paths: Mapping[str, str]
 ) -> dict[str, Source]:
     """What a file says of each recording, by `paths` from what it calls them."""
     sources = {path: Source(file, saved, [], []) for path in paths.values()}
-    for mark in found.marks:
+    for mark in annotations.marks:
         if mark.video in paths:
             sources[paths[mark.video]].marks.append(mark)
-    for stretch in found.coded:
+    for stretch in annotations.coded:
         if stretch.video in paths:
             sources[paths[stretch.video]].coded.append(stretch)
     return sources
@@ -124,10 +124,10 @@ def joined_spans(spans: Iterable[Span]) -> list[Span]:
     >>> joined_spans([(5.0, 6.0), (0.0, 2.0), (1.0, 5.0)])
     [(0.0, 6.0)]
     """
-    found: list[Span] = []
+    joined: list[Span] = []
     for span in spans:
-        _add(found, span)
-    return found
+        _add(joined, span)
+    return joined
 
 
 def _add(spans: list[Span], span: Span) -> None:

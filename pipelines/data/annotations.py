@@ -49,8 +49,8 @@ def table_path(root: Path, options: CsvOptions) -> Path:
     path = Path(options.annotations).expanduser()
     usual = root / path
     places = [usual] if options.annotations == USUAL_TABLE else [usual, path]
-    found = next(filter(None, (NamedFiles().find(str(place)) for place in places)), usual)
-    return Path(found)
+    existing = next(filter(None, (NamedFiles().find(str(place)) for place in places)), usual)
+    return Path(existing)
 
 
 def annotated(options: CsvOptions) -> Marked:
@@ -96,8 +96,8 @@ def split_columns(options: CsvOptions) -> list[str]:
     path = table_path(root, options)
     if marked_recordings(options) or not path.exists():
         return []
-    found = read_table(path, NEEDED, column_names).columns
-    return [name for name in found if name not in COLUMNS and name[0] != "\t"]
+    header = read_table(path, NEEDED, column_names).columns
+    return [name for name in header if name not in COLUMNS and name[0] != "\t"]
 
 
 def list_videos(root: Path, options: CsvOptions) -> Listing:
@@ -110,9 +110,9 @@ def list_videos(root: Path, options: CsvOptions) -> Listing:
     return merge_entries(entries, [*problems, *repeated(entries)], files)
 
 
-def _entry(table: AnnotationTable, row: Annotation, known: dict[str, dict[str, str]]) -> Entry:
+def _entry(table: AnnotationTable, row: Annotation, meanings: dict[str, dict[str, str]]) -> Entry:
     roles = {}
-    for split, meant in known.items():
+    for split, meant in meanings.items():
         role = row.values[split]
         if role not in meant:
             raise DatasetError(

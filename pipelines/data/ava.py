@@ -105,10 +105,10 @@ def list_boxes(root: Path, options: AvaOptions) -> list[listing.ActionBox]:
 
 def read_label_map(path: Path) -> dict[int, str]:
     """Names of the evaluated classes by number."""
-    found = _CLASS.findall(path.read_text(encoding="utf-8"))
-    if not found:
+    entries = _CLASS.findall(path.read_text(encoding="utf-8"))
+    if not entries:
         raise DatasetError(f'{path}: expected entries such as item {{ name: "stand" id: 12 }}')
-    return {int(number): name for name, number in found}
+    return {int(number): name for name, number in entries}
 
 
 class _Row(NamedTuple):

@@ -56,12 +56,12 @@ def render_report(
         lines.append(f"| {split} | {' | '.join(str(counts[role]) for role in ROLES)} |")
     lines += ["", "# Problems", ""]
     for kind in PROBLEM_KINDS:
-        found = [problem for problem in problems if problem.kind == kind]
-        if found:
-            lines.append(f"- {kind}: {len(found)}")
-            lines += [f"  - `{row.video_id}`: {row.detail}" for row in found[:NUM_EXAMPLES]]
-        if len(found) > NUM_EXAMPLES:
-            lines.append(f"  - and {len(found) - NUM_EXAMPLES} more, see problems.parquet")
+        of_kind = [problem for problem in problems if problem.kind == kind]
+        if of_kind:
+            lines.append(f"- {kind}: {len(of_kind)}")
+            lines += [f"  - `{row.video_id}`: {row.detail}" for row in of_kind[:NUM_EXAMPLES]]
+        if len(of_kind) > NUM_EXAMPLES:
+            lines.append(f"  - and {len(of_kind) - NUM_EXAMPLES} more, see problems.parquet")
     return "\n".join(lines if problems else [*lines, "None."]) + "\n"
 
 
@@ -73,7 +73,7 @@ def warning_lines(videos: Sequence[ProbedVideo], duplicates: Duplicates) -> list
     """
     lines, shared, untrained = [], [], []
     if leaking := [problem for problem, splits in duplicates if splits]:
-        splits = sorted({split for _, known in duplicates for split in known})
+        splits = sorted({split for _, trained in duplicates for split in trained})
         lines.append(
             f"WARNING: {len(leaking)} duplicate files stand on both sides of a split "
             f"({', '.join(splits)}): test scores there are too high. "
@@ -84,9 +84,9 @@ def warning_lines(videos: Sequence[ProbedVideo], duplicates: Duplicates) -> list
         both = {(v.group, v.label) for v in train} & {(v.group, v.label) for v in test}
         if groups := sorted({group for group, _ in both if group}):
             shared.append(f"{len(groups)} in {split} ({listed(groups, NUM_EXAMPLES)})")
-        known, tested = {v.label for v in train}, Counter(v.label for v in test if v.label)
-        if known:
-            new = sorted(tested.keys() - known)
+        trained, tested = {v.label for v in train}, Counter(v.label for v in test if v.label)
+        if trained:
+            new = sorted(tested.keys() - trained)
             untrained += [f"{label} in {split} ({tested[label]})" for label in new]
     if shared:
         lines.append(
@@ -129,13 +129,13 @@ def join_files(
             f"{len(new)} videos have come since this run was planned, first: {new[0]}; run the "
             "same command again"
         )
-    found = [
+    usable = [
         ProbedVideo(**asdict(probed[v.video_id]), label=v.label, group=v.group, roles=v.roles)
         for v in videos
         if v.video_id in probed
     ]
-    check_skipped_share([*listed, *problems], len(found), problems, least=1)
-    return found, [*problems]
+    check_skipped_share([*listed, *problems], len(usable), problems, least=1)
+    return usable, [*problems]
 
 
 class BuildManifest(JoinArguments):
@@ -168,17 +168,19 @@ def find_duplicates(videos: Iterable[ProbedVideo]) -> Duplicates:
     by_checksum: dict[str, list[ProbedVideo]] = defaultdict(list)
     for video in sorted(videos, key=lambda video: video.video_id):
         by_checksum[video.checksum].append(video)
-    found: list[tuple[Problem, Sequence[str]]] = []
+    duplicates: list[tuple[Problem, Sequence[str]]] = []
     for twins in by_checksum.values():
         roles: dict[str, set[str]] = defaultdict(set)
         for split, role in (item for video in twins for item in video.roles.items()):
             roles[split].add(role)
-        leaking = sorted(split for split, known in roles.items() if {"test"} < known)
+        leaking = sorted(split for split, split_roles in roles.items() if {"test"} < split_roles)
         detail = f"same content as {twins[0].video_id}"
         if leaking:
             detail += f"; both trained and tested on in {', '.join(leaking)}"
-        found += [(Problem(v.video_id, STAGE, "duplicate", detail), leaking) for v in twins[1:]]
-    return found
+        duplicates += [
+            (Problem(v.video_id, STAGE, "duplicate", detail), leaking) for v in twins[1:]
+        ]
+    return duplicates
 
 
 if __name__ == "__main__":

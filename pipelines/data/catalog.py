@@ -65,7 +65,7 @@ def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
         listing = adapter.list_videos(Path(options.root), options)
     return Listing(
         [Video(f"{name}/{v.video_id}", v.path, v.label, v.group, v.roles) for v in listing.videos],
-        [replace(found, video_id=f"{name}/{found.video_id}") for found in listing.problems],
+        [replace(problem, video_id=f"{name}/{problem.video_id}") for problem in listing.problems],
     )
 
 
@@ -73,10 +73,10 @@ def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:
     """List the boxes of people with their actions, by video and time."""
     adapter, options = options_of(name, stanza)
     if adapter.list_boxes is None:
-        known = ", ".join(key for key, found in ADAPTERS.items() if found.list_boxes)
+        with_boxes = ", ".join(key for key, candidate in ADAPTERS.items() if candidate.list_boxes)
         raise ConfigError(
             f"datasets.{name}: adapter {stanza['adapter']} has no boxes of actions; adapters that "
-            f"have: {known}"
+            f"have: {with_boxes}"
         )
     check_dataset(name, stanza)
     with explain_permission_error(name):
@@ -93,14 +93,14 @@ def told_others(name: str, stanza: Mapping[str, Any]) -> str:
         *Path.cwd().parents,
     ]:
         return ""  # Where the project lies in the folder, most files are not meant.
-    known: list[Path] = []
+    expected: list[Path] = []
     if isinstance(options, CsvOptions):
-        found = annotations.annotated(options)
-        told = {file for _, file in found.passed_over} | found.unread.keys()
-        known = [annotations.table_path(root, options), *found.sources.values(), *told]
-        known += find_track_files(root / one.path for one in found.recordings).values()
-        known += [root / ANSWERS] if found.recordings else []
-    return told_left_out(root, adapter.medium, known)
+        marked = annotations.annotated(options)
+        reported = {file for _, file in marked.passed_over} | marked.unread.keys()
+        expected = [annotations.table_path(root, options), *marked.sources.values(), *reported]
+        expected += find_track_files(root / one.path for one in marked.recordings).values()
+        expected += [root / ANSWERS] if marked.recordings else []
+    return told_left_out(root, adapter.medium, expected)
 
 
 def listing_digest(listing: Listing) -> str:
@@ -160,6 +160,6 @@ def _missing(adapter: Adapter, options: DatasetOptions) -> list[str]:
     except PermissionError as error:
         return [f"{error.filename} (permission denied: a folder above it may not be entered)"]
     if adapter.lies_below_root and next(find_video_files(root, adapter.medium), None) is None:
-        found = told_left_out(root, adapter.medium)
-        absent.append(f"any {adapter.medium.name} file below {root}{found and f' ({found})'}")
+        left_out = told_left_out(root, adapter.medium)
+        absent.append(f"any {adapter.medium.name} file below {root}{left_out and f' ({left_out})'}")
     return absent

@@ -82,7 +82,7 @@ def clips_in_folders(
         remarks.append(f"Not used are {len(copies)} copies of other clips, in {where}")
     remarks += _settle_copies(root, rows)
     with os.scandir(root) as entries:
-        shown = {each.name for each in entries if is_shown(each) and each.is_dir()}
+        shown = {entry.name for entry in entries if is_shown(entry) and entry.is_dir()}
     empty = shown - tops - {folder.partition("/")[0] for folder in copies.values()}
     if empty:
         remarks.append(f"No clips are in folder {listed(sorted(empty))}")
@@ -110,13 +110,13 @@ def why_no_clips(root: Path, files: Collection[str], folder: FolderClips) -> str
     """The message where a folder has no clip that can be used."""
     if files:
         return f"expected clips in {root}, found none to use. {'. '.join(folder.remarks)}"
-    others = told_left_out(root)
+    left_out = told_left_out(root)
     if any(find_video_files(root, IMAGES)):
-        others += (
+        left_out += (
             ". A model learns from videos, not from single pictures. Join the frames of each clip "
             "into a film, for example by: ffmpeg -i frame%04d.jpg clip.mp4"
         )
-    return f"expected clips in {root}, found no video{others and f': {others}'}"
+    return f"expected clips in {root}, found no video{left_out and f': {left_out}'}"
 
 
 def check_is_not_above(root: Path, files: Iterable[str]) -> list[str]:
@@ -129,15 +129,19 @@ def check_is_not_above(root: Path, files: Iterable[str]) -> list[str]:
         if names and role_key(top) not in UNLABELLED:
             inner.setdefault(top, set()).update(names[:1] if len(names) > 1 else ())
     parts = _parts(inner)
-    holders = {top: found for top, found in inner.items() if len(found) > 1 and top not in parts}
-    for holder, found in holders.items():
-        has = f"{holder} with the folders {listed(sorted(found), 3)}. If these are the classes"
-        if holder.casefold() in _HOLDERS or (len(inner) == 1 and not _are_row(found)):
+    holders = {
+        top: subfolders
+        for top, subfolders in inner.items()
+        if len(subfolders) > 1 and top not in parts
+    }
+    for holder, subfolders in holders.items():
+        has = f"{holder} with the folders {listed(sorted(subfolders), 3)}. If these are the classes"
+        if holder.casefold() in _HOLDERS or (len(inner) == 1 and not _are_row(subfolders)):
             raise ConfigError(
                 f"expected a folder per class in {root}, found {has}, give {root / holder}; if "
                 f"{holder} is one itself, write `class_folder: 1` below the dataset's `root`"
             )
-        if len(holders) == 1 and not _are_row(found):
+        if len(holders) == 1 and not _are_row(subfolders):
             return [f"One class is {has}, stop (Ctrl-C) and give {root / holder}"]
     return []
 
@@ -151,13 +155,13 @@ def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]
     except re.error as error:
         raise ConfigError(f"recording: expected a regular expression, found {error}") from error
     plain = {path: path.rpartition(".")[0] or path for path in paths}
-    found = {path: match for path, text in plain.items() if (match := pattern.search(text))}
-    if paths and not found:
+    matches = {path: match for path, text in plain.items() if (match := pattern.search(text))}
+    if paths and not matches:
         raise ConfigError(
             f"recording: {options.recording!r} is found in no clip's path, such as "
             f"{min(plain.values())}"
         )
-    texts = {path: " ".join(filter(None, m.groups())) or m[0] for path, m in found.items()}
+    texts = {path: " ".join(filter(None, m.groups())) or m[0] for path, m in matches.items()}
     return {path: composed(text.strip()) for path, text in texts.items()}
 
 
@@ -174,7 +178,10 @@ def _class_level(
     folders: Collection[Sequence[str]], options: CsvOptions, drawn_level: int | None
 ) -> tuple[int, list[str]]:
     """The level of the class, and a sentence where it could be another one."""
-    names = [{each[level] for each in folders if len(each) > level} for level in range(MAX_LEVELS)]
+    names = [
+        {folder_parts[level] for folder_parts in folders if len(folder_parts) > level}
+        for level in range(MAX_LEVELS)
+    ]
     if options.class_folder:
         if folders and not names[options.class_folder - 1]:
             raise ConfigError(
@@ -187,7 +194,9 @@ def _class_level(
     if is_certain:
         return level, []
     choices = [
-        f"{number} is {listed(sorted(found), 3)}" for number, found in enumerate(names, 1) if found
+        f"{number} is {listed(sorted(level_names), 3)}"
+        for number, level_names in enumerate(names, 1)
+        if level_names
     ]
     return level, [
         f"Folder {level} of each path is taken for the class ({'; '.join(choices)}). If the "
@@ -231,5 +240,5 @@ def _parts(tops: Collection[str]) -> dict[str, str]:
     keys = {role_key(name) for name in tops} - UNLABELLED
     # Beside both there may be others.
     is_divided = keys <= TRAINING | VALIDATION | TEST or keys & (TEST | VALIDATION)
-    known = roles_of(tops) if keys & TRAINING and is_divided else {}
-    return {name: role for name, role in known.items() if role in ("train", "test")}
+    folder_roles = roles_of(tops) if keys & TRAINING and is_divided else {}
+    return {name: role for name, role in folder_roles.items() if role in ("train", "test")}

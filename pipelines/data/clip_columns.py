@@ -93,12 +93,14 @@ def animals(table: AnnotationTable) -> tuple[str, Mapping[str, str]]:
         if 1 < len(names) < len(texts) and not {name.casefold() for name in names} <= _YES_AND_NO:
             columns[_animal_kind(column)][heading] = texts
     for kind in ("subject", "recording"):
-        if found := columns[kind]:
+        if of_kind := columns[kind]:
             # Of mouse and cage the one that says more is the cage.
-            widest = [one for one in found if all(_decides(found[o], found[one]) for o in found)]
+            widest = [
+                one for one in of_kind if all(_decides(of_kind[o], of_kind[one]) for o in of_kind)
+            ]
             if not widest:
-                raise _which_animal(table, [*found])
-            return widest[0], found[widest[0]]
+                raise _which_animal(table, [*of_kind])
+            return widest[0], of_kind[widest[0]]
     if columns["unclear"]:
         raise _which_animal(table, [*columns["unclear"]])
     labels = {row.clip: row.values["label"] for row in table.rows}
@@ -115,9 +117,11 @@ def _animal_kind(column: Title) -> str:
     return "id" if column.kinds == {"id"} and not column.rest else ""
 
 
-def _decides(texts: Mapping[str, str], others: Mapping[str, str]) -> bool:
+def _decides(texts: Mapping[str, str], outcomes: Mapping[str, str]) -> bool:
     """Whether clips with the same text also have the same other text."""
-    return len({(text, others.get(clip)) for clip, text in texts.items()}) == len({*texts.values()})
+    return len({(text, outcomes.get(clip)) for clip, text in texts.items()}) == len(
+        {*texts.values()}
+    )
 
 
 def _which_animal(table: AnnotationTable, headings: Sequence[str]) -> DatasetError:
@@ -155,7 +159,7 @@ def folds_of(table: AnnotationTable) -> Mapping[str, int]:
         names = {*texts.values()}
         if column.role != "split" or len(names) < 2:
             continue
-        numbers = {name: int(found[1]) for name in names if (found := _FOLD.fullmatch(name))}
+        numbers = {name: int(match[1]) for name in names if (match := _FOLD.fullmatch(name))}
         if len(numbers) < len(names) or len(names) > MAX_FOLDS:
             raise DatasetError(
                 f"{table.path}: expected numbers of up to {MAX_FOLDS} folds, or train and test, in "

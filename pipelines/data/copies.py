@@ -13,15 +13,15 @@ def pairs_of_copies(root: Path, paths: Iterable[str]) -> list[tuple[str, str]]:
     by_size: dict[int, list[str]] = defaultdict(list)
     for path in paths:
         by_size[(root / path).stat().st_size].append(path)
-    found = []
+    pairs = []
     for alike in by_size.values():
         # Uncompressed clips are often equally long, so their first bytes are compared, too.
         first: dict[bytes, str] = {}
         for path in alike if len(alike) > 1 else ():
             other = first.setdefault(_beginning(root / path), path)
             if other != path and filecmp.cmp(root / other, root / path, shallow=False):
-                found.append((other, path))
-    return found
+                pairs.append((other, path))
+    return pairs
 
 
 def backups(root: Path, paths: Collection[str], min_folders: int = 0) -> dict[str, str]:
@@ -30,15 +30,15 @@ def backups(root: Path, paths: Collection[str], min_folders: int = 0) -> dict[st
     Where `wave/1.mp4` is there, `backup/wave/1.mp4` is one, if both begin with the same bytes. So
     many folders have to be the same.
     """
-    known, found = {*paths}, {}
+    all_paths, backup_folders = {*paths}, {}
     for path in paths:
         parts = path.split("/")
         for depth in range(1, len(parts) - min_folders):
             original = "/".join(parts[depth:])
-            if original in known and _are_alike(root / original, root / path):
-                found[path] = "/".join(parts[:depth])
+            if original in all_paths and _are_alike(root / original, root / path):
+                backup_folders[path] = "/".join(parts[:depth])
                 break
-    return found
+    return backup_folders
 
 
 def _are_alike(one: Path, other: Path) -> bool:

@@ -57,10 +57,10 @@ def read_record(root: Path, table: Path) -> DrawnRecord:
     """The record of a table; an empty one where there is none."""
     if not record_path(table).exists():
         return DrawnRecord()
-    found = read_annotations(root, record_path(table))
-    rows = found.by_clip()
+    stored = read_annotations(root, record_path(table))
+    rows = stored.by_clip()
     first = next(iter(rows.values()), {})
-    splits = found.columns[len(COLUMNS) : found.columns.index(GONE)]
+    splits = stored.columns[len(COLUMNS) : stored.columns.index(GONE)]
     level = int(first.get(CLASS_FOLDER) or 1) if first else None
     return DrawnRecord(splits, rows, first.get(RECORDING, ""), level)
 
@@ -99,12 +99,12 @@ def draw_roles(
     if len(splits) > 1:
         num_folds = len(splits)
     undrawn = set(undrawn)
-    known = {
+    dealt = {
         path: _fold(row, splits, num_folds, number)
         for number, (path, row) in enumerate(rows.items())
         if row["label"] and path not in undrawn
     }
-    folds = draw_folds(videos, known, num_folds, SEED)
+    folds = draw_folds(videos, dealt, num_folds, SEED)
     for path in undrawn:
         row = rows[path]
         for fold, split in enumerate(splits):
@@ -134,5 +134,5 @@ def _fold(row: dict[str, str], splits: Sequence[str], num_folds: int, number: in
     if tested:
         return tested[0]
     # Folds that no split tests are all alike.
-    others = num_folds - len(splits)
-    return len(splits) + number % others if others else None
+    num_untested = num_folds - len(splits)
+    return len(splits) + number % num_untested if num_untested else None

@@ -148,8 +148,8 @@ def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
             return Draft(said)
         _give_groups(there, there, options)
         drawn_record.draw_roles(there, added, table.splits, options)
-        told = f"{table.path}: drew the splits of {len(added)} clips that had none"
-        return Draft([told, *said], [*dict.fromkeys([*table.columns, "group"])], rows)
+        summary = f"{table.path}: drew the splits of {len(added)} clips that had none"
+        return Draft([summary, *said], [*dict.fromkeys([*table.columns, "group"])], rows)
     if question:
         raise DatasetError(question)
     ask_about_labels(table)
@@ -171,9 +171,9 @@ def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
     return Draft([*_summary(table.path, there, splits), *said], columns, rows)
 
 
-def _missing(table: AnnotationTable, others: Collection[str] = ()) -> str:
+def _missing(table: AnnotationTable, excused: Collection[str] = ()) -> str:
     """What to say of the files that a table names and that are not there, without some others."""
-    away = [row for row in table.rows if not row.is_there and row.clip not in others]
+    away = [row for row in table.rows if not row.is_there and row.clip not in excused]
     lost = dict.fromkeys(f"{row.clip}{row.hint}" for row in away)
     return f"{table.path} names files that are not there: {listed([*lost])}" if lost else ""
 
@@ -198,11 +198,11 @@ def _undrawn(table: AnnotationTable, there: Rows) -> list[str]:
     roles = {
         clip: Counter(row[name] for name in splits) for clip, row in there.items() if row["label"]
     }
-    tests = [own["test"] for own in roles.values() if own["train"] or own["test"]]
+    tests = [counts["test"] for counts in roles.values() if counts["train"] or counts["test"]]
     tests_each_once = len(splits) > 1 and max(tests, default=0) == 1 and 2 * sum(tests) > len(tests)
     if has_other_words or not tests_each_once:
         return []
-    return [clip for clip, own in roles.items() if not own["train"] + own["test"]]
+    return [clip for clip, counts in roles.items() if not counts["train"] + counts["test"]]
 
 
 class _Upkeep:
@@ -284,8 +284,8 @@ class _Upkeep:
         names = defaultdict(list)
         for key in (rows.keys() & clips.keys()) - new.keys():
             names[clips[key]["label"]].append(rows[key]["label"])
-        known = (rows[key]["label"] for key in rows.keys() - new.keys())
-        usual = {class_key(label): label for label in known}
+        old_labels = (rows[key]["label"] for key in rows.keys() - new.keys())
+        usual = {class_key(label): label for label in old_labels}
         for key in rows.keys() & clips.keys():
             row, clip = rows[key], clips[key]
             row[ROLE] = clip[ROLE]
@@ -408,21 +408,23 @@ class _Upkeep:
 
     def _give_roles(self, undrawn: Collection[str]) -> list[str]:
         """Draw the roles of new clips; in splits of the user's own they train, or follow others."""
-        rows, own = self.rows, self.own_splits
+        rows, user_splits = self.rows, self.own_splits
         _give_groups(rows, undrawn, self.options)
-        if self.splits != own:
+        if self.splits != user_splits:
             drawn_record.draw_roles(rows, undrawn, self.splits, self.options)
         joined = False
-        for name in own:
-            known = {r["group"]: r[name] for r in rows.values() if r["group"] and r.get(name)}
+        for name in user_splits:
+            group_roles = {r["group"]: r[name] for r in rows.values() if r["group"] and r.get(name)}
             for row in (rows[key] for key in undrawn):
                 if not row.get(name):
-                    row[name] = known.get(row["group"], "train") if row["label"] else "unlabelled"
+                    row[name] = (
+                        group_roles.get(row["group"], "train") if row["label"] else "unlabelled"
+                    )
                     joined = joined or bool(row["label"])
         if not joined:
             return []
         return [
-            f"New clips train in {', '.join(own)}, unless their recording is tested: see "
+            f"New clips train in {', '.join(user_splits)}, unless their recording is tested: see "
             f"{self.path}"
         ]
 
@@ -477,17 +479,17 @@ def _other_tables(root: Path, path: Path, options: CsvOptions) -> list[str]:
     """Tell of tables that name clips of this folder, while the one that is asked for is missing."""
     places = {path.parent, root, Path(options.annotations).expanduser().parent}
     files = sorted(file for place in places if place.is_dir() for file in place.iterdir())
-    found = [str(file) for file in files if _names_clips(root, file)]
-    if not found:
+    tables = [str(file) for file in files if _names_clips(root, file)]
+    if not tables:
         workbooks = [str(file) for file in files if file.suffix.lower() in WORKBOOK_ENDINGS]
         can_be = "if your labels stand there, save it in the spreadsheet as 'CSV UTF-8'"
         return [f"{listed(workbooks)} is not read; {can_be}"] if workbooks else []
     if options.annotations != USUAL_TABLE:
         raise DatasetError(
-            f"annotations: expected the table {path}, which is not there; {listed(found)} names "
+            f"annotations: expected the table {path}, which is not there; {listed(tables)} names "
             f"clips of {root}. Correct the name, or move that file away to have a new table written"
         )
-    return [f"{listed(found)} is not read; `annotations: {found[0]}` takes its classes"]
+    return [f"{listed(tables)} is not read; `annotations: {tables[0]}` takes its classes"]
 
 
 def _names_clips(root: Path, file: Path) -> bool:
@@ -513,9 +515,10 @@ def _draw_all(
         if row["label"]:
             classes[row["label"]].add(row.get("group") or path)
     if len(classes) < 2:
-        found = f"of one class, {min(classes)}" if classes else "without a class"
+        detail = f"of one class, {min(classes)}" if classes else "without a class"
         raise DatasetError(
-            f"expected clips of two classes or more in {place}, found {len(rows)} {found}. {remedy}"
+            f"expected clips of two classes or more in {place}, found {len(rows)} {detail}. "
+            f"{remedy}"
         )
     if max(map(len, classes.values())) == 1 and not any(row.get(ROLE) for row in rows.values()):
         hint = hint or (
@@ -549,8 +552,8 @@ def _summary(path: Path, rows: Rows, splits: Sequence[str], is_own: bool = True)
     if any(row.get(ROLE) for row in rows.values()):
         said.append("Their folders say which are trained and which are tested on")
     elif len(splits) > 1:
-        others = "trained on in the others"
-        said.append(f"Each is tested in one of {splits[0]} to {splits[-1]} and {others}")
+        otherwise = "trained on in the others"
+        said.append(f"Each is tested in one of {splits[0]} to {splits[-1]} and {otherwise}")
     else:
         said.append(f"A part of every class is tested in {splits[0]}")
     new = "without splits, which later runs draw" if len(splits) > 1 else "with their splits"
@@ -572,10 +575,10 @@ def _untested(rows: Rows, splits: Sequence[str], among: Rows) -> list[str]:
     """A sentence on classes of some clips that no split tests, if there are any."""
     tested = {row["label"] for row in rows.values() for s in splits if row.get(s) == "test"}
     counts = Counter(row["label"] for row in rows.values())
-    found = sorted({row["label"] for row in among.values()} - tested - {""})
-    if not found:
+    untested = sorted({row["label"] for row in among.values()} - tested - {""})
+    if not untested:
         return []
-    named = listed([f"{label} ({counts[label]})" for label in found])
+    named = listed([f"{label} ({counts[label]})" for label in untested])
     return [f"Trained on and never tested, for lack of another clip or recording: {named}"]
 
 

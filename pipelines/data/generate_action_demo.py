@@ -65,8 +65,8 @@ def main(args: GenerateActionDemo) -> None:
             text = "".join(f"{','.join(row)}\n" for row in rows)
             write_text(annotations / f"ava_{part}_v2.2.csv", text)
             write_text(annotations / f"ava_{part}_excluded_timestamps_v2.2.csv", "")
-            found = Counter([*ACTIONS][int(row[6]) - 1] for row in rows)
-            actions = ", ".join(f"{number} {name}" for name, number in sorted(found.items()))
+            counts = Counter([*ACTIONS][int(row[6]) - 1] for row in rows)
+            actions = ", ".join(f"{number} {name}" for name, number in sorted(counts.items()))
             lines.append(f"| {part} | {count} | {len(rows)} | {actions} |")
     entries = [
         f'item {{\n  name: "{name}"\n  id: {number}\n}}\n'

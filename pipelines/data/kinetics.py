@@ -49,21 +49,21 @@ _CLIP_NAME = re.compile(r"(?P<youtube_id>.{11})_\d{6}_\d{6}")
 
 def required_paths(root: Path, options: KineticsOptions) -> list[Path]:
     """The annotation files, or the folder of training videos where there are none."""
-    found = _annotation_files(root)
-    if not any(path.is_file() for path in found.values()):
+    tables = _annotation_files(root)
+    if not any(path.is_file() for path in tables.values()):
         return [root / "train"]
-    return [path for part, path in found.items() if part == "train" or path.is_file()]
+    return [path for part, path in tables.items() if part == "train" or path.is_file()]
 
 
 def _annotation_files(root: Path) -> dict[str, Path]:
     """The annotation file of every part: where it is, or is looked for first."""
-    found = {}
+    tables = {}
     for part, names in FILES_OF_PART.items():
         usual = listing.first_present(*(root / "annotations" / name for name in names))
         # CVDF has two lists of Kinetics-600's training videos, and calls train.csv incomplete.
         complete = root / "annotations" / f"{part}.txt"
-        found[part] = complete if complete.is_file() else usual
-    return found
+        tables[part] = complete if complete.is_file() else usual
+    return tables
 
 
 def list_videos(root: Path, options: KineticsOptions) -> listing.Listing:
@@ -97,10 +97,10 @@ def _of_row(
     clip = f"{youtube_id}_{times[0]:06d}_{times[1]:06d}"
     candidates = paths[clip] or paths[youtube_id]
     # CVDF's files for those that are corrupted in train/ lie in a folder of their own.
-    own = [file for file in candidates if file.startswith("replacement")] or [
+    replacements = [file for file in candidates if file.startswith("replacement")] or [
         file for file in candidates if file.startswith(f"{part}/")
     ]
-    file, fault = choose_in_class_folder(own or candidates, label, classes)
+    file, fault = choose_in_class_folder(replacements or candidates, label, classes)
     video_id = video_id_of(clip if file is None else PurePosixPath(file).name)
     roles = {SPLIT: ROLE_OF_PART[part]}
     return listing.Entry(video_id, file, label or None, youtube_id, roles, f"{clip}.mp4", fault)

@@ -153,7 +153,7 @@ def merge_entries(
     for entry in entries:
         mentions[entry.video_id].append(entry)
     merged = [_merge(key, mentions[key], needs_labels) for key in sorted(mentions)]
-    found = [*problems, *(item for item in merged if isinstance(item, Problem))]
+    all_problems = [*problems, *(item for item in merged if isinstance(item, Problem))]
     videos, contested = _uncontested([item for item in merged if isinstance(item, Video)])
     named = {entry.path for entry in entries}
     unlisted = [
@@ -161,7 +161,7 @@ def merge_entries(
         for path in files
         if path not in named
     ]
-    return Listing(videos, [*found, *contested, *unlisted])
+    return Listing(videos, [*all_problems, *contested, *unlisted])
 
 
 def repeated(entries: Sequence[Entry]) -> list[Problem]:
@@ -184,9 +184,9 @@ def repeated(entries: Sequence[Entry]) -> list[Problem]:
 
 
 def _merge(video_id: str, mentions: Sequence[Entry], needs_labels: bool) -> Video | Problem:
-    first, *others = mentions
+    first, *repeats = mentions
     roles, fault = first.roles, first.fault
-    if others:
+    if repeats:
         roles = {split: role for entry in mentions for split, role in entry.roles.items()}
         fault = next((entry.fault for entry in mentions if entry.fault), _disagreement(mentions))
     if needs_labels and not first.label:
@@ -222,8 +222,8 @@ def _uncontested(videos: Iterable[Video]) -> tuple[list[Video], list[Problem]]:
         claimants[video.path].append(video)
     kept, problems = [], []
     for path, rivals in claimants.items():
-        first, *others = rivals
-        if all((video.label, video.roles) == (first.label, first.roles) for video in others):
+        first, *rest = rivals
+        if all((video.label, video.roles) == (first.label, first.roles) for video in rest):
             kept.append(first)
             continue
         ids = ", ".join(video.video_id for video in rivals)

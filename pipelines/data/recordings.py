@@ -120,13 +120,13 @@ def _read(
     answer_tables = [file.path for file in files if is_answer_table(file.path)]
     for file in (file for file in files if file.path not in answer_tables):
         try:
-            found = _read_file(file.path, options.frame_rate)
-            if not isinstance(found, Annotations):
+            reading = _read_file(file.path, options.frame_rate)
+            if not isinstance(reading, Annotations):
                 if file.path == table:
                     return Marked()
-                unread |= {file.path: found} if found else {}
+                unread |= {file.path: reading} if reading else {}
                 continue
-            named = {mark.video for mark in found.marks} | {part.video for part in found.coded}
+            named = {mark.video for mark in reading.marks} | {part.video for part in reading.coded}
             paths = names.find(named, file.path, root)
         except DatasetError as error:
             if file.path == table:
@@ -137,12 +137,12 @@ def _read(
             unread[file.path] = UNNAMED
         else:
             missing |= named - paths.keys()
-        remarks += found.remarks
-        for path, source in by_recording(file.path, file.nanoseconds / 1e9, found, paths).items():
+        remarks += reading.remarks
+        for path, source in by_recording(file.path, file.nanoseconds / 1e9, reading, paths).items():
             sources[path].append(source)
     if not sources and (errors or missing):
         raise [*errors, _none_there(root, [file.path for file in files], sorted(missing))][0]
-    counted = {path: what_counts(found, table) for path, found in sorted(sources.items())}
+    counted = {path: what_counts(reading, table) for path, reading in sorted(sources.items())}
     kept = {path: last_look(source) for path, source in counted.items()}
     repeated = [
         path for path, source in kept.items() if len(source.marks) < len(counted[path].marks)
@@ -185,7 +185,7 @@ def _recordings(
     """All videos of a dataset, and those elsewhere that have a source."""
     spellings = one_spelling(mark.event.label for one in sources.values() for mark in one.marks)
     pattern = re.compile(options.recording) if options.recording else None
-    found = []
+    recordings = []
     for path in sorted({*videos, *sources}):
         marks = sources[path].marks if path in sources else ()
         events = [mark.event._replace(label=spellings[mark.event.label]) for mark in marks]
@@ -195,7 +195,7 @@ def _recordings(
             nothing = joined_spans([*nothing, *((part.start, part.end) for part in coded)])
         group = next((mark.group for mark in reversed(marks) if mark.group), "")
         match = pattern.search(path) if pattern else None
-        found.append(
+        recordings.append(
             Recording(
                 path,
                 group or (match[0] if match else path),
@@ -204,7 +204,7 @@ def _recordings(
                 any(mark.counts_frames for mark in marks),
             )
         )
-    return found
+    return recordings
 
 
 def _with_answers(

@@ -43,15 +43,15 @@ def find_overlaps(
     chooses, but for classes that are `excluded`. Only byte-identical files are found; a copy that
     was encoded anew is not.
     """
-    found: list[Overlap] = []
+    overlaps: list[Overlap] = []
     for split in splits:
         for source, videos in sources.items():
             entry = parse_entry(source)
             chosen = source_split(split_names_of(videos), split, entry.split)
             offered = videos_in_share(videos_in_role(videos, chosen, entry.roles), entry.percent)
             trained = [video for video in offered if video.label not in excluded[source]]
-            found += _matches(target, split, source, trained)
-    return found
+            overlaps += _matches(target, split, source, trained)
+    return overlaps
 
 
 def _matches(
@@ -86,9 +86,11 @@ def main(args: ReportOverlap) -> None:
     ]
     write_rows(args.out, [*trained, *overlaps], Overlap, args.stamp())
     # Clips that somebody has labelled may still lie among those without labels.
-    told = "%d test videos (counted per split) are also %s"
-    log.info(told, _count(overlaps), "offered by a source")
-    log.log(logging.WARNING if trained else logging.INFO, told, _count(trained), "training videos")
+    message = "%d test videos (counted per split) are also %s"
+    log.info(message, _count(overlaps), "offered by a source")
+    log.log(
+        logging.WARNING if trained else logging.INFO, message, _count(trained), "training videos"
+    )
 
 
 def _count(overlaps: Iterable[Overlap]) -> int:

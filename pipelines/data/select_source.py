@@ -77,12 +77,12 @@ def main(args: SelectSource) -> None:
 def _chosen(path: Path, part: PartConfig) -> list[ProbedVideo]:
     everyone, excluded = read_manifest(path, "select_split"), part.exclude_classes
     offered = videos_in_role(everyone, part.split, part.roles)
-    known = {video.label for video in everyone if video.label is not None}
-    if unknown := [name for name in excluded if name not in known]:
-        described = "; ".join(f"{name!r}{did_you_mean(name, known)}" for name in unknown)
+    all_classes = {video.label for video in everyone if video.label is not None}
+    if unknown := [name for name in excluded if name not in all_classes]:
+        described = "; ".join(f"{name!r}{did_you_mean(name, all_classes)}" for name in unknown)
         raise DatasetError(
             f"{path}: exclude_classes: {len(unknown)} of {len(excluded)} names are no class of the "
-            f"dataset, which has {len(known)}: {described}"
+            f"dataset, which has {len(all_classes)}: {described}"
         )
     kept = videos_in_share([v for v in offered if v.label not in excluded], part.percent)
     log.info("%s: %d of %d videos", path, len(kept), len(offered))

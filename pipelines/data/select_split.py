@@ -65,11 +65,11 @@ def shard_files(
 
 def split_videos(videos: Iterable[Video], splits: Iterable[str]) -> dict[str, list[ListedVideo]]:
     """The videos of every split, in the order of `videos`."""
-    found: dict[str, list[ListedVideo]] = {split: [] for split in splits}
+    by_split: dict[str, list[ListedVideo]] = {split: [] for split in splits}
     for video in videos:
         for split, role in video.roles.items():
-            found[split].append(ListedVideo(video.video_id, video.label, video.group, role))
-    return found
+            by_split[split].append(ListedVideo(video.video_id, video.label, video.group, role))
+    return by_split
 
 
 def encode_list(rows: Sequence[ListedFile] | Sequence[ListedVideo]) -> str:

@@ -25,19 +25,19 @@ def videos_in_role(
     videos: Sequence[AnyVideo], split: str, roles: Collection[str]
 ) -> list[AnyVideo]:
     """The videos that a split uses in one of the given roles, in their order."""
-    known = split_names_of(videos)
-    if split not in known:
-        raise DatasetError(f"no split {split!r}; splits of this dataset: {', '.join(known)}")
+    available = split_names_of(videos)
+    if split not in available:
+        raise DatasetError(f"no split {split!r}; splits of this dataset: {', '.join(available)}")
     return [video for video in videos if video.roles.get(split) in roles]
 
 
-def source_split(known: Sequence[str], split: str, named: str) -> str:
+def source_split(available: Sequence[str], split: str, named: str) -> str:
     """The split by which a dataset serves as a source for another dataset's split.
 
     It is the one named in config.yaml, else the one of the same name, else the only one; "" where
     there are others.
     """
-    return named or (split if split in known else known[0] if len(known) == 1 else "")
+    return named or (split if split in available else available[0] if len(available) == 1 else "")
 
 
 def videos_in_share(videos: Sequence[AnyVideo], percent: int) -> list[AnyVideo]:
@@ -84,11 +84,11 @@ def hold_out(
 
 
 def draw_folds(
-    videos: Sequence[Video], known: Mapping[str, int | None], num_folds: int, seed: int
+    videos: Sequence[Video], dealt: Mapping[str, int | None], num_folds: int, seed: int
 ) -> dict[str, int]:
     """Deal labelled videos out to folds of equal size with the same share of every class.
 
-    Videos of one group go together. Each fold is to be the test set of one split. `known` has the
+    Videos of one group go together. Each fold is to be the test set of one split. `dealt` has the
     folds of videos that were dealt out before, None for those that no split tests; their groups'
     other videos follow them.
 
@@ -99,7 +99,7 @@ def draw_folds(
     totals = Counter(video.label for video in videos)
     num_units = Counter(label for counts, _ in units for label in counts)
     sizes = [Counter[str | None]() for _ in range(num_folds)]
-    found: dict[str, int] = {}
+    fold_of: dict[str, int] = {}
 
     def crowding(fold: int, counts: ClassCounts) -> tuple[float, int]:
         size = sizes[fold]
@@ -108,19 +108,19 @@ def draw_folds(
 
     free = []
     for counts, ids in units:
-        folds = [known[video_id] for video_id in ids if video_id in known]
+        folds = [dealt[video_id] for video_id in ids if video_id in dealt]
         fold = next((fold for fold in folds if fold is not None), None)
         if fold is not None:
             sizes[fold].update(counts)
-            found |= dict.fromkeys(ids, fold)
+            fold_of |= dict.fromkeys(ids, fold)
         elif not folds and any(num_units[label] > 1 for label in counts):
             free.append((counts, ids))
     # Large groups first: small ones even out what is left.
     for counts, ids in sorted(free, key=lambda unit: -unit[0].total()):
         fold = min(range(num_folds), key=lambda fold: crowding(fold, counts))
         sizes[fold].update(counts)
-        found |= dict.fromkeys(ids, fold)
-    return found
+        fold_of |= dict.fromkeys(ids, fold)
+    return fold_of
 
 
 def _shuffled_units(videos: Sequence[Video], seed: int) -> list[tuple[ClassCounts, list[str]]]:

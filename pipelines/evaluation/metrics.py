@@ -140,12 +140,16 @@ def summarise(values: Values) -> Summary:
     repeats: dict[str, list[tuple[int, int]]] = {}
     for split, *repeat in sorted(values):
         repeats.setdefault(split, []).append((repeat[0], repeat[1]))
-    own = next(iter(repeats.values()))
-    if any(found != own for found in repeats.values()):
+    first_repeats = next(iter(repeats.values()))
+    if any(split_repeats != first_repeats for split_repeats in repeats.values()):
         raise ValueError(f"expected the same seeds and draws for every split, found {repeats}")
-    of_split = [fmean(values[Repeat(split, *repeat)] for repeat in own) for split in repeats]
+    of_split = [
+        fmean(values[Repeat(split, *repeat)] for repeat in first_repeats) for split in repeats
+    ]
     spread = of_split if len(of_split) > 1 else list(values.values())
-    of_repeat = [fmean(values[Repeat(split, *repeat)] for split in repeats) for repeat in own]
+    of_repeat = [
+        fmean(values[Repeat(split, *repeat)] for split in repeats) for repeat in first_repeats
+    ]
     mean, low, high = confidence_interval(of_repeat)
     return Summary(
         mean=mean,
@@ -153,8 +157,8 @@ def summarise(values: Values) -> Summary:
         low=low,
         high=high,
         num_splits=len(of_split),
-        num_seeds=len({seed for seed, _ in own}),
-        num_draws=len({draw for _, draw in own}),
+        num_seeds=len({seed for seed, _ in first_repeats}),
+        num_draws=len({draw for _, draw in first_repeats}),
     )
 
 

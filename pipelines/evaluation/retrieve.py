@@ -81,21 +81,21 @@ def main(args: Retrieve) -> None:
     model.to(device).eval()
     features = partial(_features, model, source, args)
     queries, asked = _joined(features(tested, "queries"), len(tested))
-    known: list[Item] = []
+    gallery_items: list[Item] = []
 
     def gallery() -> Iterator[FloatArray]:
-        for owners, found in features(sorted(videos.train), "gallery"):
-            known.extend(owners)
-            yield found
+        for owners, batch in features(sorted(videos.train), "gallery"):
+            gallery_items.extend(owners)
+            yield batch
 
     blocks = gathered(gallery(), BLOCK_SIZE)
     ranked = nearest(queries, blocks, args.retrieval.distance, max(args.retrieval.ranks))
-    found = _found(asked, known, ranked, videos)
-    labels, neighbours = [row.label for row in found], [row.neighbour_labels for row in found]
+    batch = _found(asked, gallery_items, ranked, videos)
+    labels, neighbours = [row.label for row in batch], [row.neighbour_labels for row in batch]
     for k in sorted(set(args.retrieval.ranks)):
         recall = recall_percent(neighbours, labels, k)
-        log.info("R@%d %.2f %% of %d %s queries", k, recall, len(found), args.retrieval.unit)
-    write_retrieved(args.out, found, args.stamp())
+        log.info("R@%d %.2f %% of %d %s queries", k, recall, len(batch), args.retrieval.unit)
+    write_retrieved(args.out, batch, args.stamp())
 
 
 @torch.inference_mode()
@@ -108,22 +108,22 @@ def _features(
     for item in counted(build_view_loader(dataset, num_workers()), len(video_ids), what):
         views = item["rgb"].to(device)
         if chosen.pooling == "gap":
-            found = model.features(views).float()
+            vectors = model.features(views).float()
         else:
-            found = pool_map(model.backbone.forward_map(views), chosen.pooling).float()
+            vectors = pool_map(model.backbone.forward_map(views), chosen.pooling).float()
         if chosen.unit == "video":
-            found = found.mean(dim=0, keepdim=True)
-        owners = [Item(item["video_id"], clip) for clip in range(len(found))]
-        yield owners, found.cpu().numpy()
+            vectors = vectors.mean(dim=0, keepdim=True)
+        owners = [Item(item["video_id"], clip) for clip in range(len(vectors))]
+        yield owners, vectors.cpu().numpy()
 
 
 def _joined(
-    found: Iterable[tuple[list[Item], FloatArray]], num_videos: int
+    batches: Iterable[tuple[list[Item], FloatArray]], num_videos: int
 ) -> tuple[FloatArray, list[Item]]:
     """All features in one array, without a second copy of them."""
     items: list[Item] = []
     joined = np.empty((0, 0), np.float32)
-    for owners, features in found:
+    for owners, features in batches:
         if not items:
             joined = np.empty((num_videos * len(owners), features.shape[1]), np.float32)
         joined[len(items) : len(items) + len(owners)] = features
@@ -155,17 +155,19 @@ def nearest(
     if distance == "centred_cosine":
         items = np.concatenate(list(gallery))
         queries, gallery = queries - queries.mean(axis=0), [items - items.mean(axis=0)]
-    own = np.einsum("qd,qd->q", queries, queries)[:, None]
+    query_norms = np.einsum("qd,qd->q", queries, queries)[:, None]
     best, first = np.empty((len(queries), 0), np.int64), 0
     for block in gallery:
-        products, others = queries @ block.T, np.einsum("gd,gd->g", block, block)
+        products, block_norms = queries @ block.T, np.einsum("gd,gd->g", block, block)
         if distance == "l2":
-            found = np.sqrt(np.maximum(own - 2 * products + others, 0))
+            block_distances = np.sqrt(np.maximum(query_norms - 2 * products + block_norms, 0))
         else:
-            found = 1 - products / np.maximum(np.sqrt(own) * np.sqrt(others), 1e-12)
+            block_distances = 1 - products / np.maximum(
+                np.sqrt(query_norms) * np.sqrt(block_norms), 1e-12
+            )
         # Numbers in the order of distances and then of places.
         places = np.arange(first, first + len(block))
-        ranks = _ordered(found.view(np.int32)).astype(np.int64) << 32 | places
+        ranks = _ordered(block_distances.view(np.int32)).astype(np.int64) << 32 | places
         best = np.concatenate([best, ranks], axis=1)
         if best.shape[1] > k:
             best = np.partition(best, k - 1, axis=1)[:, :k]

@@ -58,9 +58,9 @@ def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
     """How well the events of each group of recordings agree."""
     classes = classes_of(tested)
     tallies = [
-        tally(true, [event.event for event in found], classes, one.judged)
+        tally(true, [event.event for event in detected], classes, one.judged)
         for one in tested
-        for _, true, found in one.by_subject()
+        for _, true, detected in one.by_subject()
     ]
     return by_group(tallies, (one.group for one in tested for _ in one.subjects))
 
@@ -102,14 +102,14 @@ def read_tested(path: Path) -> list[Tested]:
         by_recording[row.path].append(row)
     tested = []
     for name, rows in by_recording.items():
-        wholes, marked, true, found = (
+        wholes, marked, true, detected = (
             [row for row in rows if row.kind == kind]
             for kind in ("recording", "marked", "true", "found")
         )
         true_events = [Event(row.start, row.end, row.label, row.subject) for row in true]
         spans = [(row.start, row.end) for row in marked]
         found_events = [
-            Found(row.start, row.end, row.label, row.probability, row.subject) for row in found
+            Found(row.start, row.end, row.label, row.probability, row.subject) for row in detected
         ]
         seconds, group, subjects = wholes[0].end, wholes[0].group, [row.subject for row in wholes]
         tested.append(Tested(name, seconds, group, true_events, spans, found_events, subjects))
@@ -144,8 +144,8 @@ def main(args: LearnEvents) -> None:
     # Some may have been skipped.
     check_testable(recording for recording, _ in read)
     marked = with_looks([one for _, cuts in read for one in cuts.values()], args.seed, args.threads)
-    finder, found = learn_and_test(marked, args.seed)
-    tested = [*_tested(read, iter(found))]
+    finder, detected = learn_and_test(marked, args.seed)
+    tested = [*_tested(read, iter(detected))]
     counts = Counter(event.label for one in tested for event in one.true)
     log.info("%s", ", ".join(f"{name} {count}" for name, count in counts.most_common()))
     log.info(
@@ -171,11 +171,11 @@ def main(args: LearnEvents) -> None:
 
 
 def _tested(
-    read: Iterable[tuple[Recording, Mapping[str, Marked]]], found: Iterator[Sequence[Found]]
+    read: Iterable[tuple[Recording, Mapping[str, Marked]]], detected: Iterator[Sequence[Found]]
 ) -> Iterator[Tested]:
-    """The recordings that can test; `found` has the events of each cut in turn."""
+    """The recordings that can test; `detected` has the events of each cut in turn."""
     for recording, by_subject in read:
-        found_by_subject = {name: next(found) for name in by_subject}
+        found_by_subject = {name: next(detected) for name in by_subject}
         watched = {name: cut for name, cut in by_subject.items() if not cut.is_sampled}
         if watched:
             true = [event for cut in watched.values() for event in cut.events]
@@ -193,7 +193,7 @@ def learn_and_test(marked: Sequence[Marked], seed: int) -> tuple[EventFinder, li
     Nor has that learned from what must stay with it, see `held_out_folds`.
     """
     folds = held_out_folds(marked, MAX_TESTS)
-    found: list[list[Found]] = [[] for _ in marked]
+    detected: list[list[Found]] = [[] for _ in marked]
     with Progress("learn events", len(folds) + 1, "models") as progress:
         for held in folds:
             training = [one for place, one in enumerate(marked) if place not in held]
@@ -201,17 +201,17 @@ def learn_and_test(marked: Sequence[Marked], seed: int) -> tuple[EventFinder, li
             if any(one.events for one in training):
                 finder = learn(training, seed)
                 for place in (place for place in held if not marked[place].is_sampled):
-                    found[place] = finder.find(marked[place].summary, marked[place].look)
+                    detected[place] = finder.find(marked[place].summary, marked[place].look)
             progress.advance()
         finder = learn(marked, seed)
         progress.advance()
-    sure = finder.sureness = fit_sureness(marked, found)
+    sure = finder.sureness = fit_sureness(marked, detected)
     return finder, [
         [
             event._replace(probability=sure(USUAL_SURENESS.score(event.probability)))
             for event in events
         ]
-        for events in found
+        for events in detected
     ]
 
 

@@ -303,8 +303,8 @@ class _Examples:
         used = ~np.isin(self._owners, without)
         used[-1] = self._view is not LOOKS
         if self._space:
-            known = self._features[: 1 + is_mirrored, used]
-            return Regression.fit(self._space, known, self._targets[used])
+            references = self._features[: 1 + is_mirrored, used]
+            return Regression.fit(self._space, references, self._targets[used])
         # Axes that knew the held-out scene would make it look stranger than a new one does.
         filmed = self._features[used & (self._owners >= 0)]
         space = Space.of(filmed, self._sharpness, self._view.is_standardised)
@@ -474,15 +474,15 @@ def _choose_moments(targets: Sequence[FloatArray], rng: np.random.Generator) -> 
     owners = _owners(targets)
     steps = np.concatenate([np.arange(len(one)) for one in targets])
     of_all = np.concatenate(targets)
-    known = np.flatnonzero(~np.isnan(of_all).all(axis=1))
-    if not len(known):
+    annotated = np.flatnonzero(~np.isnan(of_all).all(axis=1))
+    if not len(annotated):
         raise DatasetError(
             "expected marks in the time of the recordings, and of the tracks if there are any; "
             "found none there"
         )
-    kinds = np.where((of_all[known] > 0).any(axis=1), of_all[known].argmax(axis=1), -1)
-    kinds[np.isnan(of_all[known]).any(axis=1)] = -2
-    used = of_every_class(known, kinds, MAX_MOMENTS, rng)
+    kinds = np.where((of_all[annotated] > 0).any(axis=1), of_all[annotated].argmax(axis=1), -1)
+    kinds[np.isnan(of_all[annotated]).any(axis=1)] = -2
+    used = of_every_class(annotated, kinds, MAX_MOMENTS, rng)
     return [steps[used[owners[used] == owner]] for owner in range(len(targets))]
 
 
@@ -499,18 +499,18 @@ def _choose_events(recordings: Sequence[Marked], rng: np.random.Generator) -> li
 
 
 def fit_sureness(
-    recordings: Sequence[Marked], found: Sequence[Sequence[finder.Found]]
+    recordings: Sequence[Marked], detected: Sequence[Sequence[finder.Found]]
 ) -> finder.Sureness:
     """How often events of a score are right in held-out recordings.
 
-    `found` are the events of each, by finders with the usual sureness. That counts as much as
+    `detected` are the events of each, by finders with the usual sureness. That counts as much as
     NUM_USUAL events, so that a few others can't make anything certain.
     """
     scores = np.linspace(0, 1, NUM_USUAL)
     usual = np.array([finder.USUAL_SURENESS(score) for score in scores])
     examples = [*zip(scores, [True] * NUM_USUAL, usual, strict=True)]
     examples += zip(scores, [False] * NUM_USUAL, 1 - usual, strict=True)
-    for recording, events in zip(recordings, found, strict=True):
+    for recording, events in zip(recordings, detected, strict=True):
         (one,) = with_stretches([recording]) or [recording]
         named = [event.event for event in events]
         right = {place for _, place in measures.matches(one.events, named)}

@@ -55,23 +55,23 @@ class Agreement(NamedTuple):
 
 
 def tally(
-    true: Sequence[Event], found: Sequence[Event], classes: Sequence[str], marked: Sequence[Span]
+    true: Sequence[Event], detected: Sequence[Event], classes: Sequence[str], marked: Sequence[Span]
 ) -> Tally:
     """Count agreement in the marked stretches of a recording."""
-    true, found = within(true, marked), within(found, marked)
-    lasting = with_length(true), with_length(found)
+    true, detected = within(true, marked), within(detected, marked)
+    lasting = with_length(true), with_length(detected)
     true_spans, found_spans = (
         [merged(event for event in events if event.label == name) for name in classes]
         for events in lasting
     )
     any_true, any_found = map(merged, lasting)
-    right = matches(true, found)
+    right = matches(true, detected)
     return Tally(
         np.array([*map(seconds, true_spans)]),
         np.array([*map(seconds, found_spans)]),
         np.array([*map(seconds, map(shared, true_spans, found_spans))]),
         _counts(true, classes),
-        _counts(found, classes),
+        _counts(detected, classes),
         _counts([true[place] for place, _ in right], classes),
         seconds(marked) - seconds(any_true),
         seconds(any_found) - seconds(shared(any_true, any_found)),
@@ -110,24 +110,24 @@ def f1_by_class(tallies: Sequence[Tally]) -> tuple[DoubleArray, DoubleArray]:
         )
 
 
-def matches(true: Sequence[Event], found: Sequence[Event]) -> list[tuple[int, int]]:
+def matches(true: Sequence[Event], detected: Sequence[Event]) -> list[tuple[int, int]]:
     """Places of true events and of the found ones that they are: of their class, and overlapping.
 
     Each counts once; those that overlap most come first.
     """
-    order = sorted(range(len(found)), key=lambda place: found[place].start)
-    starts = [found[place].start for place in order]
-    longest = max((event.end - event.start for event in found), default=0.0)
+    order = sorted(range(len(detected)), key=lambda place: detected[place].start)
+    starts = [detected[place].start for place in order]
+    longest = max((event.end - event.start for event in detected), default=0.0)
 
     def near(one: Event) -> list[int]:
         first = bisect_left(starts, one.start - longest - POINT_SECONDS)
         return order[first : bisect_right(starts, one.end + POINT_SECONDS)]
 
     pairs = sorted(
-        (-overlap(one, found[other]), place, other)
+        (-overlap(one, detected[other]), place, other)
         for place, one in enumerate(true)
         for other in near(one)
-        if one.label == found[other].label and overlap(one, found[other]) >= LEAST_OVERLAP
+        if one.label == detected[other].label and overlap(one, detected[other]) >= LEAST_OVERLAP
     )
     chosen: dict[int, int] = {}
     used: set[int] = set()
@@ -164,26 +164,26 @@ def with_length(events: Iterable[Event]) -> list[Event]:
 
 def merged(events: Iterable[Event]) -> list[Span]:
     """The time that events cover, in order and without overlaps."""
-    found: list[Span] = []
+    joined: list[Span] = []
     for start, end, *_ in sorted(events):
-        if found and start <= found[-1][1]:
-            found[-1] = found[-1][0], max(end, found[-1][1])
+        if joined and start <= joined[-1][1]:
+            joined[-1] = joined[-1][0], max(end, joined[-1][1])
         else:
-            found.append((start, end))
-    return found
+            joined.append((start, end))
+    return joined
 
 
 def shared(one: Sequence[Span], other: Sequence[Span]) -> list[Span]:
     """The time that both cover; each is in order and without overlaps."""
-    found, place = [], 0
+    common, place = [], 0
     for start, end in one:
         while place < len(other) and other[place][1] <= start:
             place += 1
         for other_start, other_end in other[place:]:
             if other_start >= end:
                 break
-            found.append((max(start, other_start), min(end, other_end)))
-    return found
+            common.append((max(start, other_start), min(end, other_end)))
+    return common
 
 
 def seconds(spans: Iterable[Span]) -> float:

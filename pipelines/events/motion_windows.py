@@ -174,8 +174,8 @@ def mirrored(num_features: int) -> NDArray[np.int64]:
     num_windows = num_features // NUM_SUMMARY
     places, first = [], 0
     for shape, size in zip(SHAPES, SIZES, strict=True):
-        own = np.arange(size).reshape(shape)[:, ::-1][..., MIRRORED[: shape[2]]].ravel()
+        flipped = np.arange(size).reshape(shape)[:, ::-1][..., MIRRORED[: shape[2]]].ravel()
         for _ in range(num_windows):
-            places.append(first + own)
+            places.append(first + flipped)
             first += size
     return np.concatenate(places)

@@ -95,18 +95,18 @@ def _apart(one: FloatArray, other: FloatArray) -> FloatArray:
 class Regression:
     """Scores near 1 for a class, near 0 for none.
 
-    `known` has the places (N, A) of the examples and, where they are alike, those of their mirror
+    `references` has the places (N, A) of the examples and, if these are alike, of their mirror
     images, (1 or 2, N, A).
     """
 
-    def __init__(self, space: Space, known: FloatArray, weights: FloatArray) -> None:
-        self.space, self._known, self._weights = space, known, weights
+    def __init__(self, space: Space, references: FloatArray, weights: FloatArray) -> None:
+        self.space, self._known, self._weights = space, references, weights
 
     @classmethod
-    def fit(cls, space: Space, known: FloatArray, targets: FloatArray) -> Self:
+    def fit(cls, space: Space, references: FloatArray, targets: FloatArray) -> Self:
         """Learn the targets (N, K) of examples; an example says nothing where it has no number."""
-        square = sum(space.likeness(known[0], places) for places in known)
-        square += RIDGE * np.eye(known.shape[1], dtype=np.float32)
+        square = sum(space.likeness(references[0], places) for places in references)
+        square += RIDGE * np.eye(references.shape[1], dtype=np.float32)
         weights = np.zeros_like(targets)
         # Classes with the same examples are solved together, which usually means all.
         masks, mask_of = np.unique(~np.isnan(targets.T), axis=0, return_inverse=True)
@@ -115,11 +115,11 @@ class Regression:
             weights[cells] = _solve(
                 square if mask.all() else square[np.ix_(mask, mask)], targets[cells]
             )
-        return cls(space, known, weights)
+        return cls(space, references, weights)
 
     def scores(self, places: FloatArray) -> FloatArray:
         """Scores (M, K) of places (M, A)."""
-        likeness = sum(self.space.likeness(places, known) for known in self._known)
+        likeness = sum(self.space.likeness(places, references) for references in self._known)
         return np.asarray(likeness @ self._weights, np.float32)
 
     def scores_of(self, features: FloatArray) -> FloatArray:
@@ -139,10 +139,10 @@ class Regression:
 
     @classmethod
     def restore(cls, arrays: Arrays) -> Self:
-        usual, axes, known, weights = (
+        usual, axes, references, weights = (
             arrays[name].astype(np.float32) for name in ("usual", "axes", "known", "weights")
         )
-        return cls(Space(usual, axes, float(arrays["reach"][0])), known, weights)
+        return cls(Space(usual, axes, float(arrays["reach"][0])), references, weights)
 
 
 def _solve(square: FloatArray, targets: FloatArray) -> FloatArray:

@@ -124,8 +124,8 @@ def _count_moments(
     steps = peaks(best, gap)
     for threshold in THRESHOLDS:
         times = ((step, (step + 0.5) * STEP_SECONDS) for step in steps[best[steps] >= threshold])
-        found = [Event(time, time, labels[scores[step].argmax()]) for step, time in times]
-        tally = measures.tally(true, found, sorted({*labels}), truth.marked)
+        detected = [Event(time, time, labels[scores[step].argmax()]) for step, time in times]
+        tally = measures.tally(true, detected, sorted({*labels}), truth.marked)
         rows.append([np.sum(part) for part in tally])
     in_steps = np.array(rows) / np.where([1, 1, 1, 0, 0, 0, 1, 1], STEP_SECONDS, 1)
     return np.tile(in_steps, (len(COSTS), 1))
@@ -138,10 +138,10 @@ def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
     """
     if not counts:
         return USUAL, 0.0
-    true, found, right, true_events, found_events, right_events, nothing, named = np.sum(
+    true, detected, right, true_events, found_events, right_events, nothing, named = np.sum(
         counts, axis=0
     ).T
-    f1 = right / np.maximum(true + found, 1) + right_events / np.maximum(
+    f1 = right / np.maximum(true + detected, 1) + right_events / np.maximum(
         true_events + found_events, 1
     )
     qualities = 100 * (f1 - named / np.maximum(nothing, 1))

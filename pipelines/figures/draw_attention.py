@@ -72,12 +72,12 @@ def main(args: DrawAttention) -> None:
     """Draw up to NUM_VIDEOS videos of each outcome, evenly spread over their ids."""
     device = prepare(0)
     frames = FrameStore(args.frames)
-    told = joined(*(read_predictions(path) for path in args.predictions))
+    predictions = joined(*(read_predictions(path) for path in args.predictions))
     networks = [load_classifier(path, "finetune") for path in args.models]
     for model, _ in networks:
         model.to(device)
     rows = []
-    for heading, chosen in outcomes(told, args.names):
+    for heading, chosen in outcomes(predictions, args.names):
         for video_id, line in chosen.iterrows():
             clip, picture = middle_clip(str(video_id), frames, args.clips)
             pictures, captions = [picture], [str(line["label"])]
@@ -91,7 +91,7 @@ def main(args: DrawAttention) -> None:
             rows.append(plotting.GridRow(heading, pictures, captions))
     figure = plotting.draw_grid(rows, ("middle frame", *args.names), args.title)
     plotting.write_figure(figure, args)
-    log.info("%s: %d of %d test videos", args.png, len(rows), len(told))
+    log.info("%s: %d of %d test videos", args.png, len(rows), len(predictions))
 
 
 def joined(first: pd.DataFrame, second: pd.DataFrame) -> pd.DataFrame:
@@ -107,10 +107,10 @@ def joined(first: pd.DataFrame, second: pd.DataFrame) -> pd.DataFrame:
     )
 
 
-def outcomes(told: pd.DataFrame, names: Sequence[str]) -> list[tuple[str, pd.DataFrame]]:
+def outcomes(predictions: pd.DataFrame, names: Sequence[str]) -> list[tuple[str, pd.DataFrame]]:
     """Heading and videos of each outcome that occurs, at most NUM_VIDEOS each."""
-    is_a = told["predicted_a"] == told["label"]
-    is_b = told["predicted_b"] == told["label"]
+    is_a = predictions["predicted_a"] == predictions["label"]
+    is_b = predictions["predicted_b"] == predictions["label"]
     groups = [
         (f"{names[0]}\nalone right", is_a & ~is_b),
         (f"{names[1]}\nalone right", ~is_a & is_b),
@@ -118,7 +118,10 @@ def outcomes(told: pd.DataFrame, names: Sequence[str]) -> list[tuple[str, pd.Dat
         ("both wrong", ~is_a & ~is_b),
     ]
     return [
-        (heading, told[mask].iloc[plotting.spaced(told.index[mask].tolist(), NUM_VIDEOS)])
+        (
+            heading,
+            predictions[mask].iloc[plotting.spaced(predictions.index[mask].tolist(), NUM_VIDEOS)],
+        )
         for heading, mask in groups
         if mask.any()
     ]

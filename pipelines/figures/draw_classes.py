@@ -25,12 +25,12 @@ class DrawClasses(plotting.FigureArguments, kw_only=True):
 def main(args: DrawClasses) -> None:
     """Pool the predictions of all runs."""
     paths = args.predictions
-    found = pd.concat([read_predictions(path) for path in paths])
-    classes = sorted({*found["label"], *found["predicted"]})
-    counts = confusion_matrix(found["label"], found["predicted"], labels=classes)
+    predictions = pd.concat([read_predictions(path) for path in paths])
+    classes = sorted({*predictions["label"], *predictions["predicted"]})
+    counts = confusion_matrix(predictions["label"], predictions["predicted"], labels=classes)
     title = f"{args.title}, {len(paths)} {'runs' if len(paths) > 1 else 'run'}"
     plotting.write_figure(draw_classes(counts, classes, title), args, title)
-    log.info("%s: %d predictions", args.png, len(found))
+    log.info("%s: %d predictions", args.png, len(predictions))
 
 
 def draw_classes(counts: IntArray, classes: Sequence[str], title: str) -> Figure:

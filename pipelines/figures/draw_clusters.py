@@ -53,12 +53,12 @@ def draw_gallery(
         left, right = np.ravel(figure.subfigures(1, 2, width_ratios=ratios, squeeze=False))
         figure.set_layout_engine("constrained")
         chart, grid = left.subplots(), right.subplots(len(shown), columns, squeeze=False)
-        for cluster, (row, found) in enumerate(zip(grid, shown, strict=True)):
+        for cluster, (row, members_shown) in enumerate(zip(grid, shown, strict=True)):
             look, (x, y) = plotting.look(cluster), places[clusters == cluster].T
             chart.scatter(x, y, s=14, label=f"cluster {cluster + 1}", **look)
             for axes in row:
                 axes.set_axis_off()
-            for axes, place in zip(row, found, strict=False):
+            for axes, place in zip(row, members_shown, strict=False):
                 plotting.show_picture(axes, pictures[place], plotting.shortened(titles[place], 18))
             text = f"cluster {cluster + 1}\n{len(x)} {'video' if len(x) == 1 else 'videos'}"
             style = {"ha": "right", "va": "center", "color": look["color"]}
@@ -122,8 +122,8 @@ def video_features(
     device = next(model.parameters()).device
     views = ViewDataset(video_ids, frames, None, config, num_clips=NUM_CLIPS)
     items = counted(build_view_loader(views, num_workers()), len(video_ids), "features")
-    found = [model.features(item["rgb"].to(device)).float().mean(dim=0) for item in items]
-    return torch.stack(found).cpu().numpy()
+    vectors = [model.features(item["rgb"].to(device)).float().mean(dim=0) for item in items]
+    return torch.stack(vectors).cpu().numpy()
 
 
 if __name__ == "__main__":

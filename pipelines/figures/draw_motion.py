@@ -117,12 +117,12 @@ class Sheet:
         )
         path = config.root / video.path
         with VideoReader(path, None, max_height_px=config.max_height_px) as reader:
-            found = gather(reader, self._numbers)
+            gathered = gather(reader, self._numbers)
             self._own_height = (reader.own_size or (video.height,))[0]
-        if not found:
+        if not gathered:
             raise UnreadableVideoError("unreadable", f"{path}: none of {self.moments} can be read")
         places = dict(zip(self._numbers, self.moments, strict=True))
-        self.frames = {places[number]: frame for number, frame in found.items()}
+        self.frames = {places[number]: frame for number, frame in gathered.items()}
         height, self._width = next(iter(self.frames.values())).shape[:2]
         self._size = motion_rows.picture_size(height, self._width, motion.picture_px)
         self._pictures = [motion_rows.fitted(self.frames.get(n), self._size) for n in self.moments]

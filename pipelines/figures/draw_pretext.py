@@ -78,8 +78,8 @@ def main(args: DrawPretext) -> None:
         heat = grad_cam(model, clip.to(device), output)[0].mean(0)
         label = speed_name(*speeds[int(output)])
         moves = magnitude.max() >= LEAST_MOTION_PX
-        found = agreement(heat, magnitude) if moves else math.nan
-        looks.append(Look(found, video_id, picture, heat, magnitude, label))
+        correlation = agreement(heat, magnitude) if moves else math.nan
+        looks.append(Look(correlation, video_id, picture, heat, magnitude, label))
     rows = grid_rows(looks)
     if not rows:
         raise ConfigError(
@@ -87,8 +87,9 @@ def main(args: DrawPretext) -> None:
             f"something moves {LEAST_MOTION_PX:g} px a frame; expected videos with motion"
         )
     columns = ("middle frame", "Grad-CAM", "length of the flow")
-    told = [look.agreement for look in looks if not math.isnan(look.agreement)]
-    title = f"{args.title}\ncorrelation, median of {len(told)} videos: {median(told):+.2f}"
+    correlations = [look.agreement for look in looks if not math.isnan(look.agreement)]
+    summary = f"median of {len(correlations)} videos: {median(correlations):+.2f}"
+    title = f"{args.title}\ncorrelation, {summary}"
     figure = plotting.draw_grid(rows, columns, title)
     plotting.write_figure(figure, args, title)
     log.info("%s: %s; %d videos looked at", args.png, title, len(looks))

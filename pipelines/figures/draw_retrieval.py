@@ -30,7 +30,7 @@ def main(args: DrawRetrieval) -> None:
     retrieved = read_retrieved(args.retrieved)
     queries = chosen_queries(retrieved, NUM_QUERIES)
     num_neighbours = min(NUM_NEIGHBOURS, *map(len, retrieved["neighbours"]))
-    shown = {*queries["video_id"], *(v for found in queries["neighbours"] for v in found)}
+    shown = {*queries["video_id"], *(v for neighbours in queries["neighbours"] for v in neighbours)}
     pictures = {video_id: plotting.middle_frame(frames, video_id) for video_id in sorted(shown)}
     columns = ["query", *(f"number {rank + 1}" for rank in range(num_neighbours))]
     figure = plotting.draw_grid(
@@ -63,8 +63,8 @@ def retrieval_rows(
         verdicts = [
             "right" if label == query["label"] else "wrong" for label in query["neighbour_labels"]
         ]
-        found = zip(verdicts, query["neighbour_labels"], query["distances"], strict=True)
-        captions = [f"{verdict}: {label}\ndistance {far:.3f}" for verdict, label, far in found]
+        neighbours = zip(verdicts, query["neighbour_labels"], query["distances"], strict=True)
+        captions = [f"{verdict}: {label}\ndistance {far:.3f}" for verdict, label, far in neighbours]
         rows.append(
             plotting.GridRow(
                 f"nearest\n{verdicts[0]}",

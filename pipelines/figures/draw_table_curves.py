@@ -46,7 +46,7 @@ def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: s
     Rows that were not measured are left out.
     """
     points = {measure: read_points(table, measure) for measure in definition.measures}
-    shown = pd.concat([found[found.index.isin(definition.rows())] for found in points.values()])
+    shown = pd.concat([series[series.index.isin(definition.rows())] for series in points.values()])
     if shown[["mean", "published"]].isna().all(axis=None):
         raise ValueError(
             f"{title}: expected measured or printed rows for a curve, found none; the table's "
@@ -73,8 +73,8 @@ def read_points(table: pd.DataFrame, measure: str) -> pd.DataFrame:
 def _draw(axes: Axes, points: pd.DataFrame, definition: CurveDefinition) -> None:
     for number, (name, places) in enumerate(definition.curves.items()):
         style = plotting.look(number) | {"markersize": 4}
-        known = points.assign(x=points.index.map(places)).dropna(subset="x").sort_values("x")
-        measured, printed = (known.dropna(subset=kind) for kind in ("mean", "published"))
+        placed = points.assign(x=points.index.map(places)).dropna(subset="x").sort_values("x")
+        measured, printed = (placed.dropna(subset=kind) for kind in ("mean", "published"))
         if len(measured):
             x, mean, spread = measured["x"], measured["mean"], measured["std"].fillna(0)
             axes.errorbar(x, mean, spread, capsize=2, label=name, **style)

@@ -34,10 +34,10 @@ def main(args: DrawTraining) -> None:
 
 def draw_curves(history: pd.DataFrame, title: str) -> Figure:
     """One plot per quantity over training steps."""
-    told = [name for name in history.columns if name != "step" and history[name].notna().any()]
+    measured = [name for name in history.columns if name != "step" and history[name].notna().any()]
     with plotting.house_style():
-        figure, grid = plotting.panels(len(told), NUM_COLUMNS, 3.2, 2.3)
-        for axes, name in zip(grid, told, strict=True):
+        figure, grid = plotting.panels(len(measured), NUM_COLUMNS, 3.2, 2.3)
+        for axes, name in zip(grid, measured, strict=True):
             chosen = history[["step", name]].dropna()
             values = chosen[name] * (100 if name == "top1" else 1)
             marker = plotting.MARKERS[0] if len(chosen) <= MOST_MARKED else ""

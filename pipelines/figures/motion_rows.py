@@ -49,7 +49,10 @@ def flow_colours(flow: FlowArray, limit: float) -> FrameArray:
     right, down = np.where(is_known, flow, 0).astype(np.float64) / limit + 0.0
     speed = np.hypot(right, down)[..., None]
     place = (np.arctan2(-down, -right) / np.pi + 1) / 2 * (STEPS[-1] - 1)
-    hue = np.stack([np.interp(place, STEPS, each) for each in (RED, GREEN, BLUE)], axis=-1) / 255
+    hue = (
+        np.stack([np.interp(place, STEPS, channel) for channel in (RED, GREEN, BLUE)], axis=-1)
+        / 255
+    )
     colours = np.where(speed <= 1, 1 - speed * (1 - hue), hue * BEYOND)
     return np.asarray(255 * colours * is_known[..., None], np.uint8)
 
@@ -122,13 +125,13 @@ def flow_limit(*rows: Sequence[FlowArray | None]) -> float:
 
     Nearly the greatest found, so that the rows can be compared with each other.
     """
-    found = [
+    limits = [
         float(np.quantile(np.hypot(*field), 1 - FAST_SHARE)) / field.shape[2]
         for fields in rows
         for field in fields
         if field is not None
     ]
-    return float(max([MIN_LIMIT_SHARE, *found]))
+    return float(max([MIN_LIMIT_SHARE, *limits]))
 
 
 def flow_row(name: str, fields: Sequence[FlowArray | None], limit: float) -> Row:
@@ -150,8 +153,8 @@ def edges_row(
     pictures: list[FrameArray | None] = []
     for moment in moments:
         pair = [frames[n] for n in (moment - edges.frame_gap, moment) if n in frames]
-        found = list(motion_maps(pair, edges.kind, 1, flow)) if len(pair) == 2 else []
-        pictures.append(_map_picture(found[0], edges.kind) if found else None)
+        maps = list(motion_maps(pair, edges.kind, 1, flow)) if len(pair) == 2 else []
+        pictures.append(_map_picture(maps[0], edges.kind) if maps else None)
     source = "" if edges.kind == "frame-difference" else f" of {edges.flow} flow"
     text = f"Motion maps, {edges.kind}{source}, from {edges.frame_gap} frames before"
     shown = "colours as in flow" if edges.kind == "raw-flow" else "white is"
@@ -205,9 +208,11 @@ def people_row(
     boxes: Sequence[FloatArray],
 ) -> Row:
     """People's boxes, in px of the pictures, per frame; a frame beyond the last has none."""
-    found = [boxes[n] if n < len(boxes) else np.empty((0, 4), np.float32) for n in moments]
-    drawn = [p if p is None else draw_boxes(p, b) for p, b in zip(pictures, found, strict=True)]
-    return Row(f"People by {name}: {sum(map(len, found))} boxes in these frames", drawn)
+    shown_boxes = [boxes[n] if n < len(boxes) else np.empty((0, 4), np.float32) for n in moments]
+    drawn = [
+        p if p is None else draw_boxes(p, b) for p, b in zip(pictures, shown_boxes, strict=True)
+    ]
+    return Row(f"People by {name}: {sum(map(len, shown_boxes))} boxes in these frames", drawn)
 
 
 def courses_until(points: FloatArray, last_frames: IntArray, frame: int) -> list[FloatArray]:
@@ -256,8 +261,8 @@ def _colours(courses: Sequence[FloatArray]) -> list[tuple[int, int, int]]:
     ways = np.stack([course[-1] - course[0] for course in courses])
     units = ways / np.maximum(np.hypot(*ways.T), 1e-6)[:, None]
     # Just inside the limit: rounding must not darken some of the hues.
-    found = flow_colours(np.asarray(units.T[:, None] * 0.999, np.float32), 1.0)[0].tolist()
-    return [(red, green, blue) for red, green, blue in found]
+    colours = flow_colours(np.asarray(units.T[:, None] * 0.999, np.float32), 1.0)[0].tolist()
+    return [(red, green, blue) for red, green, blue in colours]
 
 
 def draw_boxes(picture: FrameArray, boxes: FloatArray) -> FrameArray:

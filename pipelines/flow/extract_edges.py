@@ -73,11 +73,11 @@ def _sources(args: ExtractEdges) -> tuple[dict[str, Source], tuple[int, int]]:
         }, store.size
     if args.videos is None or args.root is None:
         raise ConfigError(f"motion.edges.size is {size}: give --videos and --root to decode from")
-    found: dict[str, Source] = {
+    by_video: dict[str, Source] = {
         video.video_id: _decoded(args.root / video.path, args, size)
         for video in read_probed(args.videos)
     }
-    return found, (0, 0) if isinstance(size, int) else size
+    return by_video, (0, 0) if isinstance(size, int) else size
 
 
 @contextmanager

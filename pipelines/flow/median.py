@@ -70,21 +70,21 @@ def _medians(
     upper: Value,
     lower: Value,
     below: Value,
-    known: Value,
+    upper_at: Value,
     new: Value,
     out: Value,
 ) -> None:
     """Two rows of results from six rows of sorted fives.
 
     Both results need the middle four rows. The upper two of these were merged in the last call:
-    `known` has their even, then their odd values. `new` gets those of the lower two, for the next
-    call. The first and the last row belong to one result each.
+    `upper_at` has their even, then their odd values. `new` gets those of the lower two, for the
+    next call. The first and the last row belong to one result each.
     """
     merged = _merge(_read(lines, upper), _read(lines, lower))
     even, odd = merged[::2], merged[1::2]
     _write(lines, new, even)
     _write(lines, new + 5, odd)
-    v, w = _merge(_read(lines, known), even), _merge(_read(lines, known + 5), odd)
+    v, w = _merge(_read(lines, upper_at), even), _merge(_read(lines, upper_at + 5), odd)
     # Of these 20 values, the 7 least and the 7 greatest can't be the median of 25.
     common = (*_sort(w[3], v[4]), *_sort(w[4], v[5]), *_sort(w[5], v[6]))
     lines[out, 0] = _reorder(_middle(common, _read(lines, above)))
@@ -125,8 +125,8 @@ def median(values: NDArray[np.float32], first: int, pitch: int, size: tuple[int,
         if y % 2:
             # Results for the rows y - 3 and y - 2; the first two rounds only merge pairs.
             above, upper, lower, below = (y - 5) % 6, (y - 2) % 6, (y - 1) % 6, y % 6
-            known, new = pairs + y // 2 % 2 * 10, pairs + (y // 2 + 1) % 2 * 10
-            rows = (above * 5, upper * 5, lower * 5, below * 5, known, new, results)
+            upper_at, new = pairs + y // 2 % 2 * 10, pairs + (y // 2 + 1) % 2 * 10
+            rows = (above * 5, upper * 5, lower * 5, below * 5, upper_at, new, results)
             _medians(length, (lines, *rows))
             for number in range(max(3 - y, 0), min(2, height + 3 - y)):
                 start = np.uint64(first + (y - 3 + number) * pitch)

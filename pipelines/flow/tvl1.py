@@ -42,7 +42,9 @@ class Tvl1Solver:
 
     def __init__(self, size: tuple[int, int], parameters: Tvl1Parameters) -> None:
         self.size, self._parameters = size, parameters
-        self._levels = [_Level(each, parameters) for each in level_sizes(size, parameters)]
+        self._levels = [
+            _Level(level_size, parameters) for level_size in level_sizes(size, parameters)
+        ]
 
     def fields(self, frames: Iterable[GrayArray], offset: int = 1) -> Iterator[FlowArray]:
         """Flow ``(2, H, W)`` from each frame to the one `offset` frames later; below 0, earlier."""

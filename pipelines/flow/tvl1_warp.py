@@ -107,10 +107,12 @@ def _sample(
     """
     shares, first, sums = [weights[number, 0] for number in range(8)], corners[0], []
     for x in range(4):
-        own = [share.pick(share, x, x, x, x) for share in shares]
+        picked = [share.pick(share, x, x, x, x) for share in shares]
         starts = [first.number(x) + next_row * row for row in range(4)]
-        rows = [_sum(own[:4], [stack.at((start + i) * 4, 4) for i in range(4)]) for start in starts]
-        sums.append(_sum(own[4:], rows))
+        rows = [
+            _sum(picked[:4], [stack.at((start + i) * 4, 4) for i in range(4)]) for start in starts
+        ]
+        sums.append(_sum(picked[4:], rows))
     a, b, c, d = sums
     left, right = a.pick(b, 0, 4, 1, 5), c.pick(d, 0, 4, 1, 5)
     rho[0], ix[0] = left.pick(right, 0, 1, 4, 5), left.pick(right, 2, 3, 6, 7)

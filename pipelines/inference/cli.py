@@ -46,10 +46,10 @@ class _Parser(argparse.ArgumentParser):
         self, args: Sequence[str] | None = None, namespace: argparse.Namespace | None = None
     ) -> tuple[argparse.Namespace, list[str]]:
         """Show the usage of the command whose argument is wrong, not that of all."""
-        found, unknown = super().parse_known_args(args, namespace)
+        parsed, unknown = super().parse_known_args(args, namespace)
         if unknown:
             self.error(f"did not expect {unknown[0]}")
-        return found, unknown
+        return parsed, unknown
 
     def error(self, message: str) -> NoReturn:
         """Say that the model is missing, not the videos that were given."""
@@ -195,11 +195,13 @@ def _predict(args: argparse.Namespace) -> None:
         return
     from pipelines.inference.predict_videos import class_table, write_class_table
 
-    with _all_results(args) as (_, found):
-        write_class_table(args.out, class_table(found))
-        for name, count in Counter(row.answer or f"({row.remark})" for row in found).most_common():
+    with _all_results(args) as (_, predictions):
+        write_class_table(args.out, class_table(predictions))
+        for name, count in Counter(
+            row.answer or f"({row.remark})" for row in predictions
+        ).most_common():
             print_line(f"{count:6} {name}")
-        remarks = Counter(row.remark for row in found if row.remark and row.answer)
+        remarks = Counter(row.remark for row in predictions if row.remark and row.answer)
         for remark, count in remarks.items():
             print_line(f"Of these, {count} without a real answer: {remark}")
         print_line(f"{args.out} has all probabilities")
@@ -208,9 +210,9 @@ def _predict(args: argparse.Namespace) -> None:
 def _embed(args: argparse.Namespace) -> None:
     from pipelines.inference.predict_videos import write_results
 
-    with _all_results(args) as (model, found):
-        write_results(args.out, found, model, {})
-        print_line(f"{args.out}: {len(found)} embeddings")
+    with _all_results(args) as (model, predictions):
+        write_results(args.out, predictions, model, {})
+        print_line(f"{args.out}: {len(predictions)} embeddings")
 
 
 @contextmanager
@@ -222,8 +224,8 @@ def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Pred
 
     with Unfinished(args.out, Prediction) as unfinished:
         model = load_model(args.model, args.device)
-        found = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
-        yield model, found
+        predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
+        yield model, predictions
 
 
 def _search(args: argparse.Namespace) -> None:
@@ -234,21 +236,21 @@ def _search(args: argparse.Namespace) -> None:
 
     asked = {os.path.abspath(video): video for video in args.videos}  # noqa: PTH100
     model = load_model(args.model, args.device)
-    known = read_results(args.index, model)
+    indexed = read_results(args.index, model)
     seen = {
-        os.path.abspath(each.video): each  # noqa: PTH100 - without ..
-        for each in known
-        if each.start is None
+        os.path.abspath(entry.video): entry  # noqa: PTH100 - without ..
+        for entry in indexed
+        if entry.start is None
     }
     new = [video for path, video in asked.items() if path not in seen]
     queries = [seen[path] for path in asked if path in seen]
     queries += _results(model, new) if new else []
-    found = [(query, nearest(query, known, args.num)) for query in queries]
-    for query, neighbours in found:
+    matches = [(query, nearest(query, indexed, args.num)) for query in queries]
+    for query, neighbours in matches:
         print_line(caption(query))
-        for each in neighbours:
-            print_line(f"  {each.similarity:.3f}  {caption(each.video)}")
-    write_bytes(args.out, search_page(found).encode())
+        for entry in neighbours:
+            print_line(f"  {entry.similarity:.3f}  {caption(entry.video)}")
+    write_bytes(args.out, search_page(matches).encode())
     print_line(f"{args.out} shows them")
 
 
@@ -313,9 +315,9 @@ def _results(
             "`motion find` says what happens when"
         )
     about = {"model": model.config.weights_sha256, "every": every, "shown": shown}
-    known = unfinished.begin(videos, **about) if unfinished else {}
-    found = {video: known.get(video, []) for video in videos}
-    num_known = {video: len(results) for video, results in found.items()}
+    finished = unfinished.begin(videos, **about) if unfinished else {}
+    by_video = {video: finished.get(video, []) for video in videos}
+    num_known = {video: len(results) for video, results in by_video.items()}
     totals = {video: num_parts(Path(video), every) for video in videos}
     unseen = [video for video in videos if num_known[video] < totals[video]]
     total, done = sum(totals[video] for video in videos), sum(num_known.values())
@@ -328,16 +330,16 @@ def _results(
             if isinstance(result, Unusable):
                 problems.append(result)
                 continue
-            found[result.video].append(result)
+            by_video[result.video].append(result)
             if unfinished:
                 unfinished.add(result)
             if is_printing:
                 print_line(f"{result.video:{width}}  {_answer_line(result)}")
     for problem in problems:
         log.warning("skipped, %s", problem.error)
-    if not any(found.values()):
+    if not any(by_video.values()):
         raise PipelineError(f"none of {len(videos)} videos can be used")
-    return [result for results in found.values() for result in results]
+    return [result for results in by_video.values() for result in results]
 
 
 def _answer_line(result: "Prediction") -> str:

@@ -46,7 +46,7 @@ def video_paths(paths: Sequence[str]) -> list[str]:
         if Path(path).is_dir():
             videos += [str(Path(path) / file.path) for file in find_video_files(Path(path))]
             # Tables of labels, answers and tracks belong there.
-            remarks.append(told_left_out(Path(path), known=[*Path(path).glob("*.csv")]))
+            remarks.append(told_left_out(Path(path), expected=[*Path(path).glob("*.csv")]))
         elif Path(path).exists():
             videos.append(path)
         else:

@@ -58,7 +58,7 @@ def _card(name: str, tested: Sequence[Tested], facts: str) -> str:
     counts = Counter(event.label for one in tested for event in one.true)
     taught = ", ".join(f"{label} {count}" for label, count in sorted(counts.items()))
     minutes = sum(one.seconds for one in tested) / 60
-    *_, (found, low, high), right, named = agreement(tallies_of(tested))
+    *_, (recall, low, high), right, named = agreement(tallies_of(tested))
     wrong = ""
     if any(one.marked for one in tested):
         wrong = f"""\
@@ -69,7 +69,7 @@ Of those that it reports, {right.value:.0f} % are right;
 
 Says what happens when in recordings: {", ".join(sorted(counts))}.
 
-- **Tested** on marked recordings that it had not learned from: {found:.0f} % of the events are
+- **Tested** on marked recordings that it had not learned from: {recall:.0f} % of the events are
   found (95 % interval: {low:.0f} to {high:.0f} %). {wrong}
 - **Taught by:** {minutes:.1f} minutes in {len(tested)} recordings: {taught}
 {facts}

@@ -68,12 +68,12 @@ def export_onnx(model: Model, path: Path) -> float:
     with atomic_path(path) as partial:
         program.save(partial)
         session = onnxruntime.InferenceSession(partial, providers=["CPUExecutionProvider"])
-        found = session.run(None, {"frames": three.numpy()})
+        outputs = session.run(None, {"frames": three.numpy()})
         with torch.inference_mode():
             expected = classifier(three)
         difference = max(
             float(np.abs(one - other.numpy()).max())
-            for one, other in zip(found, expected, strict=True)
+            for one, other in zip(outputs, expected, strict=True)
         )
         if not difference <= TOLERANCE:
             raise PipelineError(

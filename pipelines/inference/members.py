@@ -206,8 +206,10 @@ class Motion(FeatureMember):
     def __init__(self, config: MotionConfig, num_classes: int, arrays: Arrays) -> None:
         from pipelines.classifiers.methods import restore
 
-        own = replace(config, frames_per_second=FRAMES_PER_SECOND, cells=SHAPE)
-        check_same(config, own if config.frame_size[0] in FLOWS else MotionConfig(config.method))
+        supported = replace(config, frames_per_second=FRAMES_PER_SECOND, cells=SHAPE)
+        check_same(
+            config, supported if config.frame_size[0] in FLOWS else MotionConfig(config.method)
+        )
         self._classifier = restore(config.method, arrays, num_classes)
         self._config = config
 
@@ -220,11 +222,11 @@ class Motion(FeatureMember):
     def score_file(self, path: Path) -> Score:
         with self.open(path) as reader:
             if self._config.moving_part:
-                found = self.score_features(both_volumes(path, reader))
+                score = self.score_features(both_volumes(path, reader))
             else:
-                found = self.score(reader, reader.fps)
+                score = self.score(reader, reader.fps)
             _warn_of_few_frames(path, reader, reader.seconds + 1 / reader.recorded_fps)
-        return found
+        return score
 
     def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, Moved]]:
         """See `Member`: the motion that leads to a frame, found once for all parts that show it."""
@@ -284,8 +286,8 @@ class LooksMember(FeatureMember):
         def look(frames: Sequence[TimedFrame]) -> list[tuple[float, NDArray[Any]]]:
             seen = self._looks.encode_frames([frame.pixels for frame in frames])
             # The order in memory decides the last digit of a part's mean.
-            own = map(np.asfortranarray, seen)
-            return [(frame.seconds, each) for frame, each in zip(frames, own, strict=True)]
+            pictures = map(np.asfortranarray, seen)
+            return [(frame.seconds, pixels) for frame, pixels in zip(frames, pictures, strict=True)]
 
         chunks = in_chunks(reader.timed(), NUM_FRAMES)
         return chain.from_iterable(in_order(look, chunks, num_processors()))
@@ -299,22 +301,22 @@ class LooksMember(FeatureMember):
 
 def knows_moving_part(arrays: Arrays) -> bool:
     """Whether a classifier of motion has learned from that of a part of the picture, too."""
-    known = arrays.get("known")
-    return known is not None and known.ndim == 1 + 1 + len(SHAPE) and known.shape[1] > 1
+    volumes = arrays.get("known")
+    return volumes is not None and volumes.ndim == 1 + 1 + len(SHAPE) and volumes.shape[1] > 1
 
 
-def check_same(config: msgspec.Struct, own: msgspec.Struct) -> None:
+def check_same(config: msgspec.Struct, supported: msgspec.Struct) -> None:
     """Refuse what only another version of this program can show a member."""
-    if config != own:
+    if config != supported:
         raise ContractError(
-            f"expected {own}, found {config}; use the version of this program that made it"
+            f"expected {supported}, found {config}; use the version of this program that made it"
         )
 
 
 def _warn_of_few_frames(path: Path, reader: VideoReader, seconds: float) -> None:
     if are_few_frames(reader.recorded_fps, seconds):
-        found = f"{seconds:.2g} seconds with {reader.recorded_fps:.3g} frames a second"
+        length = f"{seconds:.2g} seconds with {reader.recorded_fps:.3g} frames a second"
         log.warning(
-            f"{path}: expected {LEAST_FRAMES} frames or more to see motion, found {found}; "
+            f"{path}: expected {LEAST_FRAMES} frames or more to see motion, found {length}; "
             "the answer means little"
         )

@@ -35,8 +35,8 @@ class Network(Member):
         self, config: NetworkConfig, num_classes: int, arrays: Arrays, device: str | None
     ) -> None:
         self.config = config
-        told = msgspec.json.encode(config.architecture).decode()
-        backbone = f"{ENCODER_PREFIX}{told}" if config.architecture else config.backbone
+        architecture = msgspec.json.encode(config.architecture).decode()
+        backbone = f"{ENCODER_PREFIX}{architecture}" if config.architecture else config.backbone
         self.network: Classifier = build_classifier(
             backbone, NUM_CHANNELS["rgb"], num_classes, 0.0, seed=0
         )
@@ -66,8 +66,8 @@ class Network(Member):
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
         clips = self.clips(frames, fps)
         with self._turn:
-            found = score_video(self.network, clips, self.config.test.average)
-        return Score(*(each.numpy() for each in found))
+            tensors = score_video(self.network, clips, self.config.test.average)
+        return Score(*(tensor.numpy() for tensor in tensors))
 
     def frame_size(self) -> tuple[int, int]:
         """Height and width of the frames that clips are cut from."""

@@ -85,9 +85,9 @@ def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
     from pipelines.io.csv_rows import TABLE_ENDINGS
 
     if not clips.exists() or clips.suffix.lower() in TABLE_ENDINGS:
-        found = "a table" if clips.exists() else "nothing there"
+        there = "a table" if clips.exists() else "nothing there"
         raise ConfigError(
-            f"{clips}: expected a folder of clips or a recording, found {found}. For a table of "
+            f"{clips}: expected a folder of clips or a recording, found {there}. For a table of "
             "labels add --into and the folder of its clips"
         )
     if unlabelled and not (clips.is_dir() and unlabelled.is_dir()):
@@ -141,10 +141,10 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
     """
     for folder in filter(None, [clips, unlabelled]):
         if not folder.is_dir() or not any(folder.iterdir()):
-            found = "nothing there"
+            there = "nothing there"
             if folder.exists():
-                found = "an empty folder" if folder.is_dir() else "a file"
-            raise ConfigError(f"{folder}: expected a folder of videos, found {found}")
+                there = "an empty folder" if folder.is_dir() else "a file"
+            raise ConfigError(f"{folder}: expected a folder of videos, found {there}")
     workflow.check_packages()
     import yaml
 
@@ -200,15 +200,15 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
     written = {key: section for key, section in loaded.items() if section is not None}
     try:
         written.get("targets", {}).get(name, {}).get("source")
-        known = str(written["datasets"][name]["root"])
+        written_root = str(written["datasets"][name]["root"])
     except (AttributeError, KeyError, TypeError) as error:
         raise ConfigError(
             f"{path} is there already and not about these clips; choose another name by --name"
         ) from error
-    root = Path(known).expanduser()
+    root = Path(written_root).expanduser()
     if root.is_dir() and root.samefile(clips):
         return written
-    if written != _settings(name, known) or Path(f"results/{name}.html").exists():
+    if written != _settings(name, written_root) or Path(f"results/{name}.html").exists():
         raise ConfigError(
             f"{path} is about the clips in {root}, not {clips}: choose another name by --name, or, "
             "if you have moved them, change `root` there"

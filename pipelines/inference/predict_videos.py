@@ -86,9 +86,9 @@ def read_results(path: Path, model: Model | None = None) -> list[Prediction]:
         raise _no_embeddings(path, "another file or a damaged one") from error
 
 
-def _no_embeddings(path: Path, found: str) -> ContractError:
+def _no_embeddings(path: Path, there: str) -> ContractError:
     return ContractError(
-        f"{path}: expected a file that `motion embed MODEL VIDEOS -o FILE` wrote, found {found}"
+        f"{path}: expected a file that `motion embed MODEL VIDEOS -o FILE` wrote, found {there}"
     )
 
 
@@ -200,7 +200,7 @@ def main(args: PredictVideos) -> None:
     model = load_model(args.model)
     videos = read_probed(args.videos)
     paths = {video.video_id: args.root / video.path for video in videos}
-    found = {}
+    predictions = {}
     if model.takes_features:
         # In the order of the model's members.
         stored = [
@@ -208,10 +208,10 @@ def main(args: PredictVideos) -> None:
             for files in (args.features, args.looks)[: len(model.members)]
         ]
         for video_id in set.intersection(*map(set, stored)):
-            features = [known[video_id] for known in stored]
-            found[video_id] = model.of_features(paths[video_id], *features)
-    unseen = {video_id: path for video_id, path in paths.items() if video_id not in found}
-    with Progress("predict", len(videos), "videos", len(found)) as progress:
+            features = [member_features[video_id] for member_features in stored]
+            predictions[video_id] = model.of_features(paths[video_id], *features)
+    unseen = {video_id: path for video_id, path in paths.items() if video_id not in predictions}
+    with Progress("predict", len(videos), "videos", len(predictions)) as progress:
         results = model.results(unseen.values(), num_threads=args.threads)
         for video_id, result in zip(unseen, results, strict=True):
             if isinstance(result, Unusable):
@@ -219,10 +219,10 @@ def main(args: PredictVideos) -> None:
                     raise result.error
                 log.warning("skipped %s: %s", video_id, result.error)
             else:
-                found[video_id] = result
+                predictions[video_id] = result
             progress.advance()
-    usable = [video_id for video_id in paths if video_id in found]
-    write_results(args.out, [found[key] for key in usable], model, args.stamp(), usable)
+    usable = [video_id for video_id in paths if video_id in predictions]
+    write_results(args.out, [predictions[key] for key in usable], model, args.stamp(), usable)
 
 
 if __name__ == "__main__":

@@ -33,15 +33,15 @@ class Neighbour(NamedTuple):
     similarity: float
 
 
-def nearest(query: Prediction, known: Sequence[Prediction], num: int) -> list[Neighbour]:
+def nearest(query: Prediction, indexed: Sequence[Prediction], num: int) -> list[Neighbour]:
     """The known videos that look most like a query, the nearest first; not the query itself."""
     own_path = os.path.abspath(query.video)  # noqa: PTH100 - without ..
-    others = [video for video in known if os.path.abspath(video.video) != own_path]  # noqa: PTH100
-    if not others:
+    candidates = [video for video in indexed if os.path.abspath(video.video) != own_path]  # noqa: PTH100
+    if not candidates:
         return []
-    similarity = np.stack([video.embedding for video in others]) @ query.embedding
+    similarity = np.stack([video.embedding for video in candidates]) @ query.embedding
     best = np.argsort(-similarity, kind="stable")[:num].tolist()
-    return [Neighbour(others[place], float(similarity[place])) for place in best]
+    return [Neighbour(candidates[place], float(similarity[place])) for place in best]
 
 
 def caption(video: Prediction) -> str:
@@ -50,12 +50,12 @@ def caption(video: Prediction) -> str:
     return f"{video.video}{place} ({video.answer or video.remark})"
 
 
-def search_page(found: Iterable[tuple[Prediction, Sequence[Neighbour]]]) -> str:
+def search_page(matches: Iterable[tuple[Prediction, Sequence[Neighbour]]]) -> str:
     """A page that needs no other file: each query, then what was found, as moving pictures."""
     sections = [
         f"<section>{_figure(query, 'looked for')}"
-        f"{''.join(_figure(each.video, f'{each.similarity:.3f}') for each in neighbours)}</section>"
-        for query, neighbours in found
+        f"{''.join(_figure(hit.video, f'{hit.similarity:.3f}') for hit in neighbours)}</section>"
+        for query, neighbours in matches
     ]
     return (
         '<!DOCTYPE html>\n<html lang="en"><head><meta charset="utf-8"><title>Similar videos</title>'

@@ -104,14 +104,14 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     """
     folder = (path if path.is_dir() else path.parent).resolve()
     tested = predictions_of(folder)
-    project = next((each.parent for each in folder.parents if each.name == "results"), None)
+    project = next((item.parent for item in folder.parents if item.name == "results"), None)
     if project is None or not tested.is_file():
         raise ConfigError(
             f"{path}: expected a model's folder, or a model.pt where the workflow made it, with "
             f"{tested.name} beside it"
         )
-    told = read_stamp(tested)
-    inputs = [project / name for name in json.loads(told["inputs"])]
+    test_stamp = read_stamp(tested)
+    inputs = [project / name for name in json.loads(test_stamp["inputs"])]
     networks = [file for file in inputs if file.suffix == ".pt"]
     arrays = tested.with_suffix(".safetensors")
     power, least_familiarity = 1.0, None
@@ -119,8 +119,8 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         from pipelines.models.weights import load_model
 
         model = load_model(retrained or networks[0], "finetune")
-        config = _network(model, json.loads(told["config"]), inputs)
-        members = [TrainedMember(config, {key: each.numpy() for key, each in model.state.items()})]
+        config = _network(model, json.loads(test_stamp["config"]), inputs)
+        members = [TrainedMember(config, {key: item.numpy() for key, item in model.state.items()})]
         published = tuple(_published(model, project))
     elif arrays.is_file():
         weights = safetensors.numpy.load((retrained or arrays).read_bytes())
@@ -128,7 +128,9 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         if "least_familiarity" in weights:
             least_familiarity = weights["least_familiarity"].item()
         looks = next((file for file in inputs if file.name == ENCODER_FILE), None)
-        members, published = _of_features(folder.parts[-3], weights, told["config"], project, looks)
+        members, published = _of_features(
+            folder.parts[-3], weights, test_stamp["config"], project, looks
+        )
     else:
         raise ConfigError(f"{path}: its method keeps no model that could be used on other videos")
     split = folder.parent.name
@@ -136,7 +138,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         file for file in inputs if file.parent.name == "splits" or file.stem == "manifest"
     )
     videos = read_manifest(manifest)
-    trained = model.stamp if networks else told
+    trained = model.stamp if networks else test_stamp
     config = json.loads(trained["config"])
     learned = read_labelled_videos(
         manifest,
@@ -312,9 +314,11 @@ def model_card(
             f"{speed.clip_seconds:.2g} s, measured where this model was made"
         )
     for file, sha256, terms in weights:
-        known = f"licence {terms}" if terms else "look up its licence before you pass this on"
+        licence_note = (
+            f"licence {terms}" if terms else "look up its licence before you pass this on"
+        )
         mark = f" (sha256 {sha256[:12]})" if sha256 else ""
-        lines.append(f"- **Started from:** {as_text(file)}{mark}, {known}")
+        lines.append(f"- **Started from:** {as_text(file)}{mark}, {licence_note}")
     return "\n".join([*lines, "", USE.format(quoted=shlex.quote(name), text=json.dumps(name))])
 
 

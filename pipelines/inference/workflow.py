@@ -93,9 +93,9 @@ def check_model(path: Path) -> None:
         *Path("results").glob("*_model"),
     ]
     models = sorted({str(model) for model in near if (model / MODEL_CONFIG).is_file()})
-    found = "another file" if path.is_file() else "a folder without one"
+    there = "another file" if path.is_file() else "a folder without one"
     raise ConfigError(
-        f"{path}: expected a model, found {found if path.exists() else 'nothing there'}; "
+        f"{path}: expected a model, found {there if path.exists() else 'nothing there'}; "
         + (f"use {listed(models, 5)}" if models else "`motion train` makes one")
     )
 
@@ -164,9 +164,9 @@ def install_command() -> str:
     """How to install what `[train]` adds, from where this came."""
     if not is_installed():
         return "run `make setup` in the project's folder, and `. .venv/bin/activate`"
-    found = origin()
-    url = found.get("url", "FOLDER_OR_ADDRESS_OF_THE_PROJECT")
-    version = found.get("vcs_info")
+    source = origin()
+    url = source.get("url", "FOLDER_OR_ADDRESS_OF_THE_PROJECT")
+    version = source.get("vcs_info")
     # pip before 24.1 refuses git+file: with a name.
     if version and not url.startswith("file:"):
         url = f"{version['vcs']}+{url}@{version['commit_id']}"

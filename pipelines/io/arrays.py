@@ -19,7 +19,7 @@ Arrays = Mapping[str, NDArray[np.generic]]
 
 def below(start: str, arrays: Mapping[str, Item]) -> dict[str, Item]:
     """Arrays or tensors whose names begin so, without that."""
-    return {name[len(start) :]: each for name, each in arrays.items() if name.startswith(start)}
+    return {name[len(start) :]: array for name, array in arrays.items() if name.startswith(start)}
 
 
 def gathered(arrays: Iterable[FloatArray], size: int) -> Iterator[FloatArray]:
@@ -30,7 +30,7 @@ def gathered(arrays: Iterable[FloatArray], size: int) -> Iterator[FloatArray]:
     waiting: list[FloatArray] = []
     for array in arrays:
         waiting.append(array)
-        if sum(each.size for each in waiting) >= size:
+        if sum(part.size for part in waiting) >= size:
             yield np.concatenate(waiting)
             waiting = []
     if waiting:

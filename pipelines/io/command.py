@@ -46,11 +46,11 @@ class Arguments(msgspec.Struct, forbid_unknown_fields=True):
 
     def paths(self) -> list[Path]:
         """Files to read, and folders."""
-        found: list[Path] = []
+        all_paths: list[Path] = []
         for field in msgspec.structs.fields(self):
             value = getattr(self, field.name) if _is_read(field.type) else ()
-            found += [value] if isinstance(value, Path) else value or ()
-        return found
+            all_paths += [value] if isinstance(value, Path) else value or ()
+        return all_paths
 
     def settings(self) -> str:
         """All that is no path, as canonical JSON."""

@@ -86,18 +86,18 @@ def as_cell(text: str) -> str:
     return f"'{text}" if _FORMULA.match(text) else text
 
 
-def check_columns(path: Path, found: Sequence[str], columns: Sequence[str]) -> None:
+def check_columns(path: Path, header: Sequence[str], columns: Sequence[str]) -> None:
     """Raise a DatasetError unless a table has the given columns."""
-    missing = [name for name in columns if name not in found]
+    missing = [name for name in columns if name not in header]
     if not missing:
         return
-    others = [name for name in found if name not in columns]
-    hint = "".join(did_you_mean(name, others) for name in missing)
-    if any(_FILE.search(name) for name in others):
+    unexpected = [name for name in header if name not in columns]
+    hint = "".join(did_you_mean(name, unexpected) for name in missing)
+    if any(_FILE.search(name) for name in unexpected):
         hint = f". Add a first row that names the columns: {','.join(columns)}"
     raise DatasetError(
         f"{path}: columns {', '.join(missing)} are missing; found "
-        f"{', '.join(found) or 'none'}; expected {', '.join(columns)}{hint}"
+        f"{', '.join(header) or 'none'}; expected {', '.join(columns)}{hint}"
     )
 
 
@@ -124,9 +124,9 @@ def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> T
     check_columns(path, [name for name in columns if name[0] != "\t"], needed)
     # A block that was copied from a chat ends with backquotes.
     rows = [
-        _row(path, line, columns, found)
-        for line, found in cells[1:]
-        if any(found) and found[0] != "```"
+        _row(path, line, columns, row_cells)
+        for line, row_cells in cells[1:]
+        if any(row_cells) and row_cells[0] != "```"
     ]
     kept = [name for name in columns if name[0] != "\t" or any(row.values[name] for row in rows)]
     form = Form(
@@ -198,8 +198,8 @@ def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _
     head = [number for number, line in enumerate(lines[:MAX_ABOVE]) if line.strip()]
     for number in head if needed else ():
         for outer in marks:
-            first, *others = _split(lines[number], outer) or [""]
-            if others and {*names(others)} <= {"", *needed}:
+            first, *rest = _split(lines[number], outer) or [""]
+            if rest and {*names(rest)} <= {"", *needed}:
                 for separator in marks:
                     if separator in first and has_needed(first, separator):
                         return _Header(number, separator, outer)

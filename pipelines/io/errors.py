@@ -59,26 +59,26 @@ class UnreadableVideoError(PipelineError):
 
 def check_one_of(key: str, value: str, choices: Iterable[str]) -> None:
     """Check that `value`, which stands at `key`, is one of the choices."""
-    known = list(choices)
-    if value not in known:
-        raise ConfigError(f"{key}: {not_among(value, known)}")
+    allowed = list(choices)
+    if value not in allowed:
+        raise ConfigError(f"{key}: {not_among(value, allowed)}")
 
 
 def nearest(value: str, choices: Iterable[str], least_alike: float = 0.6) -> str:
     """The choice that was likely meant; "" where none is near."""
-    known = {choice.casefold(): choice for choice in choices}
-    close = difflib.get_close_matches(str(value).casefold(), known, n=1, cutoff=least_alike)
-    return known[close[0]] if close else ""
+    by_folded = {choice.casefold(): choice for choice in choices}
+    close = difflib.get_close_matches(str(value).casefold(), by_folded, n=1, cutoff=least_alike)
+    return by_folded[close[0]] if close else ""
 
 
-def likely_slip(name: str, others: Iterable[str]) -> str:
+def likely_slip(name: str, candidates: Iterable[str]) -> str:
     """The class that somebody meant who has typed a new one; "" where the new one may be right.
 
     >>> likely_slip("grom", ["groom"]), likely_slip("star", ["square"]), likely_slip("a2", ["a1"])
     ('groom', '', '')
     """
     plain = re.sub(r"\d", "", name)
-    return nearest(name, [other for other in others if re.sub(r"\d", "", other) != plain], 0.75)
+    return nearest(name, [other for other in candidates if re.sub(r"\d", "", other) != plain], 0.75)
 
 
 def did_you_mean(value: str, choices: Iterable[str]) -> str:
@@ -104,8 +104,8 @@ def likely_slips(counts: Mapping[str, int]) -> list[str]:
 
 def not_among(value: object, choices: Iterable[str]) -> str:
     """What was found, and what could have been."""
-    known = list(choices)
-    return f"found {value!r}; choices: {', '.join(known)}{did_you_mean(str(value), known)}"
+    allowed = list(choices)
+    return f"found {value!r}; choices: {', '.join(allowed)}{did_you_mean(str(value), allowed)}"
 
 
 def listed(names: Sequence[str], most: int = 12) -> str:

@@ -35,12 +35,12 @@ def logged_progress(path: Path) -> Logged | None:
     try:
         with path.open("rb") as handle:
             handle.seek(max(0, os.fstat(handle.fileno()).st_size - _TAIL_BYTES))
-            found = _LINE.findall(handle.read().decode(errors="replace"))
+            reports = _LINE.findall(handle.read().decode(errors="replace"))
     except OSError:
         return None
-    if not found:
+    if not reports:
         return None
-    done, total, unit, seconds = found[-1]
+    done, total, unit, seconds = reports[-1]
     if not seconds and done != total:
         return None
     return Logged(int(done), int(total), unit, int(seconds or 0))

@@ -55,7 +55,7 @@ class Unfinished(Generic[Result]):
     def begin(self, videos: Sequence[str], **about: object) -> dict[str, list[Result]]:
         """What is known of some videos, by video."""
         self._file.seek(0)
-        known, kept = defaultdict[str, list[Result]](list), [json.dumps(about)]
+        finished, kept = defaultdict[str, list[Result]](list), [json.dumps(about)]
         lines = self._file.readlines()
         for line in lines[1:] if lines[:1] == [f"{kept[0]}\n"] else ():
             # The last one may be cut off.
@@ -66,12 +66,12 @@ class Unfinished(Generic[Result]):
                     row, self._kind, dec_hook=lambda _, text: np.frombuffer(b64decode(text), "f4")
                 )
                 if result.video in videos and state == _state(result.video):
-                    known[result.video].append(result)
+                    finished[result.video].append(result)
                     kept.append(line.rstrip("\n"))
         self._file.truncate(0)
         self._file.write("".join(f"{line}\n" for line in kept))
         self._num = len(kept) - 1
-        return known
+        return finished
 
     def add(self, result: Result) -> None:
         row = msgspec.to_builtins(result, enc_hook=np.ndarray.tobytes)

@@ -74,15 +74,17 @@ class Value:
     def max(self, other: "Value") -> "Value":
         return self._choose(">", other)
 
-    def call(self, name: str, *others: "Value | float") -> "Value":
+    def call(self, name: str, *operands: "Value | float") -> "Value":
         """What LLVM's own function of floats gives: sqrt, floor, or fma (times b, plus c)."""
-        kind, arguments = self.llvm.type, [self, *map(self.like, others)]
+        kind, arguments = self.llvm.type, [self, *map(self.like, operands)]
         function = cgutils.get_or_insert_function(
             self.builder.module,
             ir.FunctionType(kind, [kind] * len(arguments)),
             f"llvm.{name}.v{kind.count}f32",
         )
-        return Value(self.builder, self.builder.call(function, [each.llvm for each in arguments]))
+        return Value(
+            self.builder, self.builder.call(function, [argument.llvm for argument in arguments])
+        )
 
     def pick(self, other: "Value", *lanes: int) -> "Value":
         """A vector of some lanes of two; those of the second are counted on from the first's."""
@@ -151,7 +153,7 @@ def vector_loop(body: Callable[..., None], lanes: int = 8) -> Any:  # noqa: ANN4
             end, values = arguments[0], cgutils.unpack_tuple(builder, arguments[1])
             with cgutils.for_range_slice(builder, end.type(0), end, end.type(lanes)) as (x, _):
                 place = Value(builder, x)
-                body(*(symbol(context, place, *each) for each in zip(kinds, values, strict=True)))
+                body(*(symbol(context, place, *pair) for pair in zip(kinds, values, strict=True)))
             return context.get_dummy_value()
 
         return types.void(length, kinds), generate

@@ -158,11 +158,11 @@ def _read(encoder: str, *names: str) -> dict[str, Any]:
     """The first of some JSON files that an encoder has."""
     for name in names:
         try:
-            found: dict[str, Any] = json.loads(_path(encoder, name).read_text())
+            content: dict[str, Any] = json.loads(_path(encoder, name).read_text())
         except (OSError, ValueError) as error:
             problem = error
         else:
-            return found
+            return content
     raise unavailable(encoder, problem)
 
 
@@ -205,8 +205,8 @@ def size_to_fetch(encoder: str, name: str = "model.safetensors") -> int:
 def _downloaded(encoder: str, name: str) -> Path | None:
     from huggingface_hub import try_to_load_from_cache
 
-    known = try_to_load_from_cache(encoder, name)
-    return Path(known) if isinstance(known, str) else None
+    cached = try_to_load_from_cache(encoder, name)
+    return Path(cached) if isinstance(cached, str) else None
 
 
 def folder_or_name(encoder: str) -> str:

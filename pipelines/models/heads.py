@@ -103,17 +103,17 @@ def build_classifier(
 
 def take_backbone(model: Classifier, trained: Classifier) -> None:
     """Copy a trained backbone's weights into a network of the same architecture; `fc` stays."""
-    wanted, found = model.backbone.state_dict(), trained.backbone.state_dict()
-    for key in sorted(wanted.keys() | found.keys()):
+    wanted, given = model.backbone.state_dict(), trained.backbone.state_dict()
+    for key in sorted(wanted.keys() | given.keys()):
         ours, theirs = (
-            tuple(state[key].shape) if key in state else None for state in (wanted, found)
+            tuple(state[key].shape) if key in state else None for state in (wanted, given)
         )
         if ours != theirs:
             raise ConfigError(
                 f"weights of another architecture: {key} is {ours} in the network to train and "
                 f"{theirs} in the trained one; use one backbone for both"
             )
-    model.backbone.load_state_dict(found)
+    model.backbone.load_state_dict(given)
 
 
 def trainable_stages(
@@ -128,9 +128,9 @@ def trainable_stages(
     chosen = set(_chosen_stages(model, trainable))
     unknown = sorted(chosen - set(model.stage_names))
     if unknown or not chosen:
-        found = f"unknown stages {', '.join(unknown)}" if unknown else "no stage"
+        problem = f"unknown stages {', '.join(unknown)}" if unknown else "no stage"
         raise ConfigError(
-            f"cannot train {found}; expected 'all', 'linear_probe', 'last_2', {{freeze: k}} or a "
+            f"cannot train {problem}; expected 'all', 'linear_probe', 'last_2', {{freeze: k}} or a "
             f"list out of {', '.join(model.stage_names)}"
         )
     model.frozen = frozenset(model.stage_names) - chosen
@@ -236,15 +236,15 @@ def add_adapters(model: Classifier, rank: int, seed: int) -> None:
 
 def merged(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """A state dict without adapters: they are added to their matrices."""
-    found = {}
+    merged_state = {}
     for name, value in state.items():
         layer, is_adapted, part = name.partition(PARTS)
         if not is_adapted:
-            found[name] = value
+            merged_state[name] = value
         elif part == "original":
             b, a = (state[f"{layer}{PARTS}0.{letter}"] for letter in "ba")
-            found[f"{layer}.weight"] = value + b @ a
-    return found
+            merged_state[f"{layer}.weight"] = value + b @ a
+    return merged_state
 
 
 # How a video becomes one prediction: its views pass the network and their scores are averaged.

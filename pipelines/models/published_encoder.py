@@ -43,8 +43,8 @@ class BlockStage(Blocks):
         """(N, D, T', H', W') of any layout -> the same."""
         tokens = features.flatten(2).transpose(1, 2)
         for block in self.blocks:
-            found = block(tokens)
-            tokens = found[0] if isinstance(found, tuple) else found
+            output = block(tokens)
+            tokens = output[0] if isinstance(output, tuple) else output
         tokens = tokens if self.norm is None else self.norm(tokens)
         return tokens.transpose(1, 2).reshape(features.shape)
 
@@ -53,8 +53,8 @@ def build_encoder(name: str) -> Backbone:
     """The backbone with weights of no meaning, by its name or the text of its config.json."""
     from transformers import CONFIG_MAPPING, AutoModel
 
-    told = json.loads(name) if name.startswith("{") else read_config(name)
-    config = CONFIG_MAPPING[told["model_type"]].from_dict(told)
+    description = json.loads(name) if name.startswith("{") else read_config(name)
+    config = CONFIG_MAPPING[description["model_type"]].from_dict(description)
     model: Any = AutoModel.from_config(config)  # type: ignore[no-untyped-call]
     return encoder_backbone(model)
 
@@ -65,7 +65,7 @@ def load_encoder(name: str) -> Any:  # noqa: ANN401 - transformers builds the cl
     from transformers import AutoModel
 
     try:
-        model, found = AutoModel.from_pretrained(
+        model, loading = AutoModel.from_pretrained(
             folder_or_name(name), output_loading_info=True, dtype=torch.float32
         )
     except (OSError, ValueError) as error:
@@ -75,7 +75,7 @@ def load_encoder(name: str) -> Any:  # noqa: ANN401 - transformers builds the cl
             f"encoder {name}: its weights are damaged or do not fit its config.json; fetch its "
             f"files again ({error})"
         ) from error
-    if missing := sorted(key for key in found["missing_keys"] if not key.startswith(UNUSED)):
+    if missing := sorted(key for key in loading["missing_keys"] if not key.startswith(UNUSED)):
         raise ContractError(
             f"encoder {name}: {len(missing)} weights are not in its file, {missing[0]} for "
             "example; the file is damaged or made for another version of transformers"

@@ -65,8 +65,8 @@ class ClassTokenBackbone(Backbone):
         return self._tokens(clips)[0][:, 0]
 
     def _tokens(self, clips: torch.Tensor) -> Tokens:
-        found: Any = super().forward_map(clips)
-        return found
+        tokens: Any = super().forward_map(clips)
+        return tokens
 
 
 class ChannelsLastStage(nn.Sequential):

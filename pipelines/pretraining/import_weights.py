@@ -95,11 +95,11 @@ def load_weights(
         raise ConfigError(
             f"unknown layout {layout!r} of weights for {name}; choose one of {', '.join(maps)}"
         )
-    own = backbone.state_dict()
-    filled, skipped, problems = _mapped(maps[layout], state, own)
+    expected_state = backbone.state_dict()
+    filled, skipped, problems = _mapped(maps[layout], state, expected_state)
     problems += [
         f"{key} {tuple(value.shape)} is missing"
-        for key, value in own.items()
+        for key, value in expected_state.items()
         if key not in filled and not key.endswith(OPTIONAL)
     ]
     if problems:
@@ -114,7 +114,7 @@ def load_weights(
 
 
 def _mapped(
-    key_map: KeyMap, state: Mapping[str, torch.Tensor], own: Mapping[str, torch.Tensor]
+    key_map: KeyMap, state: Mapping[str, torch.Tensor], expected_state: Mapping[str, torch.Tensor]
 ) -> tuple[dict[str, torch.Tensor], list[str], list[str]]:
     """Tensors by our names, published keys that are skipped, and those that do not fit."""
     filled: dict[str, torch.Tensor] = {}
@@ -125,12 +125,12 @@ def _mapped(
             skipped.append(key)
             continue
         target = key_map.target(bare)
-        if target is None or target not in own:
+        if target is None or target not in expected_state:
             problems.append(f"{key} {tuple(published.shape)} has no place")
             continue
-        value = key_map.fit(published, own[target])
-        if value.shape != own[target].shape:
-            expected = tuple(own[target].shape)
+        value = key_map.fit(published, expected_state[target])
+        if value.shape != expected_state[target].shape:
+            expected = tuple(expected_state[target].shape)
             problems.append(f"{key} {tuple(published.shape)} does not fit {target} {expected}")
             continue
         filled[target] = value
@@ -145,9 +145,11 @@ def _inflated(image: torch.Tensor, video: torch.Tensor) -> torch.Tensor:
     return image[:, :, None].expand(-1, -1, num_frames, -1, -1) / num_frames
 
 
-def _centred(published: torch.Tensor, own: torch.Tensor) -> torch.Tensor:
+def _centred(published: torch.Tensor, expected: torch.Tensor) -> torch.Tensor:
     """A kernel (D, C, T, H, W) in the middle of one that is longer in time: no output changes."""
-    missing = own.shape[2] - published.shape[2] if published.dim() == own.dim() == 5 else 0
+    missing = (
+        expected.shape[2] - published.shape[2] if published.dim() == expected.dim() == 5 else 0
+    )
     if missing <= 0 or missing % 2:
         return published
     return functional.pad(published, (0, 0, 0, 0, missing // 2, missing // 2))
@@ -317,12 +319,12 @@ class ImportWeights(Arguments, kw_only=True):
 def main(args: ImportWeights) -> None:
     model = build_classifier(args.backbone, NUM_CHANNELS["rgb"], 0, 0.0, seed=0)
     if args.weights:
-        found = _load_file(model.backbone, args, args.weights)
+        origin = _load_file(model.backbone, args, args.weights)
     else:
         published = encoder_backbone(load_encoder(args.encoder))
         model.backbone.load_state_dict(published.state_dict())
-        found = {"encoder": args.encoder, "licence": licence(args.encoder)}
-    meta = ModelMeta(args.backbone, "rgb", 0, notes={"layout": args.layout, **found})
+        origin = {"encoder": args.encoder, "licence": licence(args.encoder)}
+    meta = ModelMeta(args.backbone, "rgb", 0, notes={"layout": args.layout, **origin})
     save_model(args.out, meta, model.state_dict(), args.stamp())
 
 

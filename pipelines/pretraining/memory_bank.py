@@ -107,7 +107,7 @@ class BankTask(Task):
     def after_step(self) -> None:
         """Move the rows of the step's videos towards what the network said of them."""
         index = torch.cat([index for index, _ in self._seen])
-        embeddings = torch.cat([found for _, found in self._seen])
+        embeddings = torch.cat([seen_embeddings for _, seen_embeddings in self._seen])
         self._seen.clear()
         self.bank.update(gather_rows(index), gather_rows(embeddings))
 
@@ -132,10 +132,10 @@ class BankTask(Task):
         squared length of the mean embedding of all processes: 0 where all are equal, (n - 1) / n
         for n orthogonal ones.
         """
-        found = embeddings.detach()
-        own = (found * self.bank.rows[index]).sum(dim=1).mean()
-        middle = gather_rows(found).mean(dim=0)
-        return {"own_similarity": own, "spread": 1 - middle.square().sum()}
+        detached = embeddings.detach()
+        to_bank = (detached * self.bank.rows[index]).sum(dim=1).mean()
+        middle = gather_rows(detached).mean(dim=0)
+        return {"own_similarity": to_bank, "spread": 1 - middle.square().sum()}
 
 
 def all_videos(context: Context) -> list[str]:

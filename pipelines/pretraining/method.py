@@ -72,23 +72,27 @@ def neighbour_watch(args: "PretrainArguments") -> Mapping[str, Measure]:
         )
 
     def features(task: Task, video_ids: Sequence[str]) -> tuple[Tensor, Tensor]:
-        own = video_ids[own_part(len(video_ids))]
+        local_ids = video_ids[own_part(len(video_ids))]
         views = ViewDataset(
-            own, source.frames, None, args.recipe.clips, num_clips=clip_sources.VALIDATION_CLIPS
+            local_ids,
+            source.frames,
+            None,
+            args.recipe.clips,
+            num_clips=clip_sources.VALIDATION_CLIPS,
         )
         rows = [
             task.model.features(on_device(item, device())["rgb"]).float().mean(dim=0)
             for item in build_view_loader(views, clip_sources.num_workers())
         ]
-        found = torch.stack(rows) if rows else torch.zeros(0, task.model.backbone.num_features)
-        labels = torch.tensor([videos.label[video_id] for video_id in own], dtype=torch.int64)
-        return gather_rows(found.cpu()), gather_rows(labels)
+        vectors = torch.stack(rows) if rows else torch.zeros(0, task.model.backbone.num_features)
+        labels = torch.tensor([videos.label[video_id] for video_id in local_ids], dtype=torch.int64)
+        return gather_rows(vectors.cpu()), gather_rows(labels)
 
     @torch.inference_mode()
     def score(task: Task) -> float:
         task.eval()
-        known, asked = features(task, videos.train), features(task, videos.validation)
-        return neighbour_top1(*known, *asked)
+        gallery, asked = features(task, videos.train), features(task, videos.validation)
+        return neighbour_top1(*gallery, *asked)
 
     return {"neighbour_top1": score}
 

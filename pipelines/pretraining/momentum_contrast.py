@@ -129,17 +129,17 @@ def forward_in_groups(network: nn.Module, clips: Tensor, num_groups: int) -> Ten
 
 
 def forward_shuffled(
-    network: nn.Module, clips: Tensor, num_groups: int, order: Tensor, own: slice, gather: Gather
+    network: nn.Module, clips: Tensor, num_groups: int, order: Tensor, local: slice, gather: Gather
 ) -> Tensor:
     """`forward_in_groups` of groups that are drawn from the clips of all processes.
 
-    `order` is a permutation of all clips, the same on all processes; `own` are the places of this
+    `order` is a permutation of all clips, the same on all processes; `local` are the places of this
     process's among them, whose rows are returned in their own order.
     """
-    shuffled = gather(forward_in_groups(network, gather(clips)[order[own]], num_groups))
+    shuffled = gather(forward_in_groups(network, gather(clips)[order[local]], num_groups))
     restored = torch.empty_like(shuffled)
     restored[order] = shuffled
-    return restored[own]
+    return restored[local]
 
 
 # InfoNCE with excluded negatives, and MoDist's loss of four such terms (its Equations 1 to 3).
@@ -159,27 +159,27 @@ class Embeddings(NamedTuple):
     is_excluded: Tensor
 
 
-def info_nce(found: Embeddings, temperature: float) -> Tensor:
+def info_nce(embeddings: Embeddings, temperature: float) -> Tensor:
     """IN(q, k, {n}) of Equation 1: the negative log-likelihood of the key among all candidates.
 
     A query whose negatives are all excluded costs nothing and has no gradient.
     """
-    logits = contrast_logits(found, temperature)
+    logits = contrast_logits(embeddings, temperature)
     return functional.cross_entropy(logits, logits.new_zeros(len(logits), dtype=torch.int64))
 
 
-def contrast_logits(found: Embeddings, temperature: float) -> Tensor:
+def contrast_logits(embeddings: Embeddings, temperature: float) -> Tensor:
     """Logits ``(B, 1 + N)`` of the candidates of each query, the key first.
 
     Excluded negatives have minus infinity.
     """
     # In half precision a similarity near 1 over a temperature of 0.1 is off by 0.04.
-    wide = torch.promote_types(found.query.dtype, torch.float32)
-    with torch.autocast(found.query.device.type, enabled=False):
-        query = found.query.to(wide)
-        positive_B1 = (query * found.key.detach().to(wide)).sum(dim=1, keepdim=True)
-        negative_BN = query @ found.negatives.detach().to(wide).T
-    negative_BN = negative_BN.masked_fill(found.is_excluded, -torch.inf)
+    wide = torch.promote_types(embeddings.query.dtype, torch.float32)
+    with torch.autocast(embeddings.query.device.type, enabled=False):
+        query = embeddings.query.to(wide)
+        positive_B1 = (query * embeddings.key.detach().to(wide)).sum(dim=1, keepdim=True)
+        negative_BN = query @ embeddings.negatives.detach().to(wide).T
+    negative_BN = negative_BN.masked_fill(embeddings.is_excluded, -torch.inf)
     return torch.cat([positive_B1, negative_BN], dim=1) / temperature
 
 
@@ -203,21 +203,23 @@ def modist_terms(
     Read literally, a part can fall without telling videos apart: all queries of a modality may come
     to lie nearer to the other's keys than to the memory of their own.
     """
-    found: dict[str, Tensor] = {}
+    by_name: dict[str, Tensor] = {}
     if "visual" in terms:
-        found["visual"] = info_nce(visual, temperature)
+        by_name["visual"] = info_nce(visual, temperature)
     if set(terms) == {"visual"}:
-        return found
+        return by_name
     if motion is None:
         raise ValueError(f"terms {', '.join(terms)} need motion embeddings, found none")
     if "motion" in terms:
-        found["motion"] = info_nce(motion, temperature)
+        by_name["motion"] = info_nce(motion, temperature)
     if "distillation" in terms:
         pairs = {"visual_to_motion": (visual, motion), "motion_to_visual": (motion, visual)}
         for name, (asking, asked) in pairs.items():
             memory = asking if negatives == "query_modality" else asked
-            found[name] = info_nce(memory._replace(query=asking.query, key=asked.key), temperature)
-    return found
+            by_name[name] = info_nce(
+                memory._replace(query=asking.query, key=asked.key), temperature
+            )
+    return by_name
 
 
 def spread(embeddings_BD: Tensor) -> Tensor:

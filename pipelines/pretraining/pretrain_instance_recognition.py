@@ -76,16 +76,16 @@ def draw_negatives(
 
     For the form `nce` they are rows of any videos, as the official code draws them.
     """
-    found = np.empty((len(index), num_negatives), np.int64)
-    for row, (seed, own) in enumerate(zip(seeds.tolist(), index.tolist(), strict=True)):
+    negatives = np.empty((len(index), num_negatives), np.int64)
+    for row, (seed, anchor) in enumerate(zip(seeds.tolist(), index.tolist(), strict=True)):
         # A 64-bit seed may have arrived as a negative int64.
-        rng = np.random.default_rng([seed % 2**64, own, _STREAM])
+        rng = np.random.default_rng([seed % 2**64, anchor, _STREAM])
         if form == "nce":
-            found[row] = rng.integers(num_videos, size=num_negatives)
+            negatives[row] = rng.integers(num_videos, size=num_negatives)
         else:
             drawn = rng.choice(num_videos - 1, num_negatives, replace=False)
-            found[row] = drawn + (drawn >= own)
-    return torch.from_numpy(found)
+            negatives[row] = drawn + (drawn >= anchor)
+    return torch.from_numpy(negatives)
 
 
 # By name of the form.
@@ -103,12 +103,12 @@ class InstanceRecognition(BankTask):
         num_videos, rows, options = len(self.bank.video_ids), self.bank.rows, self.options
         negatives = draw_negatives(options.form, seeds, index, num_videos, options.num_negatives)
         # (B, K, D) rows against (B, D, 1) embeddings; indexing copies them at a third of the speed
-        others = functional.embedding(negatives.to(rows.device), rows)
+        negative_rows = functional.embedding(negatives.to(rows.device), rows)
         # In full precision, as `contrast_logits` does.
         with torch.autocast(rows.device.type, enabled=False):
             embeddings = embeddings.to(rows.dtype)
             positive = (embeddings * rows[index]).sum(dim=1)
-            negative = torch.bmm(others, embeddings[:, :, None])[:, :, 0]
+            negative = torch.bmm(negative_rows, embeddings[:, :, None])[:, :, 0]
         loss = LOSSES[options.form](positive, negative, options.temperature, num_videos)
         return {"loss": loss} | self.health(embeddings, index)
 
@@ -121,8 +121,8 @@ def build(context: Context, recipe: InstanceRecognitionRecipe) -> Training:
     """A bank of all videos and a network that recognises each by its row."""
     options, videos = recipe.options, all_videos(context)
     if options.form == "softmax":
-        others = at_most("num_negatives", options.num_negatives, len(videos) - 1)
-        options = replace(options, num_negatives=others)
+        num_negatives = at_most("num_negatives", options.num_negatives, len(videos) - 1)
+        options = replace(options, num_negatives=num_negatives)
     task = InstanceRecognition(options, *bank_parts(context, options, videos))
     return bank_training(context, task)
 

@@ -137,8 +137,8 @@ class LocalAggregation(memory_bank.BankTask):
         self.largest.fill_(largest_share(after))
         if (before != UNKNOWN).all():
             self.continuity.fill_(agreement(before, after))
-        found = f"entropy {self.entropy:.2f} bits, agreement {self.continuity:.3f}"
-        log.info(f"step {step}: clustered {after.shape[1]} videos {len(after)} times, {found}")
+        summary = f"entropy {self.entropy:.2f} bits, agreement {self.continuity:.3f}"
+        log.info(f"step {step}: clustered {after.shape[1]} videos {len(after)} times, {summary}")
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Loss, share of close neighbours, and the health of bank and clusters."""
@@ -164,17 +164,17 @@ def cluster_rows(rows: FloatArray, options: ReclusteringConfig) -> IntArray:
 
     Processes that train together share the clusterings out.
     """
-    found = np.zeros((options.num_clusterings, len(rows)), np.int64)
+    assignments = np.zeros((options.num_clusterings, len(rows)), np.int64)
     for number in range(rank(), options.num_clusterings, num_processes()):
         clustering = fit_kmeans(rows, options.num_clusters, options, options.first_seed + number)
-        found[number] = assign(rows, clustering.centres)[0]
-    return np.asarray(summed(torch.from_numpy(found)))
+        assignments[number] = assign(rows, clustering.centres)[0]
+    return np.asarray(summed(torch.from_numpy(assignments)))
 
 
 def entropy_bits(clusters: IntArray) -> float:
     """Entropy of the cluster of a video, mean over clusterings (M, N); log2 K if balanced."""
     sizes = [np.unique(labels, return_counts=True)[1] for labels in clusters]
-    return float(np.mean([entropy(each, base=2) for each in sizes]))
+    return float(np.mean([entropy(cluster_sizes, base=2) for cluster_sizes in sizes]))
 
 
 def largest_share(clusters: IntArray) -> float:
@@ -189,9 +189,11 @@ def agreement(before: IntArray, after: IntArray) -> float:
     return float(np.mean([normalized_mutual_info_score(old, new) for old, new in pairs]))
 
 
-def _places(what: str, known: Sequence[str], videos: Sequence[str]) -> tuple[list[str], list[int]]:
+def _places(
+    what: str, available: Sequence[str], videos: Sequence[str]
+) -> tuple[list[str], list[int]]:
     """Videos that are among known ones, in the given order, and their places there."""
-    place = {video_id: number for number, video_id in enumerate(known)}
+    place = {video_id: number for number, video_id in enumerate(available)}
     kept = videos_with(f"{what} of trajectories", place, videos)
     return kept, [place[video_id] for video_id in kept]
 
@@ -229,12 +231,12 @@ def _clusters(
             "videos; set prior to trajectories"
         )
     if options.space == "trajectories":
-        known, clusters = read_assignments(context.assignments)
-        kept, places = _places("cluster", known, videos)
+        assigned, clusters = read_assignments(context.assignments)
+        kept, places = _places("cluster", assigned, videos)
         return kept, clusters[:, places], None
-    found = read_all_vectors(context.vectors)
-    kept, places = _places("vector", found.video_ids, videos)
-    vectors = found.vectors[places]
+    stored = read_all_vectors(context.vectors)
+    kept, places = _places("vector", stored.video_ids, videos)
+    vectors = stored.vectors[places]
 
     def cluster(rows: FloatArray) -> IntArray:
         # Side by side; both are about as long, neither is scaled.

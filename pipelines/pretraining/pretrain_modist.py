@@ -71,8 +71,10 @@ class Pathway(nn.Module):
             if order is None:
                 key = forward_in_groups(self.slow, clips[:, 1], num_groups)
             else:
-                own = own_part(len(order))
-                key = forward_shuffled(self.slow, clips[:, 1], num_groups, order, own, gather_rows)
+                local = own_part(len(order))
+                key = forward_shuffled(
+                    self.slow, clips[:, 1], num_groups, order, local, gather_rows
+                )
         return Embeddings(query, key, self.memory.rows, self.memory.is_excluded(video_index))
 
 

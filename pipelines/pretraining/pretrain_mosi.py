@@ -256,7 +256,9 @@ def still_outside(frames: Tensor, masks: Masks) -> Tensor:
 
     A copy is returned.
     """
-    top, left, side, still = (torch.from_numpy(each).to(frames.device)[:, None] for each in masks)
+    top, left, side, still = (
+        torch.from_numpy(mask_part).to(frames.device)[:, None] for mask_part in masks
+    )
     place = torch.arange(frames.shape[-1], device=frames.device)
     rows, columns = ((place >= first) & (place < first + side) for first in (top, left))
     window = rows[:, :, None] & columns[:, None, :]  # (M, L, L)

@@ -109,10 +109,12 @@ def _labels(context: method.Context, options: PseudoLabelOptions) -> tuple[dict[
     log.info("features of the centre clips of %d videos", len(videos))
     model = context.init_from.eval().to(context.device)
     features = centre_features(model.features, videos, context.source.frames, context.clips).numpy()
-    found = fit_kmeans(features, kmeans.num_clusters, kmeans, context.seed, kmeans.num_restarts)
-    labels, _ = assign(features, found.centres)
+    clustering = fit_kmeans(
+        features, kmeans.num_clusters, kmeans, context.seed, kmeans.num_restarts
+    )
+    labels, _ = assign(features, clustering.centres)
     sizes = np.bincount(labels, minlength=kmeans.num_clusters)
-    log.info(f"{found}: largest cluster {sizes.max()} videos, {(sizes == 0).sum()} empty")
+    log.info(f"{clustering}: largest cluster {sizes.max()} videos, {(sizes == 0).sum()} empty")
     return dict(zip(videos, labels.tolist(), strict=True)), kmeans.num_clusters
 
 

@@ -58,15 +58,15 @@ def summarise(config: TableConfig, name: str, make_rows: MakeRows) -> Summary:
         if Path(item.predictions).is_file()
     ]
     planned = Counter(item.method for item in config.runs)
-    found = Counter(item.method for item in there)
+    counts = Counter(item.method for item in there)
     rows = make_rows(config, [measure(item) for item in there])
     for row in rows:
-        if planned[row["method"]] and not found[row["method"]]:
+        if planned[row["method"]] and not counts[row["method"]]:
             row["status"] = "not measured"
     missing = [
-        f"{method} ({found[method]} of {count} runs)" if found[method] else method
+        f"{method} ({counts[method]} of {count} runs)" if counts[method] else method
         for method, count in planned.items()
-        if found[method] < count
+        if counts[method] < count
     ]
     return Summary(headline(rows), missing, f"{config.target}_{name}.csv")
 

@@ -141,9 +141,9 @@ def _last_accuracy(history: Path) -> float:
     """The pretext task's last accuracy in percent: on held-out videos where there are any."""
     curve = read_history(history)
     for column in ("validation_score", "top1"):
-        told: Sequence[float] = curve[column].dropna().tolist()
-        if told and not math.isnan(told[-1]):
-            return 100.0 * told[-1]
+        accuracies: Sequence[float] = curve[column].dropna().tolist()
+        if accuracies and not math.isnan(accuracies[-1]):
+            return 100.0 * accuracies[-1]
     raise ContractError(
         f"{history}: expected the accuracy of a pretext task, found none; the row's method has no "
         "classes, leave pretext_top1 out of its measures"
@@ -152,15 +152,17 @@ def _last_accuracy(history: Path) -> float:
 
 def _compare(row: RowConfig, values: dict[str, dict[str, Values]]) -> None:
     """Add the measures that stand against another row."""
-    own = values[row.name]
-    top1 = own.get("top1", {})
+    row_values = values[row.name]
+    top1 = row_values.get("top1", {})
     if "gain" in row.measures:
         # Of accuracy, or of what is measured in its place.
-        measure = next(iter(own), "top1")
-        own["gain"] = gain_of(own.get(measure, {}), values[row.gain_over].get(measure, {}))
+        measure = next(iter(row_values), "top1")
+        row_values["gain"] = gain_of(
+            row_values.get(measure, {}), values[row.gain_over].get(measure, {})
+        )
     if "percent_of_supervised" in row.measures:
         ceiling = values.get(row.supervised, {}).get("top1", {})
-        own["percent_of_supervised"] = percent_of(top1, ceiling)
+        row_values["percent_of_supervised"] = percent_of(top1, ceiling)
 
 
 def gain_of(values: Values, base: Values) -> dict[Repeat, float]:
@@ -174,10 +176,14 @@ def percent_of(values: Values, supervised: Values) -> dict[Repeat, float]:
     The supervised value of a split is the mean of its runs (Video LA, section 4.1, "% sup."), which
     may have other seeds. Splits where that is zero are left out.
     """
-    told: dict[str, list[float]] = {}
+    by_split: dict[str, list[float]] = {}
     for repeat, value in supervised.items():
-        told.setdefault(repeat.split, []).append(value)
-    ceiling = {split: fmean(found) for split, found in told.items() if fmean(found) > 0}
+        by_split.setdefault(repeat.split, []).append(value)
+    ceiling = {
+        split: fmean(split_scores)
+        for split, split_scores in by_split.items()
+        if fmean(split_scores) > 0
+    }
     return {
         run: 100.0 * value / ceiling[run.split]
         for run, value in values.items()

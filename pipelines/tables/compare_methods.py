@@ -54,9 +54,9 @@ def method_name(method: str) -> str:
 
 def clip_scores(paths: Sequence[str]) -> "pd.Series[float]":
     """Share of right predictions of each clip, by video id, over the runs that predict it."""
-    found = pd.concat([read_predictions(Path(path)) for path in paths])
-    right = (found["label"] == found["predicted"]).astype(float)
-    return right.groupby(found["video_id"]).mean()
+    predictions = pd.concat([read_predictions(Path(path)) for path in paths])
+    right = (predictions["label"] == predictions["predicted"]).astype(float)
+    return right.groupby(predictions["video_id"]).mean()
 
 
 def compare(methods: Sequence[MethodConfig], recordings: Mapping[str, str]) -> list[Compared]:
@@ -82,19 +82,24 @@ def compare(methods: Sequence[MethodConfig], recordings: Mapping[str, str]) -> l
     ]
     chosen = max(better, key=lambda method: validation[method], default=preferred)
     rows = []
-    for each in methods:
-        method, scores = each.method, tested[each.method]
-        found = score_tests(scores.tolist(), [recordings.get(clip, clip) for clip in scores.index])
-        others = validation.get(method), method == chosen, method
-        rows.append(Compared(method_name(method), *found, *others))
+    for candidate in methods:
+        method, scores = candidate.method, tested[candidate.method]
+        score = score_tests(scores.tolist(), [recordings.get(clip, clip) for clip in scores.index])
+        choice = validation.get(method), method == chosen, method
+        rows.append(Compared(method_name(method), *score, *choice))
     return sorted(rows, key=lambda row: -row.top1)
 
 
 def _of_same_clips(scores: Mapping[str, "pd.Series[float]"]) -> dict[str, "pd.Series[float]"]:
     """Scores of the clips that all methods could use; all where there is none."""
-    shared = set.intersection(*(set(each.index) for each in scores.values())) if scores else set()
+    shared = (
+        set.intersection(*(set(method_scores.index) for method_scores in scores.values()))
+        if scores
+        else set()
+    )
     return {
-        method: each[each.index.isin(shared)] if shared else each for method, each in scores.items()
+        method: method_scores[method_scores.index.isin(shared)] if shared else method_scores
+        for method, method_scores in scores.items()
     }
 
 
@@ -118,10 +123,10 @@ def read_comparison(path: Path) -> list[Compared]:
     """Read what `write_comparison` wrote, now or in earlier releases."""
     try:
         with path.open(newline="", encoding="utf-8") as table:
-            told = [
+            filled_cells = [
                 {key: cell for key, cell in row.items() if cell} for row in csv.DictReader(table)
             ]
-        cells = [row | {"chosen": "chosen" in row} for row in told]
+        cells = [row | {"chosen": "chosen" in row} for row in filled_cells]
         rows = msgspec.convert(cells, list[Compared], strict=False)
     except (OSError, ValueError, msgspec.ValidationError) as error:
         raise ContractError(

@@ -119,11 +119,11 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def cells(self, row: RowDefinition, dataset: str) -> dict[str, Cell]:
         """Measure -> where the transcript has the value of a row."""
-        found = {}
+        by_column = {}
         for measure, column in row.columns.get(dataset, {}).items():
             printed, name = (row.printed, column) if isinstance(column, str) else column
-            found[measure] = Cell(self.paper, row.table or self.printed, printed, name)
-        return found
+            by_column[measure] = Cell(self.paper, row.table or self.printed, printed, name)
+        return by_column
 
     def published(self, row: RowDefinition, dataset: str) -> dict[str, float]:
         """Printed values of a row by measure, for a target on `dataset`."""
@@ -137,8 +137,8 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         ours = {
             cell
             for row in self.rows
-            for each in row.columns
-            for cell in self.cells(row, each).values()
+            for other_column in row.columns
+            for cell in self.cells(row, other_column).values()
         }
         names = {row.printed for row in self.rows} | {cell.row for cell in ours}
         columns = self.columns.get(dataset, {})
@@ -155,59 +155,64 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 def read_definition(path: Path) -> TableDefinition:
     try:
-        told = _told(path)
-        each, own = told.pop("each", {"": {}}), {*TableDefinition.__struct_fields__} - {"columns"}
-        usual = {key: told.pop(key) for key in {*told} - own}
-        told["rows"] = [*_rows(told.get("rows", ()), each, usual, path.parent / "setups")]
-        found = msgspec.convert(told | {"columns": usual.get("columns", {})}, TableDefinition)
+        content = _told(path)
+        variants, table_keys = (
+            content.pop("each", {"": {}}),
+            {*TableDefinition.__struct_fields__} - {"columns"},
+        )
+        usual = {key: content.pop(key) for key in {*content} - table_keys}
+        content["rows"] = [*_rows(content.get("rows", ()), variants, usual, path.parent / "setups")]
+        definition = msgspec.convert(
+            content | {"columns": usual.get("columns", {})}, TableDefinition
+        )
     except (msgspec.ValidationError, ConfigError) as error:
         raise ConfigError(f"{path}: {error}") from error
-    names = [row.name for row in found.rows]
+    names = [row.name for row in definition.rows]
     twice = sorted({name for name in names if names.count(name) > 1})
     if twice:
         raise ConfigError(f"{path}: rows {', '.join(twice)} stand in it twice; give each a name")
-    for row in found.rows:
-        _check_row(f"{path}: row {row.name}", found, row, names)
-    if found.figure is not None:
-        _check_figure(f"{path}: figure", found.figure, found.rows)
-    return found
+    for row in definition.rows:
+        _check_row(f"{path}: row {row.name}", definition, row, names)
+    if definition.figure is not None:
+        _check_figure(f"{path}: figure", definition.figure, definition.rows)
+    return definition
 
 
 def _told(path: Path) -> Section:
     """What a file says, over what its base does."""
-    told = msgspec.yaml.decode(path.read_bytes(), type=dict[str, Any])
-    if base := told.pop("base", ""):
+    content = msgspec.yaml.decode(path.read_bytes(), type=dict[str, Any])
+    if base := content.pop("base", ""):
         check_one_of("base", base, sorted(other.stem for other in path.parent.glob("*.yaml")))
-        return _told(path.with_name(f"{base}.yaml")) | told
-    return told
+        return _told(path.with_name(f"{base}.yaml")) | content
+    return content
 
 
 def _rows(
-    rows: Iterable[Section], each: Mapping[str, Section], usual: Section, setups: Path
+    rows: Iterable[Section], variants: Mapping[str, Section], usual: Section, setups: Path
 ) -> Iterator[Section]:
-    """Rows with what is usual in their table, each of them once for every entry of `each`."""
+    """Rows with what is usual in their table, each of them once for every entry of `variants`."""
     usual = _over({"measures": ["top1"], "columns": {}}, usual, setups)
-    for row, (ending, more) in itertools.product(rows, each.items()):
-        found = _over(_over(usual, more, setups), row, setups)
+    for row, (ending, more) in itertools.product(rows, variants.items()):
+        complete = _over(_over(usual, more, setups), row, setups)
         for key in ("name", "gain_over") if ending else ():
-            found |= {key: f"{row[key]}_{ending}"} if key in row else {}
+            complete |= {key: f"{row[key]}_{ending}"} if key in row else {}
         if "columns" not in row:
-            found["columns"] = {
-                dataset: {measure: by[measure] for measure in found["measures"] if measure in by}
-                for dataset, by in found["columns"].items()
+            complete["columns"] = {
+                dataset: {measure: by[measure] for measure in complete["measures"] if measure in by}
+                for dataset, by in complete["columns"].items()
                 if "printed" in row
             }
-        yield found
+        yield complete
 
 
-def _over(usual: Section, own: Section, setups: Path) -> Section:
+def _over(usual: Section, specific: Section, setups: Path) -> Section:
     """What is said over what is usual: changes add up, and so do notes."""
-    changes = with_setups(setups, own.get("setups", ()), own.get("changes", {}))
-    note = "; ".join(filter(None, (own.get("note"), usual.get("note"))))
-    found = usual | own | {"changes": usual.get("changes", {}) | changes, "note": note}
-    if "protocol" in own and "protocols" not in own:
-        found["protocols"] = {}
-    return {key: value for key, value in found.items() if key != "setups"}
+    changes = with_setups(setups, specific.get("setups", ()), specific.get("changes", {}))
+    note = "; ".join(filter(None, (specific.get("note"), usual.get("note"))))
+    combined = usual | specific | {"changes": usual.get("changes", {}) | changes, "note": note}
+    if "protocol" in specific and "protocols" not in specific:
+        combined["protocols"] = {}
+    return {key: value for key, value in combined.items() if key != "setups"}
 
 
 def _check_figure(place: str, figure: CurveDefinition, rows: tuple[RowDefinition, ...]) -> None:
@@ -232,16 +237,16 @@ def _check_row(place: str, table: TableDefinition, row: RowDefinition, names: li
 
 def with_setups(folder: Path, setups: Iterable[str], changes: Changes) -> Changes:
     """Changes laid over those of some setups in a folder, the later over the former."""
-    known = sorted(path.stem for path in folder.glob("*.yaml"))
-    found: Changes = {}
+    available = sorted(path.stem for path in folder.glob("*.yaml"))
+    from_setups: Changes = {}
     for name in setups:
-        check_one_of("setup", name, known)
+        check_one_of("setup", name, available)
         path = folder / f"{name}.yaml"
         try:
-            found |= msgspec.yaml.decode(path.read_bytes(), type=Changes)
+            from_setups |= msgspec.yaml.decode(path.read_bytes(), type=Changes)
         except msgspec.ValidationError as error:
             raise ConfigError(f"{path}: {error}") from error
-    return found | changes
+    return from_setups | changes
 
 
 def resolved(changes: Mapping[str, Any], preset: Section) -> Section:
@@ -250,29 +255,29 @@ def resolved(changes: Mapping[str, Any], preset: Section) -> Section:
     for path, value in changes.items():
         if not is_known(preset, path):
             raise ConfigError(f"{path}: the preset has no such key")
-        own = at_path(preset, path)
+        current = at_path(preset, path)
         if isinstance(value, dict) and "times" in value and value.keys() <= {"times", "at_least"}:
-            result[path] = _times(path, own, value["times"], value.get("at_least", 1))
+            result[path] = _times(path, current, value["times"], value.get("at_least", 1))
         elif isinstance(value, dict) and value.keys() == {"from", "to"}:
-            result |= _exchanged(path, own, value["from"], value["to"])
+            result |= _exchanged(path, current, value["from"], value["to"])
         else:
             result[path] = value
     return result
 
 
-def _exchanged(path: str, own: Any, old: Any, new: Any) -> Section:  # noqa: ANN401 - any value
+def _exchanged(path: str, current: Any, old: Any, new: Any) -> Section:  # noqa: ANN401 - any value
     """What takes the place of `old`; nothing where the preset has something else."""
     # Laid over the preset's value, an equal one changes nothing; a section may name some keys.
-    if merged({path: own}, {path: old}) != {path: own}:
+    if merged({path: current}, {path: old}) != {path: current}:
         return {}
     if isinstance(old, dict):
         return {f"{path}.{key}": value for key, value in new.items()}
     return {path: new}
 
 
-def _times(path: str, own: Any, factor: float, least: float) -> Any:  # noqa: ANN401 - any value
-    if isinstance(own, list):
-        return [_times(path, item, factor, least) for item in own]
-    if isinstance(own, bool) or not isinstance(own, int | float):
-        raise ConfigError(f"{path}: times needs a number, the preset has {own!r}")
-    return max(least, round(own * factor)) if isinstance(own, int) else own * factor
+def _times(path: str, current: Any, factor: float, least: float) -> Any:  # noqa: ANN401 - any value
+    if isinstance(current, list):
+        return [_times(path, item, factor, least) for item in current]
+    if isinstance(current, bool) or not isinstance(current, int | float):
+        raise ConfigError(f"{path}: times needs a number, the preset has {current!r}")
+    return max(least, round(current * factor)) if isinstance(current, int) else current * factor

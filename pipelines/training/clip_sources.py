@@ -150,9 +150,9 @@ def validation_score(
     """A function that scores a task on held-out videos; None without any."""
     if not videos:
         return None
-    own = videos[own_part(len(videos))]
+    local_videos = videos[own_part(len(videos))]
     dataset = ViewDataset(
-        own, source.frames, source.flow, clips, num_clips=VALIDATION_CLIPS, label=label
+        local_videos, source.frames, source.flow, clips, num_clips=VALIDATION_CLIPS, label=label
     )
 
     def score(task: Task) -> float:
@@ -173,8 +173,8 @@ def sampled_score(
     seeds = np.random.SeedSequence([seed, num_videos]).generate_state(num_videos)
 
     def score(task: Task) -> float:
-        own = range(num_videos)[own_part(num_videos)]
-        items = (dataset[SampleKey(index, int(seeds[index]))] for index in own)
+        local_places = range(num_videos)[own_part(num_videos)]
+        items = (dataset[SampleKey(index, int(seeds[index]))] for index in local_places)
         return mean_score(task, items, device())
 
     return score
@@ -188,11 +188,11 @@ def centre_features(
     clips: ClipConfig,
 ) -> torch.Tensor:
     """What a network says of the middle clip of every video, in order, (N, D) on the CPU."""
-    views, found = ViewDataset(videos, frames, None, clips, num_clips=1), []
+    views, batches = ViewDataset(videos, frames, None, clips, num_clips=1), []
     for items in in_groups(build_view_loader(views, num_workers()), CENTRE_CLIPS):
         batch = torch.cat([item["rgb"] for item in items])
-        found.append(network(batch.to(device())).float().cpu())
-    return torch.cat(found)
+        batches.append(network(batch.to(device())).float().cpu())
+    return torch.cat(batches)
 
 
 def num_workers() -> int:
@@ -200,16 +200,16 @@ def num_workers() -> int:
     return int(os.environ.get("PIPELINE_NUM_WORKERS", "0"))
 
 
-def videos_with(what: str, known: Container[str], videos: Sequence[str]) -> list[str]:
+def videos_with(what: str, available: Container[str], videos: Sequence[str]) -> list[str]:
     """Videos of which something is known, in order; the others are left out with a warning."""
-    kept = [video_id for video_id in videos if video_id in known]
+    kept = [video_id for video_id in videos if video_id in available]
     if not kept:
         raise DatasetError(
             f"no {what} for any of {len(videos)} videos; expected those of the same source, whose "
             "skipped tables say why a video has none"
         )
     if len(kept) < len(videos):
-        missing = [video_id for video_id in videos if video_id not in known]
+        missing = [video_id for video_id in videos if video_id not in available]
         names = textwrap.shorten(", ".join(missing), 300, placeholder=" ...")
         text = "%d of %d videos have no %s and are left out: %s"
         log.warning(text, len(missing), len(videos), what, names)

@@ -111,8 +111,8 @@ def weighted_means(values: Mapping[str, float], share: float) -> dict[str, float
     """Values times this process's share, summed over the processes; names are the same on all."""
     names = sorted(values)
     weighted = torch.tensor([values[name] * share for name in names], dtype=torch.float64)
-    found = dict(zip(names, summed(weighted).tolist(), strict=True))
-    return {name: found[name] for name in values}
+    means = dict(zip(names, summed(weighted).tolist(), strict=True))
+    return {name: means[name] for name in values}
 
 
 @torch.no_grad()

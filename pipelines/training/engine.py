@@ -293,13 +293,13 @@ def take_step(
     for batch in batches:
         share = len(batch["video_id"]) / num_samples
         with arithmetic(recipe.precision, device):
-            found = task(on_device(batch, device))
-        numbers = {name: float(value.detach()) for name, value in found.items()}
+            outputs = task(on_device(batch, device))
+        numbers = {name: float(value.detach()) for name, value in outputs.items()}
         for name, value in weighted_means(numbers, share).items():
             values[name] = values.get(name, 0.0) + value
         if not math.isfinite(values["loss"]):
             raise non_finite_error(values["loss"], task, videos, facts, folder)
-        (found["loss"] * share).backward()
+        (outputs["loss"] * share).backward()
     sum_gradients(task.parameters())
     followed = (value for group in optimizer.param_groups for value in group["params"])
     gradients = [value.grad for value in followed if value.grad is not None]
@@ -337,8 +337,8 @@ def mean_score(task: Task, videos: Iterable[Batch], device: torch.device) -> flo
     batches = (on_device(default_collate([item]), device) for item in videos)
     scores = [task.score(batch).flatten().cpu() for batch in batches]
     values = torch.cat(scores).double() if scores else torch.zeros(0)
-    own = torch.tensor([float(values.sum()), len(values)], dtype=torch.float64)
-    total, count = summed(own).tolist()
+    local_sums = torch.tensor([float(values.sum()), len(values)], dtype=torch.float64)
+    total, count = summed(local_sums).tolist()
     return float(total / count)
 
 

@@ -100,8 +100,8 @@ def non_finite_error(
     """
     text, gradients = f"loss is {loss}", []
     if math.isfinite(loss):
-        found = ((name, value.grad) for name, value in task.named_parameters())
-        gradients = _not_finite((name, grad) for name, grad in found if grad is not None)
+        named_gradients = ((name, value.grad) for name, value in task.named_parameters())
+        gradients = _not_finite((name, grad) for name, grad in named_gradients if grad is not None)
         text = f"the gradient of {listed(gradients, MAX_NAMED)} is not finite (loss {loss:.4g})"
     everyone, path = gather_lists(list(videos)), folder / FILE_NAME
     if rank() == 0:

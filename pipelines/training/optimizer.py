@@ -43,14 +43,14 @@ def _groups(
     shares: Mapping[nn.Parameter, float],
 ) -> list[dict[str, Any]]:
     """Those of equal decay and share together; with decay first, as checkpoints have them."""
-    found: dict[tuple[bool, float], list[nn.Parameter]] = {}
-    for parameter in filter(lambda each: each.requires_grad, parameters):
+    by_kind: dict[tuple[bool, float], list[nn.Parameter]] = {}
+    for parameter in filter(lambda candidate: candidate.requires_grad, parameters):
         # Normalisation layers and biases have one axis at most.
         is_decayed = config.decay_norm_and_bias or parameter.ndim > 1
-        found.setdefault((is_decayed, shares.get(parameter, 1.0)), []).append(parameter)
+        by_kind.setdefault((is_decayed, shares.get(parameter, 1.0)), []).append(parameter)
     return [
         {"params": same, "weight_decay": config.weight_decay * is_decayed, "share": share}
-        for (is_decayed, share), same in sorted(found.items(), key=lambda group: not group[0][0])
+        for (is_decayed, share), same in sorted(by_kind.items(), key=lambda group: not group[0][0])
     ]
 
 
@@ -64,9 +64,9 @@ def shares_by_depth(backbone: Backbone, decay: float) -> dict[nn.Parameter, floa
     for name in backbone.stage_names:
         stage = backbone.get_submodule(name)
         blocks += [list(block.parameters()) for block in getattr(stage, "blocks", [stage])]
-        known = {parameter for block in blocks for parameter in block}
+        in_blocks = {parameter for block in blocks for parameter in block}
         # The final norm.
-        blocks[-1] += [parameter for parameter in stage.parameters() if parameter not in known]
+        blocks[-1] += [parameter for parameter in stage.parameters() if parameter not in in_blocks]
     return {
         parameter: decay ** (len(blocks) - depth)
         for depth, block in enumerate(blocks)

@@ -273,9 +273,9 @@ class ClassAndOrder(Classification):
         """Loss and top-1 of the clips' classes, or with lambda = 0 of the videos' orders."""
         features = self._features(batch)
         orders = orders_of(batch["seed"], features.shape[1])
-        told = self.head(shuffled(features, orders))
-        order = functional.cross_entropy(told, orders)
-        ordered = (told.argmax(-1) == orders).float().mean()
+        order_logits = self.head(shuffled(features, orders))
+        order = functional.cross_entropy(order_logits, orders)
+        ordered = (order_logits.argmax(-1) == orders).float().mean()
         if self.class_weight == 0:
             return {"loss": order, "top1": ordered}
         logits = self.model.classify(features.flatten(0, 1)).reshape(*features.shape[:2], -1)

@@ -51,8 +51,8 @@ def main(args: TrainTeacher) -> None:
     model = build_classifier(args.backbone, channels, num_classes, args.recipe.dropout, args.seed)
     if args.init_from:
         take_backbone(model, load_classifier(args.init_from, "pretrain")[0])
-    known = videos.train, videos.validation, videos.of_clip
-    train_classifier(args, source, model, *known, args.modality, videos.classes)
+    labelled = videos.train, videos.validation, videos.of_clip
+    train_classifier(args, source, model, *labelled, args.modality, videos.classes)
 
 
 def train_classifier(

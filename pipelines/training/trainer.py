@@ -150,13 +150,13 @@ def train_on_clips(
 ) -> None:
     """Train on clips of some videos, score those that are held out, and publish the model."""
     clips, recipe = args.clips, args.recipe
-    found = {
+    defaults = {
         "batches": clip_sources.training_batches(
             source, train, clips, label, recipe, args.seed, draw
         ),
         "validate": clip_sources.validation_score(source, held, clips, label),
     }
-    training = Training(task=task, clips=clips, num_videos=len(train), **{**found, **more})
+    training = Training(task=task, clips=clips, num_videos=len(train), **{**defaults, **more})
     train_and_publish(args, training)
 
 

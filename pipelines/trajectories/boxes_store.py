@@ -202,8 +202,8 @@ def _build_hog(parameters: PeopleParameters) -> Detector:
         if image.shape[0] < window_height or image.shape[1] < window_width:
             return np.empty((0, 5), np.float32)
         stride = (HOG_STRIDE_PX, HOG_STRIDE_PX)
-        found, scores = hog.detectMultiScale(image, winStride=stride, scale=HOG_SCALE)
-        places = np.asarray(found, np.float32).reshape(-1, 4)
+        rectangles, scores = hog.detectMultiScale(image, winStride=stride, scale=HOG_SCALE)
+        places = np.asarray(rectangles, np.float32).reshape(-1, 4)
         marks = np.asarray(scores, np.float32).reshape(-1, 1)
         corners = np.hstack([places[:, :2], places[:, :2] + places[:, 2:]]) - np.float32(margin)
         return np.hstack([corners / np.float32(factor), marks])
@@ -277,9 +277,11 @@ def _build_torchvision(parameters: PeopleParameters) -> Detector:
     def detect(frame: FrameArray) -> FloatArray:
         image = torch.from_numpy(frame.copy()).permute(2, 0, 1).float() / 255
         with torch.inference_mode():
-            found = network([image])[0]
-        people = found["labels"] == TORCHVISION_PERSON
-        rows = torch.cat([found["boxes"][people], found["scores"][people][:, None]], dim=1)
+            detections = network([image])[0]
+        people = detections["labels"] == TORCHVISION_PERSON
+        rows = torch.cat(
+            [detections["boxes"][people], detections["scores"][people][:, None]], dim=1
+        )
         return np.asarray(rows.numpy(), np.float32)
 
     return detect

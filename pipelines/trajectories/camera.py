@@ -89,9 +89,9 @@ class CameraMotion:
         before = self._first_keypoints
         starts, ends = followed_features(self._first, self._first_mask, field)
         self._see(image, boxes)
-        matched, found = self._match(before, self._first_keypoints)
+        matched, partners = self._match(before, self._first_keypoints)
         return fit_homography(
-            np.concatenate([matched, starts]), np.concatenate([found, ends]), self._ransac_px
+            np.concatenate([matched, starts]), np.concatenate([partners, ends]), self._ransac_px
         )
 
     def _match(self, first: Keypoints, second: Keypoints) -> tuple[FloatArray, FloatArray]:
@@ -138,11 +138,11 @@ def _find_nearest(first: Words, second: Words, nearest: IntArray, nearest_back: 
 
 
 @compiled_loops
-def _count_different_bits(one: Words, others: Words, out: NDArray[np.int32]) -> None:
+def _count_different_bits(one: Words, candidates: Words, out: NDArray[np.int32]) -> None:
     for x in range(np.uint64(len(out))):
         total = np.uint64(0)
         for word in range(len(one)):
-            bits = one[word] ^ others[word, x]
+            bits = one[word] ^ candidates[word, x]
             # Sums of 2, 4 and 8 neighbouring bits, then of all.
             bits -= (bits >> np.uint64(1)) & PAIRS
             bits = (bits & QUADS) + ((bits >> np.uint64(2)) & QUADS)
@@ -165,12 +165,12 @@ def strongest_keypoints(
     detector: cv2.Feature2D, image: GrayArray, mask: GrayArray | None
 ) -> Keypoints:
     """The 500 strongest keypoints that a detector of `KEYPOINTS` finds where the mask allows."""
-    found, descriptors = detector.detectAndCompute(image, mask)
-    if not found:
+    keypoints, descriptors = detector.detectAndCompute(image, mask)
+    if not keypoints:
         return Keypoints(_NO_POINTS, None)
-    weakness = [-point.response for point in found]
+    weakness = [-point.response for point in keypoints]
     kept = np.sort(np.argsort(weakness, kind="stable")[:NUM_KEYPOINTS])
-    places = np.array([point.pt for point in found], np.float32)
+    places = np.array([point.pt for point in keypoints], np.float32)
     return Keypoints(places[kept], descriptors[kept])
 
 
@@ -178,12 +178,12 @@ def followed_features(
     image: GrayArray, mask: GrayArray | None, field: FloatArray
 ) -> tuple[FloatArray, FloatArray]:
     """Good features to track, and where the flow takes them; each ``(N, 2)``."""
-    found = cv2.goodFeaturesToTrack(
+    corners = cv2.goodFeaturesToTrack(
         image, NUM_FEATURES, FEATURE_QUALITY, FEATURE_DISTANCE_PX, mask=mask
     )
-    if found is None:
+    if corners is None:
         return _NO_POINTS, _NO_POINTS
-    starts = np.asarray(found, np.float32).reshape(-1, 2)
+    starts = np.asarray(corners, np.float32).reshape(-1, 2)
     columns, rows = starts.astype(np.int64).T
     return starts, starts + field[rows, columns]
 
@@ -197,11 +197,15 @@ def fit_homography(starts: FloatArray, ends: FloatArray, ransac_px: float) -> Ho
     if len(starts) <= MIN_MATCHES:
         return None
     cv2.setRNGSeed(0)
-    found: Any  # None where OpenCV finds none, which its stubs leave out
-    found, inliers = cv2.findHomography(starts, ends, cv2.RANSAC, ransac_px)
-    if found is None or int(inliers.sum()) <= MIN_INLIERS or abs(np.linalg.det(found)) < 1e-9:
+    homography: Any  # None where OpenCV finds none, which its stubs leave out
+    homography, inliers = cv2.findHomography(starts, ends, cv2.RANSAC, ransac_px)
+    if (
+        homography is None
+        or int(inliers.sum()) <= MIN_INLIERS
+        or abs(np.linalg.det(homography)) < 1e-9
+    ):
         return None
-    return np.asarray(found, np.float64)
+    return np.asarray(homography, np.float64)
 
 
 def steadied(first: GrayArray, second: GrayArray, homography: Homography) -> GrayArray:

@@ -20,10 +20,12 @@ def main(args: DetectPeople) -> None:
     """Detect, take from a file, or write an empty table where people are not looked for."""
     people, marks = args.people, args.stamp()
     videos = {video.video_id: video for video in read_probed(args.videos)}
-    found: list[boxes_store.FrameBoxes] = []
+    detections: list[boxes_store.FrameBoxes] = []
     skipped: list[Problem] = []
     if people.detector == "file":
-        found = boxes_store.read_external_boxes(Path(people.path or ""), videos, people.min_score)
+        detections = boxes_store.read_external_boxes(
+            Path(people.path or ""), videos, people.min_score
+        )
     elif people.detector != "none":
         detector = boxes_store.build_detector(people)
 
@@ -31,10 +33,10 @@ def main(args: DetectPeople) -> None:
             every, height = people.every_frames, args.max_height_px
             return [*stream_boxes(video, args.root, detector, every, height)]
 
-        found = [*chain.from_iterable(each_usable(videos, "detect_people", detect, skipped))]
-    boxes_store.write_boxes(args.out, found, marks | boxes_store.origin(people))
+        detections = [*chain.from_iterable(each_usable(videos, "detect_people", detect, skipped))]
+    boxes_store.write_boxes(args.out, detections, marks | boxes_store.origin(people))
     write_problems(args.skipped, skipped, marks)
-    num_boxes = sum(len(frame.boxes) for frame in found)
+    num_boxes = sum(len(frame.boxes) for frame in detections)
     log.info(f"{args.out}: {num_boxes} boxes in {len(videos)} videos, {len(skipped)} skipped")
 
 

@@ -97,15 +97,15 @@ class _Video:
         self._polynomials = self._expanded(image)
         fields = pyramid_flow(before, self._polynomials)
         steady = self._steady_fields(image, people, before, fields)
-        found = []
+        finished_tracks = []
         for index, table in enumerate(self._tables):
             patches = patch_histograms(self._images[index], steady[index], table.positions())
-            found.append(table.advance(fields[index], steady[index], patches))
+            finished_tracks.append(table.advance(fields[index], steady[index], patches))
         self._images = shrunk_images(image, self._levels)
         self._start_tracks()
-        if not any(len(finished.points) for finished in found):
+        if not any(len(finished.points) for finished in finished_tracks):
             return None
-        return select_tracks(found, self._levels, self._levels[0], number, num_frames)
+        return select_tracks(finished_tracks, self._levels, self._levels[0], number, num_frames)
 
     def _steady_fields(
         self,

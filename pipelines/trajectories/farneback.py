@@ -127,15 +127,15 @@ def refine(
     first. The result is ``(H, 2, P)``, padded as polynomials are.
     """
     height, _, pitch = first.values.shape
-    found = np.empty((height, 2, pitch), np.float32)
+    refined = np.empty((height, 2, pitch), np.float32)
     if field is not None:
-        found[..., : first.width] = np.moveaxis(field, 2, 1)
-    _improve(found, field is None, first, second, window, iterations)
-    return found
+        refined[..., : first.width] = np.moveaxis(field, 2, 1)
+    _improve(refined, field is None, first, second, window, iterations)
+    return refined
 
 
 def _improve(
-    found: FloatArray,
+    refined: FloatArray,
     is_still: bool,
     first: Polynomials,
     second: Polynomials,
@@ -146,7 +146,7 @@ def _improve(
     for number in range(iterations):
         is_first = is_still and number == 0
         kernel.improve(
-            before, after, found, width, is_first, BORDER_WEIGHTS, window, REGULARISATION
+            before, after, refined, width, is_first, BORDER_WEIGHTS, window, REGULARISATION
         )
 
 
@@ -161,15 +161,15 @@ def pyramid_flow(first: Sequence[Polynomials], second: Sequence[Polynomials]) ->
     fields: list[FloatArray] = []
     coarse: FloatArray | None = None
     for before, after in zip(reversed(first), reversed(second), strict=True):
-        found = np.zeros_like(before.values[:, :2])
+        field = np.zeros_like(before.values[:, :2])
         if coarse is not None:
-            kernel.enlarge(coarse, fields[-1].shape[1], before.width, np.float32(STEP), found)
-        _improve(found, coarse is None, before, after, window, ITERATIONS)
-        height, _, pitch = found.shape
+            kernel.enlarge(coarse, fields[-1].shape[1], before.width, np.float32(STEP), field)
+        _improve(field, coarse is None, before, after, window, ITERATIONS)
+        height, _, pitch = field.shape
         for axis in range(2):
-            median(found.reshape(-1), axis * pitch, 2 * pitch, (height, before.width))
-        coarse = found
-        fields.append(np.moveaxis(found[..., : before.width], 1, 2))
+            median(field.reshape(-1), axis * pitch, 2 * pitch, (height, before.width))
+        coarse = field
+        fields.append(np.moveaxis(field[..., : before.width], 1, 2))
     return fields[::-1]
 
 

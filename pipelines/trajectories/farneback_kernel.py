@@ -157,17 +157,17 @@ def improve(
     below = np.empty((ROWS, radius + 1), np.uint64)
     for y in range(height + radius):
         if y < height:
-            own = first[y, 0], first[y, 1], first[y, 2], first[y, 3], first[y, 4]
+            original = first[y, 0], first[y, 1], first[y, 2], first[y, 3], first[y, 4]
             right, along = (still, still) if is_still else (field[y, 0], field[y, 1])
             if is_still:
                 here = second[y, 0], second[y, 1], second[y, 2], second[y, 3], second[y, 4]
-                _stay(own, here, np.uint64(width - 1 if y < height - 1 else 0), sampled)
+                _stay(original, here, np.uint64(width - 1 if y < height - 1 else 0), sampled)
             else:
                 _locate(y, height, width, pitch, right, along, cells, shares[0], shares[1])
-                _sample(own, flat, pitch, cells[:computed], shares[0], shares[1], sampled)
+                _sample(original, flat, pitch, cells[:computed], shares[0], shares[1], sampled)
             out = systems[y % num_kept]
             row = out[0], out[1], out[2], out[3], out[4]
-            _combine(own, sampled, right, along, across, down[y], row)
+            _combine(original, sampled, right, along, across, down[y], row)
         middle = y - radius
         if middle < 0:
             continue
@@ -221,17 +221,17 @@ def _border_weights(size: int, length: int, border: FloatArray) -> FloatArray:
 
 
 @compiled_loops
-def _stay(own: Row, here: Row, end: np.uint64, out: Row) -> None:
+def _stay(original: Row, here: Row, end: np.uint64, out: Row) -> None:
     """As `_sample` where nothing has moved; pixels from `end` on are taken to leave the picture."""
     half, quarter = np.float32(0.5), np.float32(0.25)
-    for x in range(np.uint64(len(own[0]) // VECTORS * VECTORS)):
+    for x in range(np.uint64(len(original[0]) // VECTORS * VECTORS)):
         out[0][x], out[1][x] = here[0][x], here[1][x]
-        out[2][x] = (own[2][x] + here[2][x]) * half
-        out[3][x] = (own[3][x] + here[3][x]) * half
-        out[4][x] = (own[4][x] + here[4][x]) * quarter
-    for x in range(end, np.uint64(len(own[0]))):
+        out[2][x] = (original[2][x] + here[2][x]) * half
+        out[3][x] = (original[3][x] + here[3][x]) * half
+        out[4][x] = (original[4][x] + here[4][x]) * quarter
+    for x in range(end, np.uint64(len(original[0]))):
         out[0][x] = out[1][x] = np.float32(0)
-        out[2][x], out[3][x], out[4][x] = own[2][x], own[3][x], own[4][x] * half
+        out[2][x], out[3][x], out[4][x] = original[2][x], original[3][x], original[4][x] * half
 
 
 @compiled_loops
@@ -292,17 +292,17 @@ def _sampler(neighbours: Neighbours) -> Any:  # noqa: ANN401 - see `vector_loop`
         both, nothing = fx * fy, fx.like(0)
         weights = 1 - fx - fy + both, fx - both, fy - both, both
         inside = own_cells.max(own_cells.like(0))
-        for number, (own, out) in enumerate(zip(rows[:5], rows[5:], strict=True)):
-            total = nothing if number < 2 else own[start]
+        for number, (original, out) in enumerate(zip(rows[:5], rows[5:], strict=True)):
+            total = nothing if number < 2 else original[start]
             for row in range(2):
                 left, right = neighbours(second, inside, pitch * (5 * row + number))
                 total = total + weights[2 * row] * left + weights[2 * row + 1] * right
             if number < 2:
                 out[start] = own_cells.choose(total, nothing)
             elif number < 4:
-                out[start] = own_cells.choose(total * 0.5, own[start])
+                out[start] = own_cells.choose(total * 0.5, original[start])
             else:
-                out[start] = own_cells.choose(total * 0.25, own[start] * 0.5)
+                out[start] = own_cells.choose(total * 0.25, original[start] * 0.5)
 
     return vector_loop(sample, lanes=VECTOR)
 
@@ -312,7 +312,7 @@ _sample_one, _sample_each = _sampler(_of_one), _sampler(_of_each)
 
 @compiled_loops
 def _sample(
-    own: Row,
+    original: Row,
     second: FloatArray,
     pitch: int,
     cells: NDArray[np.int32],
@@ -326,20 +326,20 @@ def _sample(
     """
     size = np.uint64(VECTOR)
     for start in range(np.uint64(0), np.uint64(len(cells)), size):
-        first, others = cells[start], np.int32(0)
+        first, differences = cells[start], np.int32(0)
         for i in range(size):
-            others |= np.int32(cells[start + i] - first) ^ np.int32(i)
-        told = np.int64(start), pitch, second, cells, across, along, *own, *out
+            differences |= np.int32(cells[start + i] - first) ^ np.int32(i)
+        arguments = np.int64(start), pitch, second, cells, across, along, *original, *out
         # Where a vector moves as one, its values are read as vectors.
-        if first >= 0 and others == 0:
-            _sample_one(VECTOR, told)
+        if first >= 0 and differences == 0:
+            _sample_one(VECTOR, arguments)
         else:
-            _sample_each(VECTOR, told)
+            _sample_each(VECTOR, arguments)
 
 
 @compiled_loops
 def _combine(
-    own: Row,
+    original: Row,
     moved: Row,
     right: FloatArray,
     down: FloatArray,
@@ -351,8 +351,8 @@ def _combine(
     for x in range(np.uint64(len(right) // VECTORS * VECTORS)):
         weight = across[x] * along
         axx, ayy, axy = moved[2][x], moved[3][x], moved[4][x]
-        hx = (own[0][x] - moved[0][x]) * half + axx * right[x] + axy * down[x]
-        hy = (own[1][x] - moved[1][x]) * half + axy * right[x] + ayy * down[x]
+        hx = (original[0][x] - moved[0][x]) * half + axx * right[x] + axy * down[x]
+        hy = (original[1][x] - moved[1][x]) * half + axy * right[x] + ayy * down[x]
         axx, ayy, axy, hx, hy = axx * weight, ayy * weight, axy * weight, hx * weight, hy * weight
         out[0][x] = axx * axx + axy * axy
         out[1][x] = (axx + ayy) * axy

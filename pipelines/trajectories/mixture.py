@@ -141,8 +141,8 @@ def fit_mixture(
         rng = np.random.default_rng([seed, restart])
         start = draw_start(descriptors, config, rng)
         fits.append(maximise(descriptors, start, config, report))
-        found = f"{fits[-1].log_likelihood:.6g} after {fits[-1].num_iterations} iterations"
-        log.info(f"start {restart}: log-likelihood {found}")
+        summary = f"{fits[-1].log_likelihood:.6g} after {fits[-1].num_iterations} iterations"
+        log.info(f"start {restart}: log-likelihood {summary}")
     return max(fits, key=lambda fit: fit.log_likelihood)
 
 

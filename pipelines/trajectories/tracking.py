@@ -148,17 +148,17 @@ def _reach(
     """At a patch's upper, middle or lower edge: fill in the cells that end there."""
     size = np.uint64(cell_px * PADDED_BINS)
     for side in range(2):
-        start, known = np.uint64(left * PADDED_BINS) + np.uint64(side) * size, sums[side]
+        start, side_sums = np.uint64(left * PADDED_BINS) + np.uint64(side) * size, sums[side]
         end = start + size
         if edge > 0:
             cell = cells[2 * side + edge - 1]
             for k in range(np.uint64(NUM_BINS)):
                 # numba subtracts in 64 bits.
-                found = np.uint32(before[end + k] - before[start + k] - known[k])
-                cell[k] = np.float32(found) * np.float32(1 / UNITS)
+                total = np.uint32(before[end + k] - before[start + k] - side_sums[k])
+                cell[k] = np.float32(total) * np.float32(1 / UNITS)
         if edge < 2:
             for k in range(np.uint64(PADDED_BINS)):
-                known[k] = before[end + k] - before[start + k]
+                side_sums[k] = before[end + k] - before[start + k]
 
 
 @compiled_loops
@@ -394,7 +394,7 @@ def _alive(ages: IntArray, length: int) -> IntArray:
 
 
 def select_tracks(
-    found: Sequence[FinishedTracks],
+    by_level: Sequence[FinishedTracks],
     levels: Sequence[Level],
     frame: Level,
     last_frame: int,
@@ -402,11 +402,11 @@ def select_tracks(
 ) -> TrackBatch:
     """Leave out static, erratic and camera tracks and put the others into rows.
 
-    They are those `found` at each of some levels and ended in frame `last_frame`; `frame` is the
+    They are those `by_level` at each of some levels and ended in frame `last_frame`; `frame` is the
     level of the whole frame, `num_frames` None if that is not known.
     """
-    tracks = FinishedTracks(*map(np.concatenate, zip(*found, strict=True)))
-    counts = [len(finished.points) for finished in found]
+    tracks = FinishedTracks(*map(np.concatenate, zip(*by_level, strict=True)))
+    counts = [len(finished.points) for finished in by_level]
     scales = np.repeat(np.array([level.scale for level in levels], np.float32), counts)
     points = tracks.points * scales[:, None, None]
     kept = _is_wanted(points, tracks.steps * scales[:, None, None])

@@ -185,12 +185,12 @@ class VideoContainer:
 
     def _film(self) -> av.VideoStream:
         """The stream that players show, not a cover picture, to be decoded in this thread."""
-        streams, found = self._container.streams, films(self._container)
-        if not found:
+        streams, candidates = self._container.streams, films(self._container)
+        if not candidates:
             seen = "only a cover picture" if streams.video else "no video stream"
             raise UnreadableVideoError("unreadable", f"{self._path} has {seen}")
         best = streams.best("video")
-        stream = next((each for each in found if each is best), found[0])
+        stream = next((candidate for candidate in candidates if candidate is best), candidates[0])
         if stream.codec_context is None:
             raise UnreadableVideoError(
                 "unreadable", f"{self._path}: FFmpeg does not know its codec; convert it to H.264"
@@ -326,7 +326,10 @@ class VideoContainer:
                     times[packet.stream_index].append(float(packet.pts * packet.time_base))
         except (av.FFmpegError, IndexError):
             return 0.0
-        return max(max(found) - min(found) if found else 0.0 for found in times.values())
+        return max(
+            max(stream_times) - min(stream_times) if stream_times else 0.0
+            for stream_times in times.values()
+        )
 
 
 @lru_cache

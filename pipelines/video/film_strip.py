@@ -42,8 +42,8 @@ def first_frames(
     """Frames of a video for `MAX_SECONDS`, as far as they can be read."""
     end = min(end, start + MAX_SECONDS)
     frames = frames_from(path, short_side_px, start, READ_FPS)
-    known = takewhile(lambda frame: frame.seconds < end, frames)
-    return [frame.pixels for frame in known if frame.seconds >= start]
+    early = takewhile(lambda frame: frame.seconds < end, frames)
+    return [frame.pixels for frame in early if frame.seconds >= start]
 
 
 def frames_from(
@@ -63,12 +63,12 @@ def spread(num_frames: int) -> list[int]:
 
 def still(path: Path, short_side_px: int, seconds: float) -> FrameArray | None:
     """The frame of a recording at a time; None where none can be read."""
-    found = None
+    pixels = None
     for frame in frames_from(path, short_side_px, seconds):
-        found = frame.pixels
+        pixels = frame.pixels
         if frame.seconds >= seconds:
             break
-    return found
+    return pixels
 
 
 def encode_strip(frames: Sequence[FrameArray], size: tuple[int, int]) -> bytes:

@@ -172,11 +172,11 @@ class FrameStore(ShardReader):
                     # As cv2.imdecode, which takes longer. What follows a frame is not read, but
                     # libjpeg is slower near the end of what it is given.
                     file = packed[ends[row - rows[0]] - ends[0] :]
-                    found = simplejpeg.decode_jpeg(file, buffer=frame)
+                    decoded = simplejpeg.decode_jpeg(file, buffer=frame)
                 except ValueError as error:
                     raise OSError(f"frame {row} cannot be decoded: {error}") from error
-                if found.shape != frame.shape:
-                    raise OSError(f"frame {row} has shape {found.shape}, expected {frame.shape}")
+                if decoded.shape != frame.shape:
+                    raise OSError(f"frame {row} has shape {decoded.shape}, expected {frame.shape}")
         return frames
 
 

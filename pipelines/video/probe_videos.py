@@ -36,8 +36,8 @@ def main(args: ProbeVideos) -> None:
     problems: list[Problem] = []
 
     def probe(file: ListedFile) -> ProbedFile:
-        found = probe_file(args.root / file.path, args.min_frames)
-        return replace(found, video_id=file.video_id, path=file.path, shard=shard)
+        facts = probe_file(args.root / file.path, args.min_frames)
+        return replace(facts, video_id=file.video_id, path=file.path, shard=shard)
 
     videos = {file.video_id: file for file in read_list(args.files, ListedFile)}
     probed = [*each_usable(videos, "probe_videos", probe, problems)]

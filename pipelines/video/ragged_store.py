@@ -97,13 +97,13 @@ class ShardReader(ABC):
         """Some rows of a video in the order asked, each on its own; not to be written to."""
         place = self.locate(video_id)
         kept = {row: self._cache.get((place.shard, place.first_row + row)) for row in wanted}
-        found = {row: values for row, values in kept.items() if values is not None}
-        if missing := sorted(kept.keys() - found.keys()):
+        by_row = {row: values for row, values in kept.items() if values is not None}
+        if missing := sorted(kept.keys() - by_row.keys()):
             for run in contiguous_runs(np.array(missing), self.max_gap_rows):
                 for row, values in zip(run.tolist(), self._read_run(video_id, run), strict=True):
-                    found[row] = values
+                    by_row[row] = values
                     self._cache.put((place.shard, place.first_row + row), values)
-        return [found[row] for row in wanted]
+        return [by_row[row] for row in wanted]
 
     @abstractmethod
     def _read_run(self, video_id: str, run: IntArray) -> Iterable[Row]:
@@ -142,9 +142,9 @@ class ShardReader(ABC):
                 chunk_bytes = int(np.prod(source[name].chunks)) * source[name].dtype.itemsize
                 access = h5py.h5p.create(h5py.h5p.DATASET_ACCESS)
                 access.set_chunk_cache(521, num_chunks * chunk_bytes, 0.75)
-                found = h5py.h5d.open(source.id, name.encode(), access)
+                handle = h5py.h5d.open(source.id, name.encode(), access)
                 # h5py asks a dataset that may be written to for its shape and type at every read.
-                opened[name] = h5py.Dataset(found, readonly=True)
+                opened[name] = h5py.Dataset(handle, readonly=True)
         return opened
 
     def _read_index(self, shard: int) -> tuple[int, int]:
@@ -153,10 +153,12 @@ class ShardReader(ABC):
             videos = hdf5.read_video_rows(source, self.offsets)
             fps = source["fps"][:].tolist()
             size = (int(source.attrs["height"]), int(source.attrs["width"]))
-            own = source["sizes"][:].tolist() if size == (0, 0) else [size] * len(videos)
-            if not len(videos) == len(fps) == len(own):
+            video_sizes = source["sizes"][:].tolist() if size == (0, 0) else [size] * len(videos)
+            if not len(videos) == len(fps) == len(video_sizes):
                 raise OSError(f"{len(videos)} videos but {len(fps)} frame rates")
-        for (video_id, rows), rate, (height, width) in zip(videos.items(), fps, own, strict=True):
+        for (video_id, rows), rate, (height, width) in zip(
+            videos.items(), fps, video_sizes, strict=True
+        ):
             if video_id in self.index:
                 raise ContractError(
                     f"{path}: video {video_id!r} also stands in "

@@ -45,8 +45,8 @@ def each_usable(
         except UnreadableVideoError as error:
             return error
 
-    found = map(tried, videos) if num_threads == 1 else in_order(tried, videos, num_threads)
-    results = zip(videos, found, strict=True)
+    attempts = map(tried, videos) if num_threads == 1 else in_order(tried, videos, num_threads)
+    results = zip(videos, attempts, strict=True)
     for video_id, result in counted(results, len(videos), stage.replace("_", " ")):
         if isinstance(result, UnreadableVideoError):
             log.warning("skipped %s: %s", video_id, result)
@@ -111,8 +111,8 @@ def write_shard_features(
 
     def describe(video: ProbedFile) -> tuple[ProbedFile, Features]:
         path = args.root / video.path
-        found = kept_arrays(kept / f"{video.checksum}.npz", lambda: {"features": read(path)})
-        return video, np.asarray(found["features"])
+        arrays = kept_arrays(kept / f"{video.checksum}.npz", lambda: {"features": read(path)})
+        return video, np.asarray(arrays["features"])
 
     def described() -> Iterator[VideoFeatures]:
         by_id = {video.video_id: video for video in videos}

@@ -26,8 +26,8 @@ def shrunk(image: GrayArray, height: int, width: int) -> GrayArray:
             cv2.resize(image, (width, height), interpolation=cv2.INTER_AREA), np.uint8
         )
     across = _weighted_sums(cv2.transpose(image), *_areas(image.shape[1], width))
-    found = _weighted_sums(cv2.transpose(across), *_areas(image.shape[0], height))
-    return np.rint(found).astype(np.uint8)
+    sums = _weighted_sums(cv2.transpose(across), *_areas(image.shape[0], height))
+    return np.rint(sums).astype(np.uint8)
 
 
 Rows = NDArray[np.integer | np.floating]

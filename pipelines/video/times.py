@@ -46,11 +46,11 @@ class Clock:
         if stamp is None or self._is_even:
             self._last = following
             return following
-        found = stamp - self._start
-        is_jump = self._has_jumps and found > self._last + LONGEST_PAUSE
-        if is_jump or found < self._last - MOST_REORDERED * self._step:
-            self._start, found = stamp - following, following
-        self._last = max(self._last, found)
+        elapsed = stamp - self._start
+        is_jump = self._has_jumps and elapsed > self._last + LONGEST_PAUSE
+        if is_jump or elapsed < self._last - MOST_REORDERED * self._step:
+            self._start, elapsed = stamp - following, following
+        self._last = max(self._last, elapsed)
         return self._last
 
 

@@ -71,11 +71,11 @@ class VideoFile(NamedTuple):
 
 def paths_by_name(files: Iterable[str], has_extension: bool = True) -> Mapping[str, list[str]]:
     """Sorted paths by file name, with or without its extension; none for other names."""
-    found: dict[str, list[str]] = defaultdict(list)
+    by_name: dict[str, list[str]] = defaultdict(list)
     for path in sorted(files):
         name = PurePosixPath(path)
-        found[name.name if has_extension else name.stem].append(path)
-    return found
+        by_name[name.name if has_extension else name.stem].append(path)
+    return by_name
 
 
 def find_video_files(root: Path, medium: Medium = VIDEOS) -> Iterator[VideoFile]:
@@ -100,22 +100,22 @@ def files_below(root: Path) -> Iterator[Path]:
         yield from map(Path, files)
 
 
-def told_left_out(root: Path, medium: Medium = VIDEOS, known: Collection[Path] = ()) -> str:
+def told_left_out(root: Path, medium: Medium = VIDEOS, expected: Collection[Path] = ()) -> str:
     """A sentence on the files below a folder that are no videos, nor known; "" for none."""
-    ignored = {os.path.abspath(path) for path in known}
-    others = [
+    ignored = {os.path.abspath(path) for path in expected}
+    left_out = [
         file.path
         for file, is_video in _files(root, medium)
         if not is_video and os.path.abspath(file) not in ignored and os.path.isfile(file)
     ]
-    if not others:
+    if not left_out:
         return ""
-    endings = Counter(os.path.splitext(path)[1].lower() or "without extension" for path in others)
-    found = listed([f"{count} {ending}" for ending, count in endings.most_common()], 8)
-    first = others[0].removeprefix(f"{root}/")
+    endings = Counter(os.path.splitext(path)[1].lower() or "without extension" for path in left_out)
+    counts = listed([f"{count} {ending}" for ending, count in endings.most_common()], 8)
+    first = left_out[0].removeprefix(f"{root}/")
     remedies = [text for kinds, text in _REMEDIES.items() if endings.keys() & {*kinds}]
     todo = f". To use them, {' and '.join(remedies)}" if remedies and medium is VIDEOS else ""
-    return f"left out what is no {medium.name}: {found}; first {first}{todo}"
+    return f"left out what is no {medium.name}: {counts}; first {first}{todo}"
 
 
 def _files(root: Path, medium: Medium) -> Iterator[tuple[os.DirEntry[str], bool]]:
@@ -138,8 +138,8 @@ def _files(root: Path, medium: Medium) -> Iterator[tuple[os.DirEntry[str], bool]
 
 
 def _is_preview(stem: str, beside: Collection[str]) -> bool:
-    found = _PREVIEW.fullmatch(stem)
-    return found is not None and (found[1] is None or found[1] in beside)
+    match = _PREVIEW.fullmatch(stem)
+    return match is not None and (match[1] is None or match[1] in beside)
 
 
 def _has_film(path: Path, ending: str, num_without: Counter[str]) -> bool:
@@ -164,14 +164,14 @@ def _walk(folder: str, seen: set[tuple[int, int]]) -> Iterator[list[os.DirEntry[
     if (status.st_dev, status.st_ino) in seen:
         return
     seen.add((status.st_dev, status.st_ino))
-    shown = sorted(filter(is_shown, entries), key=lambda each: each.name)
+    shown = sorted(filter(is_shown, entries), key=lambda entry: entry.name)
     # What was listed knows what it is: the system is asked only where links lead.
     inner = {
-        each.name: each.path
-        for each in shown
-        if (os.path.isdir(each) if each.is_symlink() else each.is_dir())
+        entry.name: entry.path
+        for entry in shown
+        if (os.path.isdir(entry) if entry.is_symlink() else entry.is_dir())
     }
-    yield [each for each in shown if each.name not in inner]
+    yield [entry for entry in shown if entry.name not in inner]
     for path in inner.values():
         yield from _walk(path, seen)
 
@@ -194,8 +194,8 @@ def choose_in_class_folder(
     contradicts nothing.
     """
     folders = {path: folded(PurePosixPath(path).parent.name) for path in candidates}
-    others = {folded(name) for name in classes} - {folded(label)}
-    free = [path for path, folder in folders.items() if folder not in others]
+    other_classes = {folded(name) for name in classes} - {folded(label)}
+    free = [path for path, folder in folders.items() if folder not in other_classes]
     if free:
         return min(free, key=lambda path: (folders[path] != folded(label), path)), None
     if not folders:
@@ -233,8 +233,8 @@ class NamedFiles:
         if not name or folder is None:
             return None
         alike = self._listed(folder).get(composed(name).casefold(), ())
-        found = [*filter(is_right, (os.path.join(folder, each) for each in alike))]
-        return found[0] if len(found) == 1 else None
+        matches = [*filter(is_right, (os.path.join(folder, entry) for entry in alike))]
+        return matches[0] if len(matches) == 1 else None
 
     def _listed(self, folder: str) -> Mapping[str, list[str]]:
         """File names in a folder, by their lower-case form; videos also by it without extension."""

@@ -74,8 +74,8 @@ def _is_accent(sign: str) -> bool:
 
 def _number(name: str) -> str:
     """The digits that a spreadsheet keeps of a number; "" for other names."""
-    found = _NUMBER.fullmatch(_stem(name))
-    return found[1][:_MAX_DIGITS] + "0" * len(found[1][_MAX_DIGITS:]) if found else ""
+    match = _NUMBER.fullmatch(_stem(name))
+    return match[1][:_MAX_DIGITS] + "0" * len(match[1][_MAX_DIGITS:]) if match else ""
 
 
 # In these forms names are compared, one after the other, until a video fits.
@@ -114,7 +114,7 @@ class VideoNames:
     def nearest(self, name: str, file: Path, root: Path) -> Fit | None:
         """The video that one name fits best; see `find`."""
         folder = _folders(file.parent, root)
-        exact, *others = _readings(name)
+        exact, *variants = _readings(name)
         beside = os.path.normpath("/".join([*folder, exact]))
         for path in (beside, exact):
             if path in self.paths:
@@ -122,7 +122,7 @@ class VideoNames:
         if Path(exact).is_absolute() and Path(exact).is_file():
             return Fit(self._elsewhere(exact, root))
         for number, form in enumerate(_FORMS):
-            for reading in (exact, *others):
+            for reading in (exact, *variants):
                 if alike := self._alike(PurePosixPath(reading).name, form):
                     near, is_elsewhere = _nearest(alike, reading, folder)
                     if len(near) > 1:
@@ -152,22 +152,22 @@ class VideoNames:
         return self._by_form(form).get(key, {}) if key else {}
 
     def _in_form(self, form: Callable[[str], str]) -> Mapping[str, ByFolders]:
-        found: dict[str, dict[tuple[str, ...], list[str]]] = {}
+        index: dict[str, dict[tuple[str, ...], list[str]]] = {}
         for path in sorted(self.paths):
             *above, name = path.split("/")
             folders = tuple(map(_same, above))
-            found.setdefault(form(name), {}).setdefault(folders, []).append(path)
+            index.setdefault(form(name), {}).setdefault(folders, []).append(path)
         # Names are often written without their extension.
-        return {**self._by_form(_stem), **found} if form is _same else found
+        return {**self._by_form(_stem), **index} if form is _same else index
 
     def _rounded(self, places: int) -> Mapping[str, ByFolders]:
         """Videos whose names are numbers, by these as a spreadsheet shows them."""
-        found: dict[str, dict[tuple[str, ...], list[str]]] = {}
+        index: dict[str, dict[tuple[str, ...], list[str]]] = {}
         for number, by_folders in self._by_form(_number).items():
-            shown = found.setdefault(f"{int(number):.{places}e}" if number else "", {})
+            shown = index.setdefault(f"{int(number):.{places}e}" if number else "", {})
             for folders, paths in by_folders.items():
                 shown.setdefault(folders, []).extend(paths)
-        return found
+        return index
 
 
 def _all(by_folders: ByFolders) -> list[str]:

@@ -33,11 +33,11 @@ def main(args: BuildRecordingPage) -> None:
     tested = read_tested(args.tested)
     classes = classes_of(tested)
     shown = tested[:: -(-len(tested) // MAX_RECORDINGS)]
-    found = measures.agreement(tallies_of(tested))
+    agreement = measures.agreement(tallies_of(tested))
     content = {
         "target": args.target,
         "classes": classes,
-        "found": found,
+        "found": agreement,
         "has_stretches": any(one.marked for one in tested),
         "minutes": sum(one.seconds for one in tested) / 60,
         "num_recordings": len(tested),
@@ -61,7 +61,7 @@ def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> l
             "the numbers below count all time without a mark as time of nothing. If all that "
             f"happens is marked, write fully_marked: true below root in {place}."
         )
-    elif not sum(each.nothing_seconds for each in tallies_of(tested)):
+    elif not sum(tally.nothing_seconds for tally in tallies_of(tested)):
         said.append("There is no time without an event, so none could be named wrongly.")
     groups = {one.group for one in tested if one.true}
     if len(groups) == 1:
@@ -101,7 +101,7 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
         row: dict[str, Any] = {"name": name}
         for kind in ("true", "found"):
             events, time = (
-                sum(float(getattr(each, f"{kind}_{what}")[place]) for each in tallies)
+                sum(float(getattr(tally, f"{kind}_{what}")[place]) for tally in tallies)
                 for what in ("events", "seconds")
             )
             length, percent = time / max(events, 1), 100 * time / total
@@ -115,8 +115,8 @@ def timeline(root: Path, one: Tested) -> Timeline:
     """The true and the found events of each subject."""
     lanes = [
         (": ".join(filter(None, [subject, kind])), events)
-        for subject, true, found in one.by_subject()
-        for kind, events in (("true", true), ("found", found))
+        for subject, true, detected in one.by_subject()
+        for kind, events in (("true", true), ("found", detected))
     ]
     return Timeline(one.path, root / one.path, one.seconds, lanes)
 
@@ -126,14 +126,14 @@ def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
     missed, invented = [], []
     for one in tested:
         for _, true, scored in one.by_subject():
-            found = [event.event for event in scored]
-            right = measures.matches(true, found)
+            detected = [event.event for event in scored]
+            right = measures.matches(true, detected)
             matched_true, matched_found = ({pair[side] for pair in right} for side in (0, 1))
             for place, event in enumerate(true):
                 if place not in matched_true:
-                    missed.append((one.path, event, _instead(event, found)))
+                    missed.append((one.path, event, _instead(event, detected)))
             busy = measures.merged(measures.with_length(true))
-            for place, event in enumerate(found):
+            for place, event in enumerate(detected):
                 is_judged = measures.within([event], one.marked)
                 if place not in matched_found and is_judged and not measures.within([event], busy):
                     invented.append((one.path, event, f"found {event.label}, nothing is marked"))
@@ -145,14 +145,14 @@ def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
     return [film(root / path, path, event, caption) for path, event, caption in shown]
 
 
-def _instead(event: Event, found: Sequence[Event]) -> str:
+def _instead(event: Event, detected: Sequence[Event]) -> str:
     """What was found in the time of an event that was missed."""
 
     def shared_seconds(other: Event) -> float:
         spans = ([one[:2]] for one in measures.with_length([event, other]))
         return measures.seconds(measures.shared(*spans))
 
-    most = max(found, key=shared_seconds, default=None)
+    most = max(detected, key=shared_seconds, default=None)
     if most is None or not shared_seconds(most):
         return f"{event.label}, not found"
     if most.label == event.label:

@@ -29,11 +29,14 @@ class ChooseClips(Arguments):
 
 
 def main(args: ChooseClips) -> None:
-    own, paths = args.datasets[0], [p for each in args.datasets for p in each.embeddings]
+    target_dataset, paths = (
+        args.datasets[0],
+        [p for dataset in args.datasets for p in dataset.embeddings],
+    )
     clips = Clips(args.datasets)
     labelled = [
         video
-        for video in clips.by_dataset[own.name]
+        for video in clips.by_dataset[target_dataset.name]
         if video.label and {"train", "test"} & {video.roles.get(split) for split in args.splits}
     ]
     seen = pd.concat([pd.read_parquet(path) for path in paths]).drop_duplicates("video_id")
@@ -41,14 +44,14 @@ def main(args: ChooseClips) -> None:
     if len(seen) > MOST_COMPARED:
         seen = seen.sample(MOST_COMPARED, random_state=SEED)
     # The same file may lie in a source as well.
-    known = {video.checksum for video in labelled}
-    is_labelled = np.array([clips.videos[key].checksum in known for key in seen["video_id"]])
+    checksums = {video.checksum for video in labelled}
+    is_labelled = np.array([clips.videos[key].checksum in checksums for key in seen["video_id"]])
     typed = typed_labels(args.table) if args.table.exists() else {}
     by_file = {os.path.abspath(clips.path(key)): key for key in clips.videos}  # noqa: PTH100
     kept = [
         by_file[file]
         for file in typed
-        if file in by_file and clips.videos[by_file[file]].checksum not in known
+        if file in by_file and clips.videos[by_file[file]].checksum not in checksums
     ]
     if is_labelled.all() and not kept and len(clips.by_dataset) == 1:
         raise DatasetError(
@@ -76,7 +79,11 @@ def main(args: ChooseClips) -> None:
         "target": args.target,
         "label_options": args.label_options,
         "again": run_again(
-            args.config_files, args.target, own.root, args.target, f"{args.target}_label_next"
+            args.config_files,
+            args.target,
+            target_dataset.root,
+            args.target,
+            f"{args.target}_label_next",
         ),
         "classes": sorted({str(video.label) for video in labelled}),
         "rows": [
@@ -86,7 +93,7 @@ def main(args: ChooseClips) -> None:
         "shape": f"{clips.size[1]} / {clips.size[0]}",
     }
     write_text(args.page, rendered("label_next.html", content))
-    taken = [file for file, key in by_file.items() if clips.videos[key].checksum in known]
+    taken = [file for file, key in by_file.items() if clips.videos[key].checksum in checksums]
     write_label_table(args.table, rows, taken)
     if missing := [os.path.relpath(file) for file in typed if file not in by_file]:
         log.warning("labels of clips that are not there any more: %s", listed(missing))

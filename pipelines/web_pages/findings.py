@@ -33,31 +33,31 @@ def percent(value: float) -> str:
     return f"{value:.0f}\u00a0%"
 
 
-def class_results(found: pd.DataFrame) -> list[ClassResult]:
+def class_results(predictions: pd.DataFrame) -> list[ClassResult]:
     """Every tested class by the predictions of all runs, the best known first."""
     rows = []
-    for name, own in found.groupby("label"):
-        is_right = own["predicted"] == name
-        scores = is_right.groupby(own["video_id"]).mean()
-        wrong = Counter(own["predicted"][~is_right])
+    for name, of_class in predictions.groupby("label"):
+        is_right = of_class["predicted"] == name
+        scores = is_right.groupby(of_class["video_id"]).mean()
+        wrong = Counter(of_class["predicted"][~is_right])
         mostly = [guess for guess, count in wrong.items() if 2 * count > wrong.total()]
         right = 100 * float(scores.mean())
         rows.append(ClassResult(str(name), len(scores), right, "".join(mostly)))
     return sorted(rows, key=lambda row: (-row.right, row.name))
 
 
-def guessing(found: pd.DataFrame) -> float:
+def guessing(predictions: pd.DataFrame) -> float:
     """Percent of the test clips that always naming the most frequent class would get right."""
-    labels = found.drop_duplicates("video_id")["label"]
+    labels = predictions.drop_duplicates("video_id")["label"]
     return 100 * float(labels.value_counts(normalize=True).iloc[0])
 
 
-def confusion_rows(found: pd.DataFrame) -> tuple[list[str], list[tuple[str, int, list[int]]]]:
+def confusion_rows(predictions: pd.DataFrame) -> tuple[list[str], list[tuple[str, int, list[int]]]]:
     """Classes, and per tested class its number of clips and what it is taken for, in percent."""
-    classes = sorted({*found["label"], *found["predicted"]})
-    pairs = Counter(zip(found["label"], found["predicted"], strict=True))
+    classes = sorted({*predictions["label"], *predictions["predicted"]})
+    pairs = Counter(zip(predictions["label"], predictions["predicted"], strict=True))
     counts = np.array([[pairs[label, answer] for answer in classes] for label in classes])
-    clips = found.groupby("label")["video_id"].nunique()
+    clips = predictions.groupby("label")["video_id"].nunique()
     rows = [
         (name, int(clips[name]), np.rint(100 * row / row.sum()).astype(int).tolist())
         for name, row in zip(classes, counts, strict=True)
@@ -66,22 +66,24 @@ def confusion_rows(found: pd.DataFrame) -> tuple[list[str], list[tuple[str, int,
     return classes, rows
 
 
-def surest(found: pd.DataFrame, num: int) -> pd.DataFrame:
+def surest(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
     """The mistakes that the method is most sure of, each clip once."""
-    return _surest_first(found[found["label"] != found["predicted"]]).head(num)
+    return _surest_first(predictions[predictions["label"] != predictions["predicted"]]).head(num)
 
 
-def examples(found: pd.DataFrame, num: int) -> pd.DataFrame:
+def examples(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
     """Clips that are always named rightly, of as many classes as there are."""
-    is_right = (found["label"] == found["predicted"]).groupby(found["video_id"]).all()
-    ordered = _surest_first(found[found["video_id"].map(is_right)])
+    is_right = (
+        (predictions["label"] == predictions["predicted"]).groupby(predictions["video_id"]).all()
+    )
+    ordered = _surest_first(predictions[predictions["video_id"].map(is_right)])
     turn = ordered.groupby("label").cumcount()
     return ordered.assign(turn=turn).sort_values("turn", kind="stable").head(num)
 
 
-def _surest_first(found: pd.DataFrame) -> pd.DataFrame:
+def _surest_first(predictions: pd.DataFrame) -> pd.DataFrame:
     """Each clip once; column `sure` has the probability of its prediction."""
-    ordered = found.assign(sure=found["probabilities"].map(max)).sort_values(
+    ordered = predictions.assign(sure=predictions["probabilities"].map(max)).sort_values(
         ["sure", "video_id"], ascending=[False, True]
     )
     return ordered.drop_duplicates("video_id")
@@ -105,31 +107,33 @@ def doubts(chosen: Compared, chance: float) -> list[str]:
     return lines
 
 
-def without_background(found: pd.DataFrame, classes: Sequence[str]) -> list[str]:
+def without_background(predictions: pd.DataFrame, classes: Sequence[str]) -> list[str]:
     """What each clip would be taken for if classes of background were no answer.
 
     `classes` are those of the probabilities, in their order.
     """
     places = [place for place, name in enumerate(classes) if name.casefold() not in BACKGROUND]
     if not places:
-        return found["predicted"].tolist()
-    best = np.stack(found["probabilities"].tolist())[:, places].argmax(axis=1)
+        return predictions["predicted"].tolist()
+    best = np.stack(predictions["probabilities"].tolist())[:, places].argmax(axis=1)
     return [classes[places[place]] for place in best]
 
 
-def lost_to_background(found: pd.DataFrame, recordings: Mapping[str, str]) -> list[str]:
+def lost_to_background(predictions: pd.DataFrame, recordings: Mapping[str, str]) -> list[str]:
     """A line on classes that are recognised less often because background is one, if any.
 
     Column `otherwise` of the predictions has what `without_background` gives; `recordings` are
     those of clips, by id.
     """
-    is_lost = (found["predicted"] != found["label"]) & (found["otherwise"] == found["label"])
-    mostly = is_lost.groupby(found["video_id"]).mean() > 0.5
-    lost = found.drop_duplicates("video_id").set_index("video_id").loc[mostly[mostly].index]
+    is_lost = (predictions["predicted"] != predictions["label"]) & (
+        predictions["otherwise"] == predictions["label"]
+    )
+    mostly = is_lost.groupby(predictions["video_id"]).mean() > 0.5
+    lost = predictions.drop_duplicates("video_id").set_index("video_id").loc[mostly[mostly].index]
     if len({recordings[clip] for clip in lost.index}) < FEWEST_LOST:
         return []
     names = [f"{name} {count}" for name, count in lost["label"].value_counts().items()]
-    background = " and ".join(sorted({*found["predicted"][is_lost]}))
+    background = " and ".join(sorted({*predictions["predicted"][is_lost]}))
     return [
         f"{len(lost)} test clips are taken for {background} and would get the right class without "
         f"it: {', '.join(names)}. More clips of these classes help most."
@@ -177,11 +181,11 @@ class Group(NamedTuple):
 
 def neighbours(embedded: pd.DataFrame, video_id: str, num: int) -> list[str]:
     """Ids of at most `num` clips nearest to one, nearest first."""
-    others = embedded[embedded["video_id"] != video_id]
+    candidates = embedded[embedded["video_id"] != video_id]
     (query,) = embedded["embedding"][embedded["video_id"] == video_id]
-    similarity = np.stack(others["embedding"].tolist()) @ query
+    similarity = np.stack(candidates["embedding"].tolist()) @ query
     best = np.argsort(-similarity, kind="stable")[:num]
-    return others["video_id"].iloc[best].tolist()
+    return candidates["video_id"].iloc[best].tolist()
 
 
 def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
@@ -193,11 +197,11 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
     from pipelines.clustering.kmeans import grouped, members
 
     clusters, distances = grouped(np.stack(embedded["embedding"].tolist()), count, SEED)
-    found = []
+    summaries = []
     for number, places in enumerate(members(clusters, distances, num_shown)):
         classes = embedded["predicted"][clusters == number].value_counts()
         size = int(classes.sum())
-        found.append(
+        summaries.append(
             Group(
                 size,
                 [
@@ -208,4 +212,4 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
                 embedded["video_id"].iloc[places].tolist(),
             )
         )
-    return found
+    return summaries

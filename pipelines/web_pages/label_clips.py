@@ -126,8 +126,8 @@ class Labelling:
         common = [name for name, count in counts.items() if count > 1]
         for clip, label in labels.items():
             if counts[label] == 1:
-                others = [name for name in common if not self._keys.are_different(label, name)]
-                if meant := likely_slip(label, others):
+                candidates = [name for name in common if not self._keys.are_different(label, name)]
+                if meant := likely_slip(label, candidates):
                     return clip, label, meant
                 common.append(label)
         return None

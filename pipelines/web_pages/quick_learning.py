@@ -95,9 +95,9 @@ class Change(msgspec.Struct, frozen=True):
 
 def learn(clips: Mapping[int, Described], labels: Mapping[int, str]) -> Learned | None:
     """Learn from the clips that have a label; None while these are of one class."""
-    known = [clip for clip in clips if labels.get(clip)]
-    others = [clip for clip in clips if not labels.get(clip)]
-    classes = sorted({labels[clip] for clip in known})
+    labelled = [clip for clip in clips if labels.get(clip)]
+    unlabelled = [clip for clip in clips if not labels.get(clip)]
+    classes = sorted({labels[clip] for clip in labelled})
     if len(classes) < 2:
         return None
 
@@ -111,27 +111,27 @@ def learn(clips: Mapping[int, Described], labels: Mapping[int, str]) -> Learned 
         )
         return fit(METHOD, videos)
 
-    classifier = fitted(known)
-    scores = {clip: classifier.score(clips[clip].volume) for clip in others}
-    groups = [clips[clip].group for clip in known]
-    for train, test in held_out_folds([labels[clip] for clip in known], groups, NUM_FOLDS):
-        if len({labels[known[place]] for place in train}) < 2:
+    classifier = fitted(labelled)
+    scores = {clip: classifier.score(clips[clip].volume) for clip in unlabelled}
+    groups = [clips[clip].group for clip in labelled]
+    for train, test in held_out_folds([labels[clip] for clip in labelled], groups, NUM_FOLDS):
+        if len({labels[labelled[place]] for place in train}) < 2:
             continue
-        classifier = fitted([known[place] for place in train])
-        for clip in (known[place] for place in test):
+        classifier = fitted([labelled[place] for place in train])
+        for clip in (labelled[place] for place in test):
             scores[clip] = classifier.score(clips[clip].volume)
     answers = {}
     for clip, score in scores.items():
         best = int(score.probabilities.argmax())
         answers[clip] = Answer(classes[best], float(score.probabilities[best]))
-    if not others:
+    if not unlabelled:
         return Learned(answers, [])
     order = [*scores]
     places = most_useful(
         np.stack([scores[clip].embedding for clip in order]),
         np.stack([scores[clip].probabilities for clip in order]),
         np.array([bool(labels.get(clip)) for clip in order]),
-        len(others),
+        len(unlabelled),
     )
     return Learned(answers, [order[place] for place in places])
 

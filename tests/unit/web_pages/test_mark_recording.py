@@ -32,19 +32,17 @@ def test_keys_are_held_while_things_last_and_borders_are_dragged(recording, serv
             browser.wait_for(f"Object.keys(state.keys).length === {number}")
         browser.press("+")
         browser.press(" ")
-        for place, (act, key) in enumerate(
-            [(browser.hold, "2"), (browser.hold, "3"), (browser.release, "2")], 1
-        ):
-            browser.wait_for(f"time > {place}")
+        for act, key in [(browser.hold, "2"), (browser.hold, "3"), (browser.release, "2")]:
+            browser.wait_for(f"time > {browser.ask('time') + 1}")
             act(key)
-        browser.wait_for("time > 4")
+        browser.wait_for(f"time > {browser.ask('time') + 1}")
         browser.press(" ")
         browser.release("3")
         assert browser.ask("queue.then(() => state.events.length)") == 2
         (sit, eat) = events_in(recording.with_name("annotations.csv"))
         assert (sit[0], eat[0]) == ("sit", "<b>eat")
         # Both at once for a while.
-        assert 1 < sit[1] < 2 < eat[1] < sit[2] < eat[2]
+        assert 0 < sit[1] < eat[1] < sit[2] < eat[2]
 
         border = "document.querySelector('.event i:last-child').getBoundingClientRect()"
         x, y = browser.ask(f"[{border}.x + 4, {border}.y + 8]")

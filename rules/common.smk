@@ -10,6 +10,8 @@ the job's settings, which that function in pipelines/plan/ takes from the config
 `files(PATTERN)` fills a pattern with the job's wildcards and with `made_from` of its settings file,
 which holds the addresses of earlier stages. `{shard}` that is no wildcard stands for all shards. A
 placeholder without a value means that the job has no such input.
+
+The Snakefile gives every rule a `log` and a `benchmark`, named like its first output.
 """
 
 import os

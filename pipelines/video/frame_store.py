@@ -150,7 +150,7 @@ class FrameStore(ShardReader):
         shard, first, count = self.locate(video_id)
         with self.damage(shard):
             file = self.dataset(shard, "file")
-            if "seconds" not in file:  # Older files have evenly spaced frames.
+            if "seconds" not in file:  # Legacy: earlier files have evenly spaced frames.
                 return np.arange(count) / self.fps[video_id]
             return np.asarray(file["seconds"][first : first + count], np.float64)
 

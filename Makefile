@@ -52,7 +52,7 @@ lint: setup ## ruff, mypy, import layers, generated docs, snakefmt, snakemake --
 	$(BIN)/snakemake --lint
 	$(BIN)/codespell
 
-bench: setup ## every benchmark, to results/benchmarks.csv (about 20 minutes on 2 cores)
+bench: setup ## every benchmark, to results/benchmarks.csv (about 30 minutes on 2 cores)
 	$(BIN)/python -m tests.benchmarks.run
 
 pins: setup ## compile envs/requirements.txt anew from pyproject.toml

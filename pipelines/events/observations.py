@@ -77,6 +77,10 @@ def read_sources(path: Path, frame_rate: float) -> dict[str, Source]:
 
     Of several files about one recording one counts, as in a training.
     """
+    if path.suffix.lower() in VIDEOS.extensions:
+        raise ConfigError(
+            f"{path}: expected a file with events, found a video. `motion find` writes its events"
+        )
     files = [*filter(is_event_file, sorted(files_below(path)))] if path.is_dir() else [path]
     if not files or not path.exists():
         raise ConfigError(f"{path}: expected a file with events, or a folder of them, found none")
@@ -152,6 +156,12 @@ def read_observations(
     sources, files = read_sources(path, frame_rate), Names.of_videos(videos)
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
+    named = {files.best(name) for name in sources}
+    if unnamed := [video for video in videos if Path(video).absolute().as_posix() not in named]:
+        log.warning(
+            f"Left out, since {path} does not name them: {listed(unnamed, 5)}. If nothing happens "
+            f"there, give each a row with label {NOTHING}"
+        )
     marked = [mark.event for source in sources.values() for mark in source.marks]
     classes = one_spelling(event.label for event in marked)
     subjects = one_spelling(event.subject for event in marked)

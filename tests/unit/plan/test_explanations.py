@@ -139,10 +139,10 @@ NAMES = {"table": ["table1", "mosi_table2"], "page": ["table5", "table1"], "role
     ],
 )
 def test_who_asks_for_no_file_of_a_rule_is_told_the_choices(path, message):
-    message = explain(path, PATTERNS, NAMES, ["mine", "demo"])
+    explanation = explain(path, PATTERNS, NAMES, ["mine", "demo"])
 
-    assert message.startswith(f"{path}: ")
-    assert message in message
+    assert explanation.startswith(f"{path}: ")
+    assert message in explanation
 
 
 @pytest.mark.parametrize(

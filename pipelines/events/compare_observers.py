@@ -4,7 +4,9 @@ import logging
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from pathlib import Path
+from itertools import takewhile
+from operator import eq
+from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import one_spelling
@@ -12,8 +14,16 @@ from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.data.annotation_files import Source
 from pipelines.events import measures
 from pipelines.events.measures import Span
-from pipelines.events.observations import Names, events_of, find_film, observed_spans, read_sources
+from pipelines.events.observations import (
+    events_of,
+    find_videos,
+    observed_spans,
+    read_film,
+    read_sources,
+)
+from pipelines.io.csv_rows import composed
 from pipelines.io.errors import DatasetError, listed
+from pipelines.video.video_files import VIDEOS
 
 log = logging.getLogger(__name__)
 
@@ -39,6 +49,30 @@ class Compared(NamedTuple):
     matched: int
     only_first: int
     only_second: int
+
+
+class _Names:
+    """Matches the names in two files of events. Unlike `VideoNames`, it needs no videos."""
+
+    def __init__(self, paths: Iterable[str]) -> None:
+        self._by_stem = defaultdict(list)
+        for path in paths:
+            self._by_stem[self._from_the_end(path)[0]].append(path)
+
+    def best(self, path: str) -> str:
+        """The one of the same name that shares most folders; "" for none, or for several."""
+        parts = self._from_the_end(path)
+        alike = self._by_stem.get(parts[0], [])
+        shared = [
+            sum(takewhile(bool, map(eq, parts, self._from_the_end(other)))) for other in alike
+        ]
+        return alike[shared.index(max(shared))] if shared.count(max(shared, default=0)) == 1 else ""
+
+    @staticmethod
+    def _from_the_end(path: str) -> list[str]:
+        whole = PurePosixPath(composed(path).casefold())
+        is_video = whole.suffix in VIDEOS.extensions
+        return [whole.stem if is_video else whole.name, *whole.parent.parts[::-1]]
 
 
 def compare(pairs: Sequence[Pair]) -> list[Compared]:
@@ -105,12 +139,15 @@ def read_pairs(first: Path, second: Path, videos: Sequence[str], frame_rate: flo
     spelling = one_spelling(
         mark.event.label for side in sources for one in side.values() for mark in one.marks
     )
-    files = Names.of_videos(videos)
+    of_first, of_second = (
+        find_videos(first, sources[0], videos),
+        find_videos(second, sources[1], videos),
+    )
     pairs, without_length = [], []
     for names in partners:
         both = [side[name] for side, name in zip(sources, names, strict=True)]
-        films = (find_film(name, source, files) for name, source in zip(names, both, strict=True))
-        film = next(filter(None, films), None)
+        video = of_first.get(names[0]) or of_second.get(names[1])
+        film = read_film(video) if video else None
         events = [events_of(source, film, spelling) for source in both]
         last = max((event.end for side in events for event in side), default=0.0)
         seconds = film.seconds if film else last + measures.POINT_SECONDS / 2
@@ -135,7 +172,7 @@ def _partners(
     first: Mapping[str, Source], second: Mapping[str, Source], first_path: Path, second_path: Path
 ) -> list[tuple[str, str]]:
     """What the two files call each recording that they share."""
-    in_first, in_second = Names(first), Names(second)
+    in_first, in_second = _Names(first), _Names(second)
     partners = [
         (name, other)
         for name in first

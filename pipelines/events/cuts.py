@@ -6,7 +6,6 @@ A animals, F frames.
 import logging
 import warnings
 from collections.abc import Mapping, Sequence
-from contextlib import closing
 from pathlib import Path
 from typing import Literal, NamedTuple, TypeVar
 
@@ -16,7 +15,7 @@ from pipelines.annotations.track_files import find_track_files, read_tracks
 from pipelines.annotations.tracks import Tracks, boxes_around
 from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.io.errors import DatasetError, listed
-from pipelines.video.container import VideoContainer
+from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader
 
 log = logging.getLogger(__name__)
@@ -155,8 +154,7 @@ def warn_of_lost(video: Path, seconds: float, cuts: Sequence[Cut]) -> None:
 
 def _check_length(num_tracked: int, fps: float, path: Path, video: Path) -> None:
     """Refuse the tracks of a copy with more frames; they would lag behind the animals."""
-    with closing(VideoContainer(video)) as file:
-        num_frames = round(file.seconds * fps)
+    num_frames = round(video_seconds(video) * fps)
     # The frame rate and the length that a file states are not exact.
     if 0 < num_frames < (num_tracked - fps) / (1 + MOST_SURPLUS):
         raise DatasetError(

@@ -1,14 +1,12 @@
-"""Files of events outside a training, for `motion compare` and `motion budget`."""
+"""Reads files of events for `motion compare` and `motion budget`."""
 
 import logging
 import os
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
-from itertools import takewhile
-from operator import eq
-from pathlib import Path, PurePosixPath
-from typing import NamedTuple, Self
+from pathlib import Path
+from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import one_spelling
 from pipelines.annotations.event_files import is_event_file, read_annotations
@@ -21,11 +19,12 @@ from pipelines.data.annotation_files import (
     last_look,
     what_counts,
 )
+from pipelines.data.recordings import Recording, in_seconds
 from pipelines.events.measures import Span
-from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.video.container import VideoContainer
 from pipelines.video.video_files import VIDEOS, files_below
+from pipelines.video.video_names import VideoNames
 
 log = logging.getLogger(__name__)
 
@@ -37,45 +36,17 @@ class Film(NamedTuple):
 
 
 class Observation(NamedTuple):
-    """What a file says of a recording whose video is there."""
+    """It holds a recording's video, its events, and the stretches that were watched."""
 
     film: Film
     events: list[Event]
     observed: list[Span]
 
 
-class Names:
-    """Paths of recordings, to be found by their paths on another computer."""
-
-    def __init__(self, paths: Iterable[str]) -> None:
-        self._by_stem = defaultdict(list)
-        for path in paths:
-            self._by_stem[self._from_the_end(path)[0]].append(path)
-
-    @classmethod
-    def of_videos(cls, videos: Iterable[str]) -> Self:
-        return cls(Path(video).absolute().as_posix() for video in videos)
-
-    def best(self, path: str) -> str:
-        """The one of the same name that shares most folders; "" for none, or for several."""
-        parts = self._from_the_end(path)
-        alike = self._by_stem.get(parts[0], [])
-        shared = [
-            sum(takewhile(bool, map(eq, parts, self._from_the_end(other)))) for other in alike
-        ]
-        return alike[shared.index(max(shared))] if shared.count(max(shared, default=0)) == 1 else ""
-
-    @staticmethod
-    def _from_the_end(path: str) -> list[str]:
-        whole = PurePosixPath(composed(path).casefold())
-        is_video = whole.suffix in VIDEOS.extensions
-        return [whole.stem if is_video else whole.name, *whole.parent.parts[::-1]]
-
-
 def read_sources(path: Path, frame_rate: float) -> dict[str, Source]:
-    """What a file, or the files below a folder, say of each recording, by its name.
+    """Read a file or a folder of files, and return the marks by the name of their recording.
 
-    Of several files about one recording one counts, as in a training.
+    If several files describe one recording, one of them counts, as in a training.
     """
     if path.suffix.lower() in VIDEOS.extensions:
         raise ConfigError(
@@ -111,37 +82,46 @@ def _read_file(path: Path, frame_rate: float) -> dict[str, Source]:
     return kept
 
 
-def find_film(name: str, source: Source, videos: Names) -> Film | None:
-    """The video of a recording: one of `videos`, or else where its file says."""
-    folder = source.file.parent
-    places = [Path(videos.best(name)), folder / name, Path(name), folder / Path(name).name]
-    if video := next(filter(Path.is_file, places), None):
-        with closing(VideoContainer(video)) as file:
-            return Film(video, file.seconds, file.fps)
-    return None
+def find_videos(
+    path: Path, sources: Mapping[str, Source], videos: Sequence[str]
+) -> dict[str, Path]:
+    """Find each recording among the given videos, or else where the file of events says it is."""
+    given = {Path(video).parent.resolve() / Path(video).name: Path(video) for video in videos}
+    root = Path(os.path.commonpath([video.parent for video in given] or [Path.cwd()]))
+    names = VideoNames(video.relative_to(root).as_posix() for video in given)
+    matched = {name: root / inner for name, inner in names.find(sources, path, root).items()}
+    by_name = {}
+    for name, source in sources.items():
+        folder = source.file.parent
+        places = [given.get(matched[name], matched[name])] if name in matched else []
+        places += [folder / name, Path(name), folder / Path(name).name]
+        if video := next(filter(Path.is_file, places), None):
+            by_name[name] = video
+    return by_name
+
+
+def read_film(video: Path) -> Film:
+    with closing(VideoContainer(video)) as file:
+        return Film(video, file.seconds, file.fps)
 
 
 def events_of(source: Source, film: Film | None, spelling: Mapping[str, str]) -> list[Event]:
-    """The events in seconds, with one spelling for each class."""
-    events = []
-    for mark in source.marks:
-        if mark.counts_frames and not film:
-            raise DatasetError(
-                f"{source.file} counts frames of {mark.video}, which was not found; add --videos "
-                "with its folder"
-            )
-        fps = film.fps if film and mark.counts_frames else 1.0
-        start, end, label, subject = mark.event
-        if label.casefold() != NOTHING:
-            if film and start / fps > film.seconds + 1:
-                raise DatasetError(
-                    f"{source.file}: expected events within the {film.seconds:.1f} s of "
-                    f"{film.path}, found one at {start / fps:g} s; check the video and the unit of "
-                    "the times"
-                )
-            end = min(end / fps, max(start / fps, film.seconds)) if film else end
-            events.append(Event(start / fps, end, spelling[label], subject))
-    return events
+    """Return the events in seconds, with one spelling for each class."""
+    marks = [mark for mark in source.marks if mark.event.label.casefold() != NOTHING]
+    events = tuple(mark.event._replace(label=spelling[mark.event.label]) for mark in marks)
+    counts_frames = any(mark.counts_frames for mark in marks)
+    if film:
+        recording = Recording(str(film.path), "", events, (), counts_frames)
+        return [
+            event._replace(end=min(event.end, max(event.start, film.seconds)))
+            for event in in_seconds(recording, film.seconds, film.fps).events
+        ]
+    if counts_frames:
+        raise DatasetError(
+            f"{source.file} counts frames of {marks[0].video}, which was not found; add --videos "
+            "with its folder"
+        )
+    return [*events]
 
 
 def observed_spans(source: Source, seconds: float) -> list[Span]:
@@ -152,12 +132,13 @@ def observed_spans(source: Source, seconds: float) -> list[Span]:
 def read_observations(
     path: Path, videos: Sequence[str], frame_rate: float
 ) -> Iterator[Observation]:
-    """Each recording of a file or folder, with one spelling for each class and subject."""
-    sources, files = read_sources(path, frame_rate), Names.of_videos(videos)
+    """Read each recording of a file or folder, with one spelling for each class and subject."""
+    sources = read_sources(path, frame_rate)
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
-    named = {files.best(name) for name in sources}
-    if unnamed := [video for video in videos if Path(video).absolute().as_posix() not in named]:
+    by_name = find_videos(path, sources, videos)
+    named = {video.resolve() for video in by_name.values()}
+    if unnamed := [video for video in videos if Path(video).resolve() not in named]:
         log.warning(
             f"Left out, since {path} does not name them: {listed(unnamed, 5)}. If nothing happens "
             f"there, give each a row with label {NOTHING}"
@@ -166,10 +147,11 @@ def read_observations(
     classes = one_spelling(event.label for event in marked)
     subjects = one_spelling(event.subject for event in marked)
     for name, source in sources.items():
-        if not (film := find_film(name, source, files)):
+        if name not in by_name:
             raise DatasetError(
                 f"expected the video {name}, whose length a time budget needs, found none; add "
                 "--videos with its folder"
             )
+        film = read_film(by_name[name])
         events = [e._replace(subject=subjects[e.subject]) for e in events_of(source, film, classes)]
         yield Observation(film, sorted(events), observed_spans(source, film.seconds))

@@ -64,7 +64,7 @@ def test_shares_refer_to_the_time_that_was_observed():
     [
         ("day.avi,1,3,wave,", "mine.csv", "would be lost"),
         ("night.avi,1,3,wave,", "budget.csv", "add --videos"),
-        ("day.avi,1000,3000,wave,", "budget.csv", "unit of the times"),
+        ("day.avi,1000,3000,wave,", "budget.csv", "at 1000 s"),
     ],
 )
 def test_a_budget_that_would_be_wrong_or_do_harm_is_refused(tmp_path, row, out, message):
@@ -83,3 +83,14 @@ def test_a_recording_that_the_file_does_not_name_is_reported(tmp_path, caplog):
     assert f"does not name them: {tmp_path / 'films/quiet.avi'}." in caplog.text
     with pytest.raises(PipelineError, match="found a video"):
         budget(tmp_path / "films/day.avi")
+
+
+def test_videos_are_found_as_in_a_training(tmp_path):
+    for camera, seconds in (("cam1", 4), ("cam2", 6)):
+        write_clip(tmp_path / f"films/{camera}/day 1.avi", "down", seconds=seconds)
+    rows = "D:\\lab\\cam1\\day_1.mp4,1,3,wave,", "cam2/day%201.avi,1,3,wave,"
+
+    budget(table(tmp_path / "mine.csv", *rows), "--videos", tmp_path / "films")
+
+    written = csv.DictReader((tmp_path / "mine_budget.csv").read_text().splitlines())
+    assert [float(row["observed"]) for row in written] == [4, 6]

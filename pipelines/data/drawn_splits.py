@@ -392,7 +392,7 @@ class _Upkeep:
             if not {"train", "test"} & {rows[key].get(name) for name in self.splits}
             and (key in new or not recorded.get(key, {}).get("label"))
         ]
-        undrawn += filter(self._was_alone_in_its_class, changed)
+        undrawn += filter(self._is_never_tested, changed)
         said = [*self._renamed(), *self._give_roles(undrawn)]
         before = replace(self.record, rows={**recorded})
         self.record.add(rows, changed)
@@ -400,8 +400,8 @@ class _Upkeep:
         said = [_counted(rows), *self._changes(), *_untested(rows, self.splits, new), *said]
         return Draft(said, columns, rows, self.record, before)
 
-    def _was_alone_in_its_class(self, key: str) -> bool:
-        """Whether a clip was dealt to no test, as one with a misspelt label is."""
+    def _is_never_tested(self, key: str) -> bool:
+        """Say whether the drawn splits never test a clip. A misspelt label has that effect."""
         versions = self.rows[key], self.record.rows.get(key, {})
         roles = {row.get(name) for row in versions for name in self.splits}
         return len(self.splits) > 1 and self.splits != self.own_splits and roles == {"train"}
@@ -450,21 +450,24 @@ class _Upkeep:
         folders = {name for key in self.rows for name in key.split("/")[:-1]}
         labels = {key: self.table[key]["label"] for key in self.gone}
         classes = {label for key, label in labels.items() if label in key.split("/")[:-1]}
-        new_folders = {Path(key).name: Path(key).parent.name for key in self.new}
+        abandoned = sorted(name for name in classes - folders if left[name])
+        old_classes = {row["label"] for row in self.table.values()}
+        new_class_of = {
+            Path(key).name: Path(key).parent.name
+            for key in self.new
+            if Path(key).parent.name not in old_classes
+        }
         for key, label in labels.items():
-            renamed = new_folders.get(Path(key).name)
-            is_new = renamed and all(row["label"] != renamed for row in self.table.values())
-            if label in classes - folders and left[label] and is_new:
+            if label in abandoned and (renamed := new_class_of.get(Path(key).name)):
                 raise DatasetError(
-                    f"folder {label} is now called {renamed}, but {self.path} still labels other "
-                    f"clips as {label}. Replace {label} by {renamed} in its column label. If these "
-                    f"are two classes, delete its rows of the folder {label}"
+                    f"it seems that folder {label} is now called {renamed}, but {self.path} still "
+                    f"labels other clips as {label}. Replace {label} by {renamed} in its column "
+                    f"label. If these are two classes, delete its rows of the folder {label}"
                 )
         return [
             f"Folder {name} is gone, and {left[name]} clips elsewhere are still called so. If you "
             f"have renamed the class, rename it in {self.path}, too"
-            for name in sorted(classes - folders)
-            if left[name]
+            for name in abandoned
         ]
 
 

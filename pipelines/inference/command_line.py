@@ -39,14 +39,17 @@ def output_file(endings: str = "") -> Callable[[str], Path]:
 
 def video_paths(paths: Sequence[str]) -> list[str]:
     """Files as given, and the videos in folders."""
+    from pipelines.annotations.track_files import find_track_files
     from pipelines.video.video_files import find_video_files, told_left_out
 
     videos, remarks = [], []
     for path in paths:
         if Path(path).is_dir():
-            videos += [str(Path(path) / file.path) for file in find_video_files(Path(path))]
-            # Tables of labels, answers and tracks belong there.
-            remarks.append(told_left_out(Path(path), expected=[*Path(path).glob("*.csv")]))
+            in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]
+            videos += map(str, in_folder)
+            # Tables of labels and files of tracks belong beside the videos.
+            expected = [*Path(path).glob("*.csv"), *find_track_files(in_folder).values()]
+            remarks.append(told_left_out(Path(path), expected=expected))
         elif Path(path).exists():
             videos.append(path)
         else:

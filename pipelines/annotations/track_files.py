@@ -96,7 +96,7 @@ def _has_tracks(path: Path) -> bool:
 
         return track_store.has_tracks(path)
     try:
-        # Who calls a file so wants to hear what is wrong with it.
+        # A file named *boxes.csv always counts, so that its errors are reported.
         return path.name.endswith(FOLDER_BOXES) or track_tables.has_tracks(path)
     except csv.Error:
         return False

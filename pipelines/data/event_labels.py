@@ -68,7 +68,7 @@ def _is_joined(one: Event, other: Event) -> bool:
 
 
 def _times(event: Event, table: Table) -> Values:
-    """Its times with the table's decimal mark: beside 2,5 the time 28.683 would be thousands."""
+    """Write times with the table's decimal mark. Next to 2,5 we would read 28.683 as 28683."""
     marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
     mark = "," if "," in marks else "."
     times = {"start": event.start, "end": event.end}

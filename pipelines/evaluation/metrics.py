@@ -50,7 +50,7 @@ def recall_percent(
 
 def student_quantile(num_draws: int) -> float:
     """How many standard errors the interval of the mean of two or more draws reaches."""
-    # Most commands do without SciPy, whose import would take a fifth of their time.
+    # SciPy is slow to import, and most commands don't need it.
     from scipy.special import stdtrit
 
     return float(stdtrit(num_draws - 1, (1 + LEVEL) / 2))

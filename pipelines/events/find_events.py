@@ -46,7 +46,7 @@ class Searched(NamedTuple):
     fps: float
     events: Sequence[Found]
     subjects: tuple[str, ...] = ("",)  # the animals that were cut out; "" for the whole picture
-    observed: Sequence[Span] | None = None  # where an observer has not looked through all of it
+    observed: Sequence[Span] | None = None  # These stretches were watched; None means all.
 
 
 class Searcher:

@@ -81,7 +81,8 @@ def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | N
     events = [*filter(is_shown, recording.events)]
     answers = [answer for answer in recording.answers if is_shown(answer.event)]
     seconds = len(summary) * STEP_SECONDS
-    # An animal that has answers alone was not watched, whatever is marked of the others.
+    # An animal counts as watched if it has marks, or if the whole recording is marked as empty.
+    # Answers to `motion ask` don't count.
     is_watched = bool(events or (recording.marked and not recording.events))
     stretches = recording.marked if is_watched else ()
     return Marked(

@@ -4,7 +4,7 @@ motion train clips/                                       clips/wave/1.mp4, clip
 motion predict results/clips_model new_clips/             what is seen in each video
 motion find results/clips_model day.mp4 -o events.csv     a recording: events with start and end
 motion predict results/clips_model day.mp4 --every 1s     or the probabilities of every second
-motion ask results/clips_model recordings/ groom          is this rare class here? yes or no
+motion ask results/recordings_model recordings/ groom     is this rare class here? yes or no
 motion budget corrected.boris --bin 5min                  counts and durations of marked events
 motion compare first.boris second.boris                   how well two observers agree
 motion embed results/clips_model clips/ -o clips.parquet  vectors that can be compared

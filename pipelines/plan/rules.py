@@ -122,7 +122,10 @@ class Rules:
         return lambda wildcards: self._call(function, *_arguments(function, wildcards))
 
     def uncompared(self, function: PlanFunction) -> Callable[[Wildcards, object], Any]:
-        """A parameter whose changes re-run nothing: Snakemake compares none that takes `output`."""
+        """Make a parameter that can change without re-running its job.
+
+        Snakemake does not track a parameter whose function takes `output`.
+        """
         return lambda wildcards, output: self.computed(function)(wildcards)
 
     def settings_of(self, function: PlanFunction) -> Callable[[Wildcards], str]:

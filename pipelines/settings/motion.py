@@ -208,9 +208,8 @@ class SketchConfig(Config):
 class EncodingConfig(Config):
     """Trajectories to one vector per video (Video LA, sections 3.3 and 4.2)."""
 
-    seed: Annotated[int, Meta(ge=0)] = (
-        0  # It seeds the sample, the mixture's starts and the sketch.
-    )
+    # It seeds the sample, the mixture's starts and the sketch.
+    seed: Annotated[int, Meta(ge=0)] = 0
     # `computed` tracks videos twice, for the sample and the vectors, and keeps no track. `stored`
     # tracks once and keeps all in results/trajectories/tracks, up to 0.9 kB each. That is better if
     # every split has a source of its own.

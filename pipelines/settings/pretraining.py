@@ -271,9 +271,8 @@ class InstanceRecognitionOptions(BankOptions, kw_only=True):
 class LocalAggregationOptions(BankOptions, kw_only=True):
     """Which videos a clip is drawn to."""
 
-    num_neighbours: Count = (
-        4096  # A clip's neighbours in the bank. Those in its cluster attract it.
-    )
+    # A clip has this many neighbours in the bank. Those in its cluster attract it.
+    num_neighbours: Count = 4096
     # `bank` clusters the memory bank. `trajectories` keeps the clusters of `clustering.vectors`
     # throughout. `joint` clusters the bank and the trajectories' vectors side by side.
     space: Literal["bank", "trajectories", "joint"] = "bank"

@@ -154,8 +154,8 @@ class ClassAndOrderRecipe(RecipeConfig, kw_only=True):
     # The lambda of MotionFit's Equation 3. 1 learns only classes. 0 learns only the order of a
     # video's clips, which then follow each other, as in VCOP.
     class_weight: Share = 1.0
-    # Frames between two clips whose order is learned. The paper gives no value. Videos that are too
-    # short are left out.
+    # This many frames separate the clips that the network must put in order. Videos that are too
+    # short for them are left out. The paper gives no value.
     clip_gap: Annotated[int, Meta(ge=0)] = 8
 
     def __post_init__(self) -> None:

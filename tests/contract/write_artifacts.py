@@ -98,7 +98,7 @@ RECORDINGS = "results/{dataset}_recordings.csv"
 INTRODUCTION = """\
 # Artifacts
 
-This page lists all files that the workflow makes, and what is inside.
+This page lists the files that the workflow writes and describes their contents.
 `python -m tests.contract.write_artifacts` writes it from the rules and the code.
 
 - Find videos by their `video_id`, which begins with the name of the dataset, never by their place.
@@ -124,7 +124,7 @@ with h5py.File(path) as file:
 
 ## Files
 
-Paths with `{preset}`, except those of figures, and paths in `results/evaluation/` are links. The
+Paths in `results/evaluation/` are links. So are paths with `{preset}`, except for figures. The real
 files lie in a folder named after a digest of their settings, such as
 `results/frames/1a2b3c4d5e6f/`, whose `settings.json` lists these settings and the stages before.
 Equal settings share a folder. Rows of the papers' tables have no links;

@@ -1,6 +1,7 @@
 # snakemake --workflow-profile workflow/profiles/frozen results/ucf101_table5.csv
-# This profile is for the runs behind a paper. Stages keep their last addresses whatever you edit,
-# and a job runs only if its output is missing or older than its inputs. This lists what is stale:
+# Use this profile for the runs behind a paper. Edits of code and settings re-run nothing.
+# A job runs only if its output is missing or older than its inputs.
+# To list the results that your edits have made out of date, run:
 #     python -m pipelines.plan.list_stale results/ucf101_table5.csv
 rerun-triggers: [mtime, input]
 rerun-incomplete: true

@@ -42,7 +42,8 @@ def video_paths(paths: Sequence[str]) -> list[str]:
     from pipelines.annotations.track_files import find_track_files
     from pipelines.video.video_files import find_video_files, told_left_out
 
-    videos, remarks = [], []
+    videos: list[str] = []
+    remarks = []
     for path in paths:
         if Path(path).is_dir():
             in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]

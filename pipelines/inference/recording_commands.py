@@ -156,14 +156,12 @@ def _find(args: argparse.Namespace) -> None:
 
 
 def _budget(args: argparse.Namespace) -> None:
-    from pipelines.annotations.event_files import is_event_file
     from pipelines.events.find_events import Searched
     from pipelines.events.finder import Found
     from pipelines.events.observations import read_observations
 
     out = args.out or _budget_beside(args.events if args.events.name else args.events.resolve())
-    if out.is_file() and is_event_file(out):
-        raise ConfigError(f"{out} has events, which would be lost. Name another file after -o")
+    _check_has_no_events(out)
     videos = video_paths(args.video_folders) if args.video_folders else []
     searched = [
         Searched(
@@ -178,6 +176,13 @@ def _budget(args: argparse.Namespace) -> None:
     ]
     classes = sorted({event.label for one in searched for event in one.events})
     _write_budget(out, searched, classes, args.bin, str(args.events))
+
+
+def _check_has_no_events(out: Path) -> None:
+    from pipelines.annotations.event_files import is_event_file
+
+    if out.is_file() and is_event_file(out):
+        raise ConfigError(f"{out} has events, which would be lost. Name another file after -o")
 
 
 def _budget_beside(events: Path) -> Path:
@@ -225,8 +230,8 @@ def _compare(args: argparse.Namespace) -> None:
     from pipelines.events.measures import seconds as length
     from pipelines.io.csv_rows import write_csv_rows
 
-    if args.out and args.out.resolve() in (args.first.resolve(), args.second.resolve()):
-        raise ConfigError(f"{args.out} is one of the compared files. Name another one after -o")
+    if args.out:
+        _check_has_no_events(args.out)
     videos = video_paths(args.video_folders) if args.video_folders else []
     pairs = read_pairs(args.first, args.second, videos, args.frame_rate)
     rows = [

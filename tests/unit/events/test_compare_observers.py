@@ -9,7 +9,7 @@ from pipelines.events.compare_observers import Pair, compare, read_pairs
 from pipelines.events.find_events import Searched, write_events
 from pipelines.events.finder import Found
 from pipelines.inference.cli import build_parser, main
-from pipelines.io.errors import DatasetError
+from pipelines.io.errors import ConfigError, DatasetError
 from tests.unit.web_pages.conftest import write_clip
 
 
@@ -79,3 +79,13 @@ def test_a_subject_of_one_file_alone_is_named(tmp_path, caplog):
     read_pairs(first, second, [], 24)
 
     assert "only one file has events of cock, cok" in caplog.text
+
+
+@pytest.mark.parametrize("out", ["first.csv", "third.csv"])
+def test_the_result_replaces_no_events(tmp_path, out):
+    first, _ = (table(tmp_path / name, "a.avi,1,3,wave,") for name in ("first.csv", "third.csv"))
+
+    with pytest.raises(ConfigError):
+        main(build_parser().parse_args(["compare", *[str(first)] * 2, "-o", str(tmp_path / out)]))
+
+    assert "a.avi" in (tmp_path / out).read_text()

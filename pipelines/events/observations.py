@@ -21,7 +21,7 @@ from pipelines.data.annotation_files import (
 )
 from pipelines.data.recordings import Recording, in_seconds
 from pipelines.events.measures import Span
-from pipelines.io.errors import ConfigError, DatasetError, listed
+from pipelines.io.errors import ConfigError, DatasetError, did_you_mean, listed
 from pipelines.video.container import VideoContainer
 from pipelines.video.video_files import VIDEOS, files_below
 from pipelines.video.video_names import VideoNames
@@ -90,13 +90,18 @@ def find_videos(
     root = Path(os.path.commonpath([video.parent for video in given] or [Path.cwd()]))
     names = VideoNames(video.relative_to(root).as_posix() for video in given)
     matched = {name: root / inner for name, inner in names.find(sources, path, root).items()}
-    by_name = {}
+    by_name, name_of = {}, dict[Path, str]()
     for name, source in sources.items():
         folder = source.file.parent
         places = [given.get(matched[name], matched[name])] if name in matched else []
         places += [folder / name, Path(name), folder / Path(name).name]
         if video := next(filter(Path.is_file, places), None):
             by_name[name] = video
+            if (first := name_of.setdefault(video.resolve(), name)) != name:
+                raise DatasetError(
+                    f"{path}: expected one name for the video {video}, found {first} and {name}. "
+                    "Use one of them throughout, or add the other recording's folder to --videos"
+                )
     return by_name
 
 
@@ -137,6 +142,12 @@ def read_observations(
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
     by_name = find_videos(path, sources, videos)
+    if missing := [name for name in sources if name not in by_name]:
+        hint = did_you_mean(Path(missing[0]).name, (Path(video).name for video in videos))
+        raise DatasetError(
+            f"{path}: a time budget needs the length of each video, and {listed(missing, 5)} "
+            f"could not be found{hint}. Correct the names, or give all their folders after --videos"
+        )
     named = {video.resolve() for video in by_name.values()}
     if unnamed := [video for video in videos if Path(video).resolve() not in named]:
         log.warning(
@@ -147,11 +158,6 @@ def read_observations(
     classes = one_spelling(event.label for event in marked)
     subjects = one_spelling(event.subject for event in marked)
     for name, source in sources.items():
-        if name not in by_name:
-            raise DatasetError(
-                f"expected the video {name}, whose length a time budget needs, found none; add "
-                "--videos with its folder"
-            )
         film = read_film(by_name[name])
         events = [e._replace(subject=subjects[e.subject]) for e in events_of(source, film, classes)]
         yield Observation(film, sorted(events), observed_spans(source, film.seconds))

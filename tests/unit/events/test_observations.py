@@ -63,7 +63,8 @@ def test_shares_refer_to_the_time_that_was_observed():
     ("row", "out", "message"),
     [
         ("day.avi,1,3,wave,", "mine.csv", "would be lost"),
-        ("night.avi,1,3,wave,", "budget.csv", "add --videos"),
+        ("night.avi,1,3,wave,", "budget.csv", "night.avi could not be found"),
+        ("day.avi,1,3,wave,\nfilms/day.avi,4,5,wave,", "budget.csv", "expected one name"),
         ("day.avi,1000,3000,wave,", "budget.csv", "at 1000 s"),
     ],
 )
@@ -94,3 +95,11 @@ def test_videos_are_found_as_in_a_training(tmp_path):
 
     written = csv.DictReader((tmp_path / "mine_budget.csv").read_text().splitlines())
     assert [float(row["observed"]) for row in written] == [4, 6]
+
+
+def test_an_end_far_past_the_video_is_warned_of(tmp_path, caplog):
+    write_clip(tmp_path / "day.avi", "down", seconds=5)
+
+    budget(table(tmp_path / "mine.csv", "day.avi,1,216,wave,"))
+
+    assert "216 s" in caplog.text

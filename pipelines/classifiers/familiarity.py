@@ -7,6 +7,7 @@ its highest one lies below a threshold.
 V videos, K classes.
 """
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -48,19 +49,28 @@ def class_folds(labels: IntArray) -> list[tuple[IntArray, IntArray]]:
     return [(np.flatnonzero(labels != c), np.flatnonzero(labels == c)) for c in held_out]
 
 
-def least_familiarity(*members: HeldOut) -> float | None:
-    """The threshold for a model of these members; None if too few videos were held out."""
-    familiar = _highest([member.familiarity for member in members])
-    foreign = _highest([member.foreign_familiarity for member in members])
+def least_familiarity(
+    familiarity: DoubleArray, foreign_parts: Iterable[DoubleArray]
+) -> float | None:
+    """The threshold of a model; None if too few videos were held out.
+
+    The arguments are those of `HeldOut`, summed over the model's members. The foreign videos may
+    come in parts, of which only those are read that can change the result.
+    """
+    familiar = _highest(familiarity)
     if len(familiar) < FEWEST_VIDEOS:
         return None
-    threshold = np.quantile(familiar, MOST_LOST)
+    threshold, foreign = np.quantile(familiar, MOST_LOST), np.empty(0)
+    for part in foreign_parts:
+        foreign = np.r_[foreign, _highest(part)]
+        if (foreign >= threshold).sum() >= (1 - ENOUGH_CAUGHT) * len(familiarity) + 1:
+            break
     if len(foreign) >= FEWEST_VIDEOS:
         threshold = min(threshold, (threshold + np.quantile(foreign, ENOUGH_CAUGHT)) / 2)
     return float(threshold) - MARGIN
 
 
-def _highest(familiarities: list[DoubleArray]) -> DoubleArray:
-    """The familiarity of the best class, for each video that all members were tested on."""
-    highest: DoubleArray = np.sum(familiarities, axis=0).max(axis=1)
+def _highest(familiarity: DoubleArray) -> DoubleArray:
+    """The familiarity of the best class, for each video that was held out."""
+    highest: DoubleArray = familiarity.max(axis=1)
     return highest[~np.isnan(highest)]

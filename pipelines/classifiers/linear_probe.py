@@ -32,14 +32,22 @@ class LinearProbe:
 
     @classmethod
     def fit(cls, videos: TrainingVideos, num_frames: int = 0) -> "LinearProbe":
+        summaries = summaries_of(videos.features, num_frames)
+        return cls.fit_summaries(summaries, videos.labels, videos.num_classes, num_frames)
+
+    @classmethod
+    def fit_summaries(
+        cls, summaries: FloatArray, labels: IntArray, num_classes: int, num_frames: int
+    ) -> "LinearProbe":
+        """Train on what `summaries_of` gives, so that folds can share that work."""
         from sklearn.linear_model import LogisticRegression
 
-        mean, vectors = _vectors(videos.features, num_frames)
-        model = LogisticRegression(C=LINEAR_COST, max_iter=1000).fit(vectors, videos.labels)
+        mean, vectors = _vectors(summaries)
+        model = LogisticRegression(C=LINEAR_COST, max_iter=1000).fit(vectors, labels)
         # For two classes there is one solution, which is that of the second.
         solved = model.classes_[-len(model.coef_) :]
-        weights = np.zeros((videos.num_classes, len(mean)), np.float32)
-        bias = np.full(videos.num_classes, -np.inf, np.float32)
+        weights = np.zeros((num_classes, len(mean)), np.float32)
+        bias = np.full(num_classes, -np.inf, np.float32)
         bias[model.classes_] = 0
         weights[solved], bias[solved] = model.coef_, model.intercept_
         if len(solved) == 1:
@@ -49,14 +57,13 @@ class LinearProbe:
         return cls(mean, weights, bias, num_frames)
 
     def score(self, features: Features) -> Score:
-        logits = self.logits(features)
-        vector = _vector(_summary(features, self.num_frames), self.mean)
-        return Score(as_probabilities(logits[None])[0], vector, logits)
+        summary = _summary(features, self.num_frames)
+        logits = self.logits(summary)
+        return Score(as_probabilities(logits[None])[0], _vector(summary, self.mean), logits)
 
-    def logits(self, features: Features) -> NDArray[np.float64]:
-        """The scores of the classes, (K,), whose softmax are the probabilities."""
-        vector = _vector(_summary(features, self.num_frames), self.mean)
-        return (self.weights @ vector + self.bias).astype(np.float64)
+    def logits(self, summary: FloatArray) -> NDArray[np.float64]:
+        """The scores of the classes for one video, (K,), whose softmax are the probabilities."""
+        return (self.weights @ _vector(summary, self.mean) + self.bias).astype(np.float64)
 
     def sharpened(self, factor: float) -> "LinearProbe":
         """A classifier whose logits are multiplied by a factor above 0."""
@@ -90,7 +97,7 @@ class NeighbourProbe:
 
     @classmethod
     def fit(cls, videos: TrainingVideos) -> "NeighbourProbe":
-        return cls(*_vectors(videos.features), videos.labels, videos.num_classes)
+        return cls(*_vectors(summaries_of(videos.features)), videos.labels, videos.num_classes)
 
     def score(self, features: Features) -> Score:
         vector = _vector(_summary(features), self.mean)
@@ -118,9 +125,13 @@ def _summary(features: Features, num_frames: int = 0) -> FloatArray:
     return np.stack(rows)
 
 
-def _vectors(features: Features, num_frames: int = 0) -> tuple[FloatArray, FloatArray]:
+def summaries_of(features: Features, num_frames: int = 0) -> FloatArray:
+    """The `_summary` of every video, (V, 1 or 2, D)."""
+    return np.stack([_summary(video, num_frames) for video in features])
+
+
+def _vectors(summaries: FloatArray) -> tuple[FloatArray, FloatArray]:
     """The mean summary of all videos, (S,), and the `_vector` of every video, (V, S)."""
-    summaries = np.stack([_summary(video, num_frames) for video in features])
     mean = summaries.mean(axis=0).ravel()
     return mean, np.stack([_vector(summary, mean) for summary in summaries])
 

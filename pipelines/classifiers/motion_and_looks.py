@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.familiarity import HeldOut, class_folds, least_familiarity
+from pipelines.classifiers.familiarity import class_folds, least_familiarity
 from pipelines.classifiers.feature_classifier import (
     Score,
     Seen,
@@ -27,10 +27,10 @@ from pipelines.classifiers.feature_classifier import (
     raised,
     unit,
 )
-from pipelines.classifiers.linear_probe import LinearProbe
+from pipelines.classifiers.linear_probe import LinearProbe, summaries_of
 from pipelines.classifiers.looks import NUM_FRAMES
 from pipelines.classifiers.motion_similarity import NUM_FOLDS, SimilarityClassifier
-from pipelines.io.arrays import DoubleArray, IntArray
+from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
 log = logging.getLogger(__name__)
 
@@ -58,24 +58,38 @@ class MotionAndLooks:
     def fit(cls, videos: TrainingVideos, looks: NDArray[np.floating]) -> "MotionAndLooks":
         """Train both; `looks` are features (V, P, D) of the videos with a label."""
         similarity, by_motion = SimilarityClassifier.fit_and_hold_out(videos)
-        shares, seen = class_shares(videos), videos._replace(features=looks)
-        probe, by_looks = LinearProbe.fit(seen, NUM_FRAMES), _held_out(seen)
-        if by_motion is None or by_looks is None:
+        shares, summaries = class_shares(videos), summaries_of(looks, NUM_FRAMES)
+        probe = LinearProbe.fit_summaries(summaries, videos.labels, videos.num_classes, NUM_FRAMES)
+        folds = held_out_folds(videos.labels.tolist(), videos.groups, NUM_FOLDS)
+        if by_motion is None or not folds:
             return cls(SureOfMotionAlone(similarity, shares), probe.sharpened(USUAL_FACTOR))
-        is_tested = ~np.isnan(by_motion.logits + by_looks.logits)[:, 0]
-        labels = videos.labels[is_tested]
-        if are_guesses(by_looks.logits[is_tested], labels):
+        by_looks = np.full_like(by_motion.logits, np.nan)
+        for train, test in folds:
+            by_looks[test] = _held_out_logits(videos, summaries, train, test)
+        is_tested = ~np.isnan(by_motion.logits + by_looks)[:, 0]
+        labels, logits = (
+            videos.labels[is_tested],
+            np.stack([by_motion.logits, by_looks])[:, is_tested],
+        )
+        if are_guesses(logits[1], labels):
             log.info("looks do no better than chance, so motion decides alone")
             motion = SureOfMotionAlone(similarity, shares)
             return cls(motion, probe, threshold=similarity.threshold, uses_looks=False)
-        factors = [best_factor(one.logits[is_tested], labels) for one in (by_motion, by_looks)]
-        members = by_motion.sharpened(factors[0]), by_looks.sharpened(factors[1])
-        mean = np.mean([as_probabilities(one.logits[is_tested]) for one in members], axis=0)
+        motion_factor, looks_factor = (best_factor(member, labels) for member in logits)
+        mean = (
+            as_probabilities(motion_factor * logits[0]) + as_probabilities(looks_factor * logits[1])
+        ) / 2
+        by_motion = by_motion.sharpened(motion_factor)
+        foreign = (
+            by_motion.foreign_familiarity[test]
+            + looks_factor * _held_out_logits(videos, summaries, train, test)
+            for train, test in class_folds(videos.labels)
+        )
         return cls(
-            SureOfMotionAlone(similarity.sharpened(factors[0]), shares),
-            probe.sharpened(factors[1]),
+            SureOfMotionAlone(similarity.sharpened(motion_factor), shares),
+            probe.sharpened(looks_factor),
             calibrated(lambda power: raised(mean, power), POWERS, labels),
-            least_familiarity(*members),
+            least_familiarity(by_motion.familiarity + looks_factor * by_looks, foreign),
         )
 
     def score(self, features: Seen) -> Score:
@@ -116,22 +130,13 @@ def are_guesses(logits: DoubleArray, labels: IntArray) -> bool:
     return float((answers == labels).mean()) <= chance + LEAST_DEVIATIONS * deviation + 1e-9
 
 
-def _held_out(videos: TrainingVideos) -> HeldOut | None:
-    """What classifiers of looks say about videos held out from them; None if none can be."""
-    labels = videos.labels
-
-    def logits(folds: list[tuple[IntArray, IntArray]]) -> DoubleArray:
-        rows = np.full((len(labels), videos.num_classes), np.nan)
-        for train, test in folds:
-            if len({*labels[train]}) > 1:
-                part = videos._replace(features=videos.features[train], labels=labels[train])
-                probe = LinearProbe.fit(part, NUM_FRAMES)
-                # A class without a training video is unlikely, not impossible.
-                rows[test] = [np.maximum(probe.logits(x), -1e3) for x in videos.features[test]]
-        return rows
-
-    folds = held_out_folds(labels.tolist(), videos.groups, NUM_FOLDS)
-    if not folds:
-        return None
-    by_recording = logits(folds)
-    return HeldOut(by_recording, by_recording, logits(class_folds(labels)))
+def _held_out_logits(
+    videos: TrainingVideos, summaries: FloatArray, train: IntArray, test: IntArray
+) -> DoubleArray:
+    """The logits (V, K) of looks for the videos of `test`; NaN if `train` has only one class."""
+    labels = videos.labels[train]
+    if len({*labels}) < 2:
+        return np.full((len(test), videos.num_classes), np.nan)
+    probe = LinearProbe.fit_summaries(summaries[train], labels, videos.num_classes, NUM_FRAMES)
+    # A class without a training video is unlikely, not impossible.
+    return np.maximum([probe.logits(summary) for summary in summaries[test]], -1e3)

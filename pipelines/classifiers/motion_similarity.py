@@ -173,10 +173,11 @@ class SimilarityClassifier:
         both = _kernel(compared(np.r_[labelled, pool], kept))
         training = Labelled(both[:, :, :num, : len(references)], references, truth, recordings)
         choice = best_choice(training)
-        held_out, sharpness = hold_out(training, choice), USUAL_SHARPNESS
+        held_out, sharpness, threshold = hold_out(training, choice), USUAL_SHARPNESS, None
         if held_out:
             sharpness = calibrated(partial(_softmax, held_out.logits), SHARPNESS, labels)
             held_out = held_out.sharpened(sharpness)
+            threshold = least_familiarity(held_out.familiarity, [held_out.foreign_familiarity])
         log.info(
             f"{len(pool)} of {len(videos.unlabelled)} unlabelled videos are learned from; "
             f"similarities count {np.round(choice.shares, 2).tolist()}; videos and their mirror "
@@ -194,7 +195,7 @@ class SimilarityClassifier:
             sharpness,
             videos.has_short_waves,
             supervised,
-            least_familiarity(held_out) if held_out else None,
+            threshold,
             pool_scores.astype(np.float32) if len(pool) else None,
         )
         if held_out is None:

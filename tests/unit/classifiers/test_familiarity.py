@@ -1,30 +1,41 @@
 import numpy as np
 import pytest
 
-from pipelines.classifiers.familiarity import HeldOut, class_folds, least_familiarity
+from pipelines.classifiers.familiarity import class_folds, least_familiarity
 
 
 def held_out(familiar, foreign):
     """Answers whose first class has these familiarities."""
     rows = [np.stack([values, values - 9], axis=1) for values in (familiar, foreign)]
-    return HeldOut(rows[0], *rows)
+    return rows[0], rows[1:]
 
 
 @pytest.mark.parametrize(("distance", "lost"), [(1, 0.05), (6, 0)])
 def test_the_threshold_loses_few_videos_and_no_more_than_other_classes_need(distance, lost):
     familiar, foreign, new = np.random.default_rng(0).normal(size=(3, 2000))
 
-    threshold = least_familiarity(held_out(familiar, foreign - distance))
+    threshold = least_familiarity(*held_out(familiar, foreign - distance))
 
     assert (new < threshold).mean() == pytest.approx(lost, abs=0.015)
+
+
+@pytest.mark.parametrize("distance", np.linspace(0, 6, 13))
+def test_classes_that_cannot_move_the_threshold_are_not_asked_for(distance):
+    familiar, foreign = np.random.default_rng(0).normal(size=(2, 60, 1))
+    parts = iter(np.split(foreign - distance, 10))
+
+    threshold = least_familiarity(familiar, parts)
+
+    assert threshold == least_familiarity(familiar, [foreign - distance])
+    assert distance > 1 or len([*parts]) >= 7
 
 
 def test_two_classes_give_a_threshold_and_few_videos_none():
     values = np.arange(21.0)
 
     assert class_folds(np.arange(21) % 2) == []
-    assert least_familiarity(held_out(values, np.nan * values)) == pytest.approx(1, abs=0.01)
-    assert least_familiarity(held_out(values[:9], values[:9])) is None
+    assert least_familiarity(*held_out(values, np.nan * values)) == pytest.approx(1, abs=0.01)
+    assert least_familiarity(*held_out(values[:9], values[:9])) is None
 
 
 def test_of_many_classes_some_are_held_out_whole():

@@ -1,4 +1,4 @@
-"""DINOv2 for processors, in numpy: as fast as PyTorch, which takes seconds to start and 7 GB.
+"""DINOv2 for processors, in numpy, since PyTorch takes seconds to start and 7 GB.
 
 Each of T pictures has H x W patches with D numbers. The class token makes that L = 1 + H W tokens.
 
@@ -15,22 +15,11 @@ from numpy.typing import NDArray
 
 from pipelines.io.arrays import FloatArray
 from pipelines.io.compiling import compiled_loops
+from pipelines.models.linear import Linear, fastest_linear
 
 EPSILON = np.float32(1e-6)
 # These describe the pictures that it was trained on: red, green, blue, from 0 to 255.
 RGB_MEAN, RGB_STD = (123.675, 116.28, 103.53), (58.395, 57.12, 57.375)
-
-
-class Layer(NamedTuple):
-    """A linear layer."""
-
-    weight: FloatArray  # (outputs, inputs)
-    bias: FloatArray
-
-    def __call__(self, tokens: FloatArray, out: FloatArray | None = None) -> FloatArray:
-        result: FloatArray = np.matmul(tokens, self.weight.T, out=out)
-        result += self.bias
-        return result
 
 
 class Norm(NamedTuple):
@@ -50,15 +39,15 @@ class Norm(NamedTuple):
 
 class Block(NamedTuple):
     norm1: Norm
-    attention: Layer  # It gives queries, keys and values.
-    mixed: Layer
+    attention: Linear  # It gives queries, keys and values.
+    mixed: Linear
     norm2: Norm
-    widened: Layer
-    narrowed: Layer
+    widened: Linear
+    narrowed: Linear
 
 
 class Dinov2:
-    """The network with its published weights, whatever their precision; it computes in float32."""
+    """The network with its published weights, whatever their precision."""
 
     def __init__(self, weights: Mapping[str, NDArray[Any]], num_heads: int) -> None:
         def array(name: str) -> FloatArray:
@@ -67,7 +56,7 @@ class Dinov2:
         def norm(name: str) -> Norm:
             return Norm(array(f"{name}.weight"), array(f"{name}.bias"))
 
-        def layer(*names: str, scale: str = "") -> Layer:
+        def layer(*names: str, scale: str = "") -> Linear:
             """Join layers, so that their outputs lie side by side."""
             weight, bias = (
                 np.concatenate([weights[f"{name}.{kind}"] for name in names], dtype=np.float32)
@@ -76,7 +65,7 @@ class Dinov2:
             if scale:
                 weight *= array(scale)[:, None]
                 bias *= array(scale)
-            return Layer(weight.reshape(len(weight), -1), bias)
+            return fastest_linear(weight.reshape(len(weight), -1), bias)
 
         patches = "embeddings.patch_embeddings.projection"
         self._patch_px = weights[f"{patches}.weight"].shape[-1]

@@ -7,6 +7,7 @@ import torch
 from torchvision.models.video import r2plus1d_18
 
 from pipelines.models.heads import build_classifier
+from pipelines.models.linear import FloatLinear, fastest_linear
 from pipelines.models.weights import ModelMeta, load_model, save_model
 from tests.benchmarks.contest import Contest, benchmark, rate, timed
 
@@ -31,3 +32,17 @@ def loading():
         timed(lambda: load_model(path, "benchmark")),
         timed(lambda: torch.load(path, map_location="cpu", weights_only=True)),
     )
+
+
+@benchmark("a linear layer of DINOv2", "tokens/s", peer="numpy in float32", target=1.0)
+def linear_layer():
+    tokens, weight, bias = (
+        torch.randn(*size).numpy() for size in ((580, 384), (1536, 384), (1536,))
+    )
+
+    def many_times(layer):
+        for _ in range(50):
+            layer(tokens)
+
+    layers = fastest_linear(weight, bias), FloatLinear(weight, bias)
+    return Contest(*(rate(partial(many_times, layer), 50 * len(tokens)) for layer in layers))

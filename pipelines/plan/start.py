@@ -1,12 +1,19 @@
 """Runs a module such as Snakemake. Ctrl-C shows no traceback, even during its imports."""
 
 import gc
+import io
 import os
+import re
 import runpy
 import sys
+from contextlib import redirect_stderr
 from types import TracebackType
 
 from pipelines.io.exiting import exit_quickly
+
+OPENING = re.compile(
+    "(Using workflow specific profile|Assuming unrestricted shared|Config file .* is extended).*\n"
+)
 
 
 def hide_interrupt(
@@ -21,6 +28,26 @@ def hide_interrupt(
         sys.__excepthook__(kind, error, trace)
 
 
+def run_snakemake() -> None:
+    """Snakemake's `main`, without its opening lines, which mean nothing to users of `motion`."""
+    from snakemake.cli import args_to_api, parse_args
+    from snakemake.exceptions import print_exception
+    from snakemake.logging import logger
+
+    logger.addFilter(lambda record: not OPENING.match(f"{record.msg}\n"))
+    printed = io.StringIO()
+    try:
+        try:
+            with redirect_stderr(printed):
+                parser, args = parse_args(sys.argv[1:])
+        finally:
+            sys.stderr.write(OPENING.sub("", printed.getvalue()))
+        sys.exit(0 if args_to_api(args, parser) else 1)
+    except Exception as error:  # noqa: BLE001 - Snakemake explains it
+        print_exception(error)
+        sys.exit(1)
+
+
 if __name__ == "__main__":
     exit_quickly()
     # Imports make many objects and little garbage.
@@ -28,4 +55,6 @@ if __name__ == "__main__":
     sys.excepthook = hide_interrupt
     # The module sees its arguments as `python -m` would pass them.
     del sys.argv[0]
+    if sys.argv[0] == "snakemake":
+        run_snakemake()
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -2,6 +2,7 @@
 
 import importlib.metadata
 import os
+import re
 import subprocess
 import sys
 import venv
@@ -112,6 +113,7 @@ def test_the_small_installation_trains_and_uses_a_model(wheel, motion, make_vide
 
     trained = motion(core, "train", "Clips 1")
     assert trained.returncode == 0, trained.stdout
+    assert not re.search("profile|filesystem|Config file", trained.stdout)
     assert "Motion and looks" in (study / "results/clips_1.html").read_text()
 
     predicted = motion(core, "predict", "results/clips_1_model", "Clips 1/test")

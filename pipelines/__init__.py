@@ -6,12 +6,14 @@
 These names are for programs of users; all others may move.
 """
 
+import gc
 import importlib
 import importlib.metadata
 import os
 from typing import TYPE_CHECKING
 
 from pipelines import moved
+from pipelines.io.errors import WORKFLOW_VARIABLE
 
 __version__: str
 
@@ -45,6 +47,10 @@ moved.install()
 # Some network drives have no locks, without which HDF5 opens no file. Artifacts need none: they
 # appear whole, and nobody changes them. HDF5 reads this when it is imported.
 os.environ.setdefault("HDF5_USE_FILE_LOCKING", "FALSE")
+
+if WORKFLOW_VARIABLE in os.environ:
+    # This is a job. At Python's threshold a sixth of its start would be a search for garbage.
+    gc.set_threshold(20_000)
 
 
 def __getattr__(name: str) -> object:

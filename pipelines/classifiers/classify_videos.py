@@ -1,6 +1,6 @@
 """Command: train a classifier of cached features and predict test or validation videos."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -17,7 +17,7 @@ from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import Prediction, top1_percent, write_predictions
 from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
-from pipelines.io.features_store import packed, read_features
+from pipelines.io.features_store import VideoFeatures, packed, read_features
 from pipelines.settings.evaluation import ScoredRole
 from pipelines.settings.training import LabelsConfig, ValidationConfig
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
@@ -43,7 +43,10 @@ class ClassifyVideos(Arguments):
     matches: Path | None = None  # They come from `compare_motion`.
 
 
-def main(args: ClassifyVideos) -> None:
+def main(
+    args: ClassifyVideos, read: Callable[..., Iterable[VideoFeatures]] = read_features
+) -> None:
+    """Train and predict. A caller with many runs passes a `read` that keeps the features."""
     groups = {
         video.video_id: video.group or video.video_id
         for video in read_manifest(args.manifest, "select_split")
@@ -51,10 +54,10 @@ def main(args: ClassifyVideos) -> None:
     }
     volumes = {
         video.video_id: video.features if args.encoder else video.features.reshape(-1, *SHAPE)
-        for video in read_features(*args.features)
+        for video in read(*args.features)
         if video.video_id in groups
     }
-    looks = {video.video_id: video.features for video in read_features(*args.looks)}
+    looks = {video.video_id: video.features for video in read(*args.looks)}
     if looks:
         volumes = {key: volume for key, volume in volumes.items() if key in looks}
     held_out = args.validation.fraction if args.role == "validation" else 0.0
@@ -62,13 +65,12 @@ def main(args: ClassifyVideos) -> None:
         args.manifest, args.split, volumes, held_out, args.seed, args.labels
     )
     unlabelled: dict[str, NDArray[np.float32]] = {}
-    if args.source:
-        pool = set(read_source(args.source)) - set(groups)
+    if args.source and (pool := set(read_source(args.source)) - set(groups)):
         # A clip that was labelled may still lie among the unlabelled ones.
         labelled = {digest_of(volume.tobytes()) for volume in volumes.values()}
         unlabelled = {
             video.video_id: video.features.reshape(-1, *SHAPE)
-            for video in read_features(*args.source_features)
+            for video in read(*args.source_features)
             if video.video_id in pool and digest_of(video.features.tobytes()) not in labelled
         }
     training = TrainingVideos(

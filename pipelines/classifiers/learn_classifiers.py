@@ -14,6 +14,7 @@ from pipelines.classifiers import classify_videos, compare_motion
 from pipelines.data import report_overlap, select_source
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Files, Output, filled, run
+from pipelines.io.features_store import read_features
 from pipelines.io.progress import Progress
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
@@ -49,6 +50,7 @@ def main(args: LearnClassifiers) -> None:
         compare_motion.main(compare_motion.CompareMotion(everything, matches))
         return matches
 
+    read_once = cache(lambda *paths: [*read_features(*paths)])
     with Progress("learn", len(args.runs), "classifiers") as progress:
         for planned in args.runs:
             files: dict[str, Any] = {"manifest": args.manifest, "features": args.features}
@@ -61,7 +63,8 @@ def main(args: LearnClassifiers) -> None:
                     files["matches"] = compared_motion()
             if planned.sees_looks:
                 files |= {"looks": args.looks, "looks_encoder": args.looks_encoder}
-            classify_videos.main(filled(classify_videos.ClassifyVideos, planned.settings | files))
+            arguments = filled(classify_videos.ClassifyVideos, planned.settings | files)
+            classify_videos.main(arguments, read_once)
             progress.advance()
     source.unlink(missing_ok=True)
     matches.unlink(missing_ok=True)

@@ -117,8 +117,14 @@ def kept_arrays(path: Path, compute: Callable[[], Arrays]) -> Arrays:
             return {name: archive[name] for name in archive.files}
     except (FileNotFoundError, *DAMAGED):
         arrays = compute()
-    with atomic_path(path) as partial:
-        np.savez_compressed(partial, **arrays)  # type: ignore[arg-type]
+    # This is `np.savez_compressed` at zlib's fastest level.
+    with (
+        atomic_path(path) as partial,
+        zipfile.ZipFile(partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive,
+    ):
+        for name, array in arrays.items():
+            with archive.open(f"{name}.npy", "w", force_zip64=True) as member:
+                np.save(member, array, allow_pickle=False)
     return arrays
 
 

@@ -32,7 +32,10 @@ def motion_strips(path: Path, size: tuple[int, int]) -> dict[str, bytes]:
     frames = first_frames(path, min(size))
     if len(frames) < 2:
         return {}
-    method = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
+    method = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
+    # With these the pictures look like those of the medium preset, which is slower.
+    method.setFinestScale(1)
+    method.setVariationalRefinementIterations(2)
     greys = [cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) for frame in frames]
     steps = [
         np.asarray(method.calc(before, after, np.empty(0)), np.float32)

@@ -36,6 +36,7 @@ from pipelines.data.class_folders import (
     recordings_of,
     why_no_clips,
 )
+from pipelines.data.class_keys import ClassKeys
 from pipelines.data.clip_columns import (
     animals,
     animals_on_both_sides,
@@ -323,7 +324,8 @@ class _Upkeep:
         if has_new_rules:
             self._heed_new_rules()
         draft = self._grown() if self.splits and not has_new_rules else self._drawn_anew()
-        slips = likely_slips(Counter(row["label"] for row in self.rows.values()))
+        counts = Counter(row["label"] for row in self.rows.values())
+        slips = likely_slips(counts, ClassKeys(self.path).are_different)
         draft.said += [*slips, *self.remarks, *self.hints]
         if draft.rows is not None:
             draft.rows |= self.lost

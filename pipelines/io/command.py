@@ -155,11 +155,15 @@ def _path(kind: type, value: str | Path) -> Path:
     return Path(value)
 
 
-def run(main: Callable[[Any], None], takes: type[Arguments] | argparse.ArgumentParser) -> None:
+def run(
+    main: Callable[[Any], None],
+    takes: type[Arguments] | argparse.ArgumentParser,
+    is_motion: bool = False,
+) -> None:
     """Read what a command takes from the command line, run `main` with it and exit.
 
     A `PipelineError` becomes one readable line and exit code 1. Anything else is a bug and
-    keeps its traceback.
+    keeps its traceback. A command that `is_motion` writes to a person's terminal, not to a log.
     """
     exit_quickly()
     if opencv := sys.modules.get("cv2"):
@@ -174,7 +178,7 @@ def run(main: Callable[[Any], None], takes: type[Arguments] | argparse.ArgumentP
         # All processes that torchrun starts do the same: one tells of it, all tell of trouble.
         level=logging.WARNING if rank else logging.INFO,
         stream=sys.stderr,
-        format=f"%(asctime)s %(levelname)s {place}%(message)s",
+        format="%(message)s" if is_motion else f"%(asctime)s %(levelname)s {place}%(message)s",
         datefmt="%H:%M:%S",
     )
     try:
@@ -184,7 +188,7 @@ def run(main: Callable[[Any], None], takes: type[Arguments] | argparse.ArgumentP
             else:
                 main(read_arguments(takes, sys.argv[1:]))
     except PipelineError as error:
-        log.error("%s: %s", type(error).__name__, error)
+        log.error("%s: %s", "motion" if is_motion else type(error).__name__, error)
         logging.shutdown()
         # Not sys.exit: after a write that failed on a full disk HDF5 crashes while Python frees
         # its objects. Partial files are already gone.

@@ -8,7 +8,7 @@ import errno
 import mmap
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -87,7 +87,9 @@ def did_you_mean(value: str, choices: Iterable[str]) -> str:
     return f" (did you mean {meant!r}?)" if meant else ""
 
 
-def likely_slips(counts: Mapping[str, int]) -> list[str]:
+def likely_slips(
+    counts: Mapping[str, int], are_different: Callable[[str, str], bool] = lambda *names: False
+) -> list[str]:
     """A question for each name that is there once and is spelled nearly like a more common one.
 
     >>> likely_slips({"groom": 9, "grom": 1, "rear": 1})
@@ -98,7 +100,7 @@ def likely_slips(counts: Mapping[str, int]) -> list[str]:
     return [
         f"Only one is called {name} (did you mean {meant!r}?)"
         for name, meant in single.items()
-        if meant
+        if meant and not are_different(name, meant)
     ]
 
 

@@ -55,4 +55,4 @@ def main(args: argparse.Namespace) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--remove", action="store_true")
-    run(main, parser)
+    run(main, parser, is_motion=True)

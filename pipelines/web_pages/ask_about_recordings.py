@@ -240,4 +240,4 @@ def main(args: AskAboutRecordings) -> None:
 
 
 if __name__ == "__main__":
-    run(main, AskAboutRecordings)
+    run(main, AskAboutRecordings, is_motion=True)

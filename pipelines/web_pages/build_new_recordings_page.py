@@ -61,4 +61,4 @@ def _timeline(one: Searched, args: BuildNewRecordingsPage) -> Timeline:
 
 
 if __name__ == "__main__":
-    run(main, BuildNewRecordingsPage)
+    run(main, BuildNewRecordingsPage, is_motion=True)

@@ -21,10 +21,10 @@ from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
 from pipelines.data.annotation_files import USUAL_TABLE
+from pipelines.data.class_keys import ClassKeys
 from pipelines.io.command import Arguments, run
 from pipelines.io.errors import likely_slip
 from pipelines.video.film_strip import film_strip
-from pipelines.web_pages.class_keys import ClassKeys
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.labelled_clips import (
     ClipFolder,
@@ -238,4 +238,4 @@ def main(args: LabelClips) -> None:
 
 
 if __name__ == "__main__":
-    run(main, LabelClips)
+    run(main, LabelClips, is_motion=True)

@@ -11,11 +11,11 @@ from werkzeug.wrappers import Response
 
 from pipelines.annotations.timed_events import Event
 from pipelines.annotations.track_files import find_track_files
+from pipelines.data.class_keys import ClassKeys
 from pipelines.data.event_labels import change_event, read_events
 from pipelines.events.cuts import tracks_in_px
 from pipelines.io.arrays import DoubleArray
 from pipelines.io.errors import DatasetError
-from pipelines.web_pages.class_keys import ClassKeys
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.film_sheets import NUM_COLUMNS, NUM_FRAMES, FilmSheets
 from pipelines.web_pages.labelled_clips import RecordingParts
@@ -66,7 +66,7 @@ def mark_answers(recording: RecordingParts, title: str) -> dict[str, Handler]:
     """Answers to that page, see `local_server`."""
     path, table, seconds = recording.path, recording.table, recording.seconds
     sheets, animals = FilmSheets(path), _Animals(path)
-    keys = ClassKeys(table, recording.usual, ())
+    keys = ClassKeys(table, recording.usual)
     classes = {*recording.usual}
 
     def page() -> Response:

@@ -1,5 +1,8 @@
 """From a model and a folder to answers that the next training reads, in a real browser."""
 
+import subprocess
+import sys
+
 import numpy as np
 import pytest
 
@@ -67,6 +70,14 @@ def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
     args.label = "jumps"
     with pytest.raises(ConfigError, match="a class of the model"):
         prepare(args)
+
+
+def test_a_mistake_is_reported_like_those_of_other_motion_commands(tmp_path):
+    options = [f"--model={tmp_path}", f"--root={tmp_path}", "--label=groom"]
+    command = [sys.executable, "-m", "pipelines.web_pages.ask_about_recordings", *options]
+    failed = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert failed.returncode == 1
+    assert failed.stderr.startswith(f"motion: {tmp_path}")
 
 
 def test_motion_ask_starts_this_command(tmp_path, monkeypatch):

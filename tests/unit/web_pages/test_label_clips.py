@@ -95,6 +95,18 @@ def test_a_likely_slip_is_asked_about_until_it_is_answered(folder):
     assert Labelling(ClipFolder(folder)).state()["doubt"] == (4, "hugs", "hug")
 
 
+def test_a_training_does_not_ask_again_about_a_class_that_was_confirmed(folder):
+    labelling = Labelling(ClipFolder(folder))
+    for clip, name in enumerate(("wave", "hug", "wave", "hug", "waves", "hugs")):
+        labelling.give(clip, name)
+    labelling.tell_apart("waves", "wave")
+
+    remarks = "\n".join(update_annotations("mine", {"adapter": "csv", "root": str(folder)}))
+
+    assert "did you mean 'hug'" in remarks
+    assert "did you mean 'wave'" not in remarks
+
+
 def test_a_training_goes_on_with_typed_labels(folder):
     for number in range(6):
         # As if started anew each time.

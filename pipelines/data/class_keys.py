@@ -1,7 +1,7 @@
-"""Which key stands for which class on the page where clips are labelled.
+"""The keys of classes on the labelling pages, and which classes have similar names on purpose.
 
-A hidden file beside the annotation table keeps it, so that a class has the same key next time. It
-also knows which classes are called nearly alike on purpose.
+A hidden file beside the annotation table keeps both, so that a class has the same key next time and
+no question is asked twice.
 """
 
 from collections.abc import Iterable, Sequence
@@ -23,7 +23,7 @@ class _Stored(msgspec.Struct):
 class ClassKeys:
     """`usual` classes can be chosen before any clip has them."""
 
-    def __init__(self, table: Path, usual: Sequence[str], labels: Iterable[str]) -> None:
+    def __init__(self, table: Path, usual: Sequence[str] = (), labels: Iterable[str] = ()) -> None:
         self._path = table.with_name(f".{table.name}.keys")
         self._usual = usual
         self.use(labels)
@@ -61,7 +61,7 @@ class ClassKeys:
         """Another page may have written since."""
         try:
             self._stored = msgspec.json.decode(self._path.read_bytes(), type=_Stored)
-        except (FileNotFoundError, msgspec.DecodeError):
+        except (OSError, msgspec.DecodeError):
             self._stored = _Stored()
 
     def _write(self) -> None:

@@ -2,17 +2,20 @@
 
 A classifier gives a video a familiarity for each class: a score before the softmax, which is low
 for all classes if the video fits none. Those of a model's members add up. A video is unfamiliar if
-its highest one lies below a threshold.
+its highest one lies below a threshold. A video that shows a quite different scene from all training
+videos has a familiarity of minus infinity.
 
-V videos, K classes.
+V videos, K classes, D features of looks.
 """
 
 from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
-from pipelines.io.arrays import DoubleArray, IntArray
+from pipelines.classifiers.feature_classifier import unit
+from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
 # At most this share of the videos of learned classes should count as unfamiliar.
 MOST_LOST = 0.05
@@ -25,6 +28,30 @@ FEWEST_VIDEOS = 10
 MOST_CLASSES = 10
 # Equal videos stay on one side of the threshold, whatever the last digits of a processor are.
 MARGIN = 1e-3
+# DINOv2's mean features have a cosine below this for most unrelated footage. The same behaviour in
+# another place stays above it, but far below the training videos, so it can't be learned from them.
+FOREIGN_COSINE = 0.4
+# Where the training videos are as diverse as that, the limit falls until only this share is lost.
+MOST_LOST_BY_SCENE = 0.01
+
+
+class Scenes(NamedTuple):
+    """What the training videos look like, whatever their class."""
+
+    vectors: FloatArray  # Their mean features are (V, D), of length 1.
+    least_cosine: DoubleArray  # It is (1,). A foreign video is less like each of them than this.
+
+    @classmethod
+    def fit(cls, features: FloatArray, recordings: NDArray[np.str_]) -> "Scenes":
+        """Learn from the mean features (V, D) of videos."""
+        vectors = np.stack([*map(unit, features)])
+        nearest = np.where(recordings[:, None] == recordings, -1, vectors @ vectors.T).max(axis=1)
+        least = min(FOREIGN_COSINE, float(np.quantile(nearest, MOST_LOST_BY_SCENE)))
+        return cls(vectors, np.array([least]))
+
+    def is_foreign(self, features: FloatArray) -> bool:
+        """Whether a video with these mean features (D,) resembles none of them."""
+        return bool((self.vectors @ unit(features)).max() < self.least_cosine[0])
 
 
 class HeldOut(NamedTuple):

@@ -5,12 +5,14 @@ V videos, K classes; of each video P places in time and picture with D numbers e
 """
 
 from dataclasses import dataclass, replace
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.classifiers.familiarity import Scenes
 from pipelines.classifiers.feature_classifier import Score, TrainingVideos, as_probabilities, unit
-from pipelines.io.arrays import Arrays, FloatArray, IntArray
+from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
 Features = NDArray[np.floating]
 
@@ -29,6 +31,7 @@ class LinearProbe:
     weights: FloatArray  # They are (K, S).
     bias: FloatArray  # It is (K,), and minus infinity for a class without a training video.
     num_frames: int = 0  # The P places are those of so many frames.
+    scenes: Scenes | None = None  # Without them no video is foreign by its scene.
 
     @classmethod
     def fit(cls, videos: TrainingVideos, num_frames: int = 0) -> "LinearProbe":
@@ -59,7 +62,9 @@ class LinearProbe:
     def score(self, features: Features) -> Score:
         summary = _summary(features, self.num_frames)
         logits = self.logits(summary)
-        return Score(as_probabilities(logits[None])[0], _vector(summary, self.mean), logits)
+        is_foreign = self.scenes is not None and self.scenes.is_foreign(summary[0])
+        familiarity = np.full_like(logits, -np.inf) if is_foreign else logits
+        return Score(as_probabilities(logits[None])[0], _vector(summary, self.mean), familiarity)
 
     def logits(self, summary: FloatArray) -> NDArray[np.float64]:
         """The scores of the classes for one video, (K,), whose softmax are the probabilities."""
@@ -71,14 +76,16 @@ class LinearProbe:
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         frames = {"num_frames": np.array([self.num_frames])} if self.num_frames else {}
-        return {"mean": self.mean, "weights": self.weights, "bias": self.bias, **frames}
+        scenes = self.scenes._asdict() if self.scenes else {}
+        arrays = {f"scenes.{name}": array for name, array in scenes.items()}
+        return {"mean": self.mean, "weights": self.weights, "bias": self.bias, **frames, **arrays}
 
     @classmethod
     def restore(cls, arrays: Arrays, num_classes: int) -> "LinearProbe":
         mean, weights, bias = (arrays[x].astype(np.float32) for x in ("mean", "weights", "bias"))
-        return cls(
-            mean, weights, bias, int(arrays["num_frames"][0]) if "num_frames" in arrays else 0
-        )
+        num_frames = int(arrays["num_frames"][0]) if "num_frames" in arrays else 0
+        scenes: dict[str, Any] = {**below("scenes.", arrays)}
+        return cls(mean, weights, bias, num_frames, Scenes(**scenes) if scenes else None)
 
 
 # So many neighbours vote. The temperature says how much less a more distant one counts.

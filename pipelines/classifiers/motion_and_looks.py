@@ -8,13 +8,13 @@ V videos, K classes.
 """
 
 import logging
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.familiarity import class_folds, least_familiarity
+from pipelines.classifiers.familiarity import Scenes, class_folds, least_familiarity
 from pipelines.classifiers.feature_classifier import (
     Score,
     Seen,
@@ -29,7 +29,12 @@ from pipelines.classifiers.feature_classifier import (
 )
 from pipelines.classifiers.linear_probe import LinearProbe, summaries_of
 from pipelines.classifiers.looks import NUM_FRAMES
-from pipelines.classifiers.motion_similarity import NUM_FOLDS, SimilarityClassifier
+from pipelines.classifiers.motion_similarity import (
+    MAX_VIDEOS,
+    NUM_FOLDS,
+    SimilarityClassifier,
+    of_every_class,
+)
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
 log = logging.getLogger(__name__)
@@ -67,10 +72,8 @@ class MotionAndLooks:
         for train, test in folds:
             by_looks[test] = _held_out_logits(videos, summaries, train, test)
         is_tested = ~np.isnan(by_motion.logits + by_looks)[:, 0]
-        labels, logits = (
-            videos.labels[is_tested],
-            np.stack([by_motion.logits, by_looks])[:, is_tested],
-        )
+        labels = videos.labels[is_tested]
+        logits = by_motion.logits[is_tested], by_looks[is_tested]
         if are_guesses(logits[1], labels):
             log.info("looks do no better than chance, so motion decides alone")
             motion = SureOfMotionAlone(similarity, shares)
@@ -87,7 +90,7 @@ class MotionAndLooks:
         )
         return cls(
             SureOfMotionAlone(similarity.sharpened(motion_factor), shares),
-            probe.sharpened(looks_factor),
+            replace(probe.sharpened(looks_factor), scenes=_scenes(videos, summaries)),
             calibrated(lambda power: raised(mean, power), POWERS, labels),
             least_familiarity(by_motion.familiarity + looks_factor * by_looks, foreign),
         )
@@ -128,6 +131,13 @@ def are_guesses(logits: DoubleArray, labels: IntArray) -> bool:
     chance = float(np.bincount(answers, minlength=logits.shape[1])[labels].mean()) / len(labels)
     deviation = np.sqrt(chance * (1 - chance) / len(labels))
     return float((answers == labels).mean()) <= chance + LEAST_DEVIATIONS * deviation + 1e-9
+
+
+def _scenes(videos: TrainingVideos, summaries: FloatArray) -> Scenes:
+    """The scenes of the labelled videos, or of a random part if there are very many."""
+    rng = np.random.default_rng(videos.seed)
+    kept = of_every_class(np.arange(len(summaries)), videos.labels, MAX_VIDEOS, rng)
+    return Scenes.fit(summaries[kept, 0], np.array(videos.groups)[kept])
 
 
 def _held_out_logits(

@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from pipelines.classifiers.familiarity import class_folds, least_familiarity
+from pipelines.classifiers.familiarity import Scenes, class_folds, least_familiarity
 
 
 def held_out(familiar, foreign):
@@ -45,3 +45,21 @@ def test_of_many_classes_some_are_held_out_whole():
 
     assert len(folds) == 10
     assert all(len(test) == 3 and not {*labels[test]} & {*labels[train]} for train, test in folds)
+
+
+def test_another_place_is_no_foreign_scene_and_unrelated_footage_is():
+    place, unrelated = np.eye(2, 64, dtype=np.float32)
+    features = place + np.random.default_rng(0).normal(0, 0.01, (20, 64))
+
+    scenes = Scenes.fit(features, np.arange(20).astype(str))
+
+    assert not scenes.is_foreign(place + 1.5 * unrelated)
+    assert scenes.is_foreign(place + 4 * unrelated)
+
+
+def test_new_recordings_are_not_foreign_where_every_recording_looks_different():
+    recordings, new = np.random.default_rng(0).normal(size=(2, 200, 384))
+
+    scenes = Scenes.fit(recordings.repeat(2, axis=0), np.arange(200).repeat(2).astype(str))
+
+    assert np.mean([*map(scenes.is_foreign, new)]) <= 0.03

@@ -2,9 +2,11 @@ import numpy as np
 import pytest
 
 from pipelines.classifiers.feature_classifier import Seen, TrainingVideos
+from pipelines.classifiers.linear_probe import LinearProbe
 from pipelines.classifiers.methods import fit
 from pipelines.classifiers.motion_and_looks import are_guesses, best_factor
 from pipelines.classifiers.motion_volume import SHAPE
+from pipelines.io.arrays import below
 
 NUM_CLASSES = 3
 
@@ -55,6 +57,22 @@ def test_classes_that_differ_in_how_the_picture_changes_are_told_apart():
         classifier.score(Seen(*one)).probabilities.argmax() for one in zip(*asked, strict=True)
     ]
     assert np.mean(answers == expected) > 0.9
+
+
+def test_a_foreign_scene_is_unfamiliar_except_to_a_model_that_stores_no_scenes():
+    volumes, features, labels, groups = seen(8, True, True, 0)
+    videos = TrainingVideos(volumes, labels, groups, NUM_CLASSES, 0, looks=features)
+    arrays = below("looks.", fit("motion_and_looks", videos).arrays())
+    earlier_arrays = {name: array for name, array in arrays.items() if "scenes" not in name}
+    familiar = seen(1, True, True, 1)[1][0]
+    foreign = familiar - 30
+
+    probe, earlier = (LinearProbe.restore(x, NUM_CLASSES) for x in (arrays, earlier_arrays))
+
+    assert probe.score(foreign).familiarity.max() == -np.inf
+    assert np.isfinite(earlier.score(foreign).familiarity).all()
+    np.testing.assert_array_equal(*(x.score(foreign).probabilities for x in (probe, earlier)))
+    np.testing.assert_array_equal(*(x.score(familiar).familiarity for x in (probe, earlier)))
 
 
 def test_a_classifier_that_is_often_wrong_may_be_less_sure():

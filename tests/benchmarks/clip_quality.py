@@ -1,6 +1,6 @@
 """How good the default method is on a folder of clips, for docs/leaderboard.md.
 
-    python -m tests.benchmarks.clip_quality FOLDER SPLIT [SPLIT ...]
+    python -m tests.benchmarks.clip_quality FOLDER SPLIT ... [--foreign FOLDER ... | --draws N]
 
 FOLDER/annotations.csv has the columns video, label, group and one for each split, in which a clip
 is train, test or unlabelled. The command prints percentages over all splits:
@@ -9,6 +9,10 @@ is train, test or unlabelled. The command prints percentages over all splits:
 - how sure the default is, for test clips and for the unlabelled ones that it has learned from;
 - with two classes left out of training, how many of their test clips are caught as unfamiliar, and
   how many clips of the other classes are lost that way.
+
+With `--foreign` it prints how many test clips, and how many clips of other datasets, are unfamiliar
+to the default. With `--draws` it prints how sure the default is when the labelled clips of each
+split are drawn anew N times: a single draw can be off by ten points.
 """
 
 import argparse
@@ -36,6 +40,8 @@ from tests.commands import run_command
 
 KEPT = Path("scratch/clip_quality")
 ENCODER = KEPT / "encoder.safetensors"
+# So many clips of each other dataset are shown to a model.
+NUM_FOREIGN = 25
 
 
 class Clips:
@@ -61,6 +67,15 @@ class Clips:
 
     def places(self, split, role):
         return np.flatnonzero(self.table[split] == role)
+
+    def redrawn(self, split, rng):
+        """Add a split with the same test clips and as many labels a class, and return its name."""
+        roles = self.table[split].to_numpy(copy=True)
+        for label in sorted({*self.labels}):
+            places = np.flatnonzero((self.labels == label) & (self.table[split] != "test"))
+            roles[places] = rng.permutation(roles[places])
+        self.table["redrawn"] = roles
+        return "redrawn"
 
     def model(self, method, split, left_out=()):
         """The model that a training would export."""
@@ -107,22 +122,49 @@ class Clips:
         return regression.predict(features[test]) == self.labels[test]
 
 
+def add_certainty(figures, clips, model, split):
+    """Add how sure and how often right a model is, on test clips and on unlabelled ones."""
+    for role in ("test", "unlabelled"):
+        places = clips.places(split, role)
+        if len(places := places[clips.labels[places] != ""]):
+            right, sure, _ = clips.answers(model, places)
+            figures[f"{role} sure"] += sure
+            figures[f"{role} right"] += [*right]
+            figures[f"{role}: a model's error in certainty"] += [abs(np.mean(sure - 1.0 * right))]
+
+
+def over_draws(clips, splits, num_draws):
+    figures, rng = defaultdict(list), np.random.default_rng(0)
+    for split in splits * num_draws:
+        redrawn = clips.redrawn(split, rng)
+        add_certainty(figures, clips, clips.model("motion_and_looks", redrawn), redrawn)
+    return figures
+
+
+def on_foreign_clips(clips, splits, datasets):
+    figures = defaultdict(list)
+    for split in splits:
+        model = clips.model("motion_and_looks", split)
+        right, _, is_unfamiliar = clips.answers(model, clips.places(split, "test"))
+        figures["test right"] += [*right]
+        figures["test lost"] += [*is_unfamiliar]
+        for foreign in datasets:
+            places = np.random.default_rng(0).permutation(len(foreign.labels))[:NUM_FOREIGN]
+            figures["foreign caught"] += [*foreign.answers(model, places)[2]]
+    return figures
+
+
 def measured(clips, splits):
     """By the name of a figure, its value for every clip."""
     figures, rng = defaultdict(list), np.random.default_rng(0)
     classes = sorted({*clips.labels} - {""})
     for split in splits:
-        test, pool = clips.places(split, "test"), clips.places(split, "unlabelled")
+        test = clips.places(split, "test")
         figures["plain regression"] += [*clips.plain_regression(split)]
         for method in ("motion_histogram", "motion_similarity", "motion_and_looks"):
             model = clips.model(method, split)
-            right, sure, _ = clips.answers(model, test)
-            figures[method] += [*right]
-        figures["sure"] += sure
-        if len(pool := pool[clips.labels[pool] != ""]):
-            right, sure, _ = clips.answers(model, pool)
-            figures["unlabelled right"] += [*right]
-            figures["unlabelled sure"] += sure
+            figures[method] += [*clips.answers(model, test)[0]]
+        add_certainty(figures, clips, model, split)
         for pair in rng.permutation(classes)[:6].reshape(3, 2) if len(classes) >= 6 else ():
             *_, is_unfamiliar = clips.answers(clips.model("motion_and_looks", split, pair), test)
             is_foreign = np.isin(clips.labels[test], pair)
@@ -135,7 +177,16 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path)
     parser.add_argument("splits", nargs="+")
+    instead = parser.add_mutually_exclusive_group()
+    instead.add_argument("--foreign", type=Path, nargs="+")
+    instead.add_argument("--draws", type=int)
     args = parser.parse_args()
     warnings.filterwarnings("ignore", message="The number of unique classes")
-    for name, values in measured(Clips(args.folder), args.splits).items():
-        print(f"{100 * np.mean(values):5.1f}  {name} ({len(values)} answers)")  # noqa: T201
+    if args.foreign:
+        results = on_foreign_clips(Clips(args.folder), args.splits, [*map(Clips, args.foreign)])
+    elif args.draws:
+        results = over_draws(Clips(args.folder), args.splits, args.draws)
+    else:
+        results = measured(Clips(args.folder), args.splits)
+    for name, values in results.items():
+        print(f"{100 * np.mean(values):5.1f}  {name} ({len(values)} values)")  # noqa: T201

@@ -15,7 +15,7 @@ from pipelines.classifiers.motion_grid import NUM_COLUMNS as NUM_COLUMNS
 from pipelines.classifiers.motion_grid import NUM_DIRECTIONS as NUM_DIRECTIONS
 from pipelines.classifiers.motion_grid import NUM_ROWS as NUM_ROWS
 from pipelines.io.arrays import FloatArray
-from pipelines.io.compiling import compiled_loops
+from pipelines.io.compiling import compiled_loops, inner_loops
 from pipelines.trajectories.farneback import Level, expand, follow, refine, smoothed_images
 
 GreyFrames = NDArray[np.uint8]
@@ -61,7 +61,7 @@ def cell_motion(frames: GreyFrames, fps: float) -> FloatArray:
     middle = parts.shape[2] // 2
     parts.partition(middle)  # This sorts a copy.
     _add_up(flow, parts[..., middle], frames, fps, sums)
-    return sums
+    return sums / np.float32((frames.shape[1] // NUM_ROWS) ** 2)
 
 
 def _flow(frames: GreyFrames) -> FloatArray:
@@ -93,7 +93,7 @@ def _flow(frames: GreyFrames) -> FloatArray:
 def _add_up(
     flow: FloatArray, camera: FloatArray, frames: GreyFrames, fps: float, sums: FloatArray
 ) -> None:
-    """Add the mean over each cell of flow (T, H, 2, P) and of the edges of what moves.
+    """Add the sum over each cell of flow (T, H, 2, P) and of the edges of what moves.
 
     The flow's rows are padded to whole vectors, and so is everything that is computed from it.
     """
@@ -116,10 +116,9 @@ def _add_up(
             _edges(above, bright[y], below, vertical, moves, right, down)
             _share(right, down, MIN_EDGE, directions, lower, upper)
             _add(directions, lower, upper, cell_px, cells.shape[1] // 2, cells)
-    sums /= np.float32(cell_px * cell_px)
 
 
-@compiled_loops
+@inner_loops
 def _brightness(before: GreyFrames, after: GreyFrames, out: FloatArray) -> None:
     """Means of two frames over 2 x 2 px; pixel x stands at x + 1, between two that go on evenly.
 
@@ -140,7 +139,7 @@ def _brightness(before: GreyFrames, after: GreyFrames, out: FloatArray) -> None:
         row[width + 1] = np.float32(2) * row[width] - row[width - 1]
 
 
-@compiled_loops
+@inner_loops
 def _speeds(
     right: FloatArray,
     down: FloatArray,
@@ -158,7 +157,7 @@ def _speeds(
         moves[x] = min(np.sqrt(a * a + b * b) * (1 / FULL_SPEED), np.float32(1)) * to_moves
 
 
-@compiled_loops
+@inner_loops
 def _edges(
     above: FloatArray,
     here: FloatArray,
@@ -175,7 +174,7 @@ def _edges(
         along[x] = (below[x + one] - above[x + one]) * vertical * moves[x]
 
 
-@compiled_loops
+@inner_loops
 def _share(
     right: FloatArray,
     down: FloatArray,
@@ -205,7 +204,7 @@ def _share(
         lower[x], upper[x] = length - for_next, for_next
 
 
-@compiled_loops
+@inner_loops
 def _add(
     directions: NDArray[np.int32],
     lower: FloatArray,

@@ -83,10 +83,14 @@ class _DistinctArguments(Compiler):
 # For loops that the processor's vector instructions are to take over: array arguments must not
 # overlap. Without `fastmath`, on purpose: where sums may be reordered, code just compiled and code
 # from the cache differ in the last bits, and a first run gives another result than the second.
-compiled_loops = compiled(
-    error_model="numpy",
-    boundscheck=False,
-    nogil=True,
-    no_cfunc_wrapper=True,  # for callers in C, which there are none of
-    pipeline_class=_DistinctArguments,
-)
+_LOOPS: dict[str, Any] = {
+    "error_model": "numpy",
+    "boundscheck": False,
+    "nogil": True,
+    "no_cfunc_wrapper": True,  # Nothing in C calls them.
+    "pipeline_class": _DistinctArguments,
+}
+compiled_loops = compiled(**_LOOPS)
+# Only compiled code may call these. They are compiled sooner, and cached as a part of their caller.
+_INNER: dict[str, Any] = _LOOPS | {"no_cpython_wrapper": True}
+inner_loops = cast(Callable[[Function], Function], njit(**_INNER))

@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.io.arrays import FloatArray, GrayArray
-from pipelines.io.compiling import compiled_loops
+from pipelines.io.compiling import compiled_loops, inner_loops
 from pipelines.io.vectors import Value, Vectors, vector_loop
 
 Weights = tuple[np.float32, ...]  # at distances of 0, 1, 2 ... px, the same to both sides
@@ -28,7 +28,7 @@ def padded_width(width: int) -> int:
     return -(-width // VECTORS) * VECTORS
 
 
-@compiled_loops
+@inner_loops
 def _whole(width: int) -> int:
     return (width + VECTOR - 1) // VECTOR * VECTOR
 
@@ -56,12 +56,11 @@ def expand(image: FloatArray, weight: Weights, out: FloatArray) -> None:
     """Fit a quadratic polynomial around every pixel of an image ``(H, W)``."""
     height, width = image.shape
     radius = len(weight) - 1
-    second = np.float32(0)
-    fourth = np.float32(0)
+    second = fourth = np.float64(0)
     for k in range(1, radius + 1):
         second += 2 * weight[k] * k * k
         fourth += 2 * weight[k] * k * k * k * k
-    spread = np.float32(1) / (fourth - second * second)
+    spread = 1 / (fourth - second * second)
     size = (width + 2 * radius + VECTORS - 1) // VECTORS * VECTORS
     # The image with copies of its border pixels.
     wide = np.zeros((height + 2 * radius, size), np.float32)
@@ -80,7 +79,7 @@ def expand(image: FloatArray, weight: Weights, out: FloatArray) -> None:
         _coefficients(moments, weight, second, spread, rows)
 
 
-@compiled_loops
+@inner_loops
 def _column_moments(
     image: FloatArray, start: np.uint64, size: np.uint64, weight: Weights, moments: Row
 ) -> None:
@@ -98,10 +97,8 @@ def _column_moments(
         plain[x], once[x], twice[x] = zeroth, first, second
 
 
-@compiled_loops
-def _coefficients(
-    moments: Row, weight: Weights, second: np.floating, spread: np.floating, out: Row
-) -> None:
+@inner_loops
+def _coefficients(moments: Row, weight: Weights, second: float, spread: float, out: Row) -> None:
     """A row's polynomials from the moments of columns."""
     plain, once, twice = moments
     across, down, across2, down2, mixed = out
@@ -210,7 +207,7 @@ def follow(
             improve(before, after, field, width, done == 0, border, window, regularisation)
 
 
-@compiled_loops
+@inner_loops
 def _border_weights(size: int, length: int, border: FloatArray) -> FloatArray:
     weights = np.ones(size, np.float32)
     for x in range(length):
@@ -220,7 +217,7 @@ def _border_weights(size: int, length: int, border: FloatArray) -> FloatArray:
     return weights
 
 
-@compiled_loops
+@inner_loops
 def _stay(original: Row, here: Row, end: np.uint64, out: Row) -> None:
     """As `_sample` where nothing has moved; pixels from `end` on are taken to leave the picture."""
     half, quarter = np.float32(0.5), np.float32(0.25)
@@ -234,7 +231,7 @@ def _stay(original: Row, here: Row, end: np.uint64, out: Row) -> None:
         out[2][x], out[3][x], out[4][x] = original[2][x], original[3][x], original[4][x] * half
 
 
-@compiled_loops
+@inner_loops
 def _locate(
     y: int,
     height: int,
@@ -310,7 +307,7 @@ def _sampler(neighbours: Neighbours) -> Any:  # noqa: ANN401 - see `vector_loop`
 _sample_one, _sample_each = _sampler(_of_one), _sampler(_of_each)
 
 
-@compiled_loops
+@inner_loops
 def _sample(
     original: Row,
     second: FloatArray,
@@ -337,7 +334,7 @@ def _sample(
             _sample_each(VECTOR, arguments)
 
 
-@compiled_loops
+@inner_loops
 def _combine(
     original: Row,
     moved: Row,
@@ -361,7 +358,7 @@ def _combine(
         out[4][x] = axy * hx + ayy * hy
 
 
-@compiled_loops
+@inner_loops
 def _average_down(
     systems: FloatArray,
     above: NDArray[np.uint64],
@@ -378,7 +375,7 @@ def _average_down(
         line[x + radius] = total
 
 
-@compiled_loops
+@inner_loops
 def _average_across(line: FloatArray, weight: Weights, mean: FloatArray) -> None:
     for x in range(np.uint64(len(mean) // VECTORS * VECTORS)):
         here = x + np.uint64(len(weight) - 1)
@@ -388,7 +385,7 @@ def _average_across(line: FloatArray, weight: Weights, mean: FloatArray) -> None
         mean[x] = total
 
 
-@compiled_loops
+@inner_loops
 def _solve(
     mean: FloatArray, regularisation: np.float32, right: FloatArray, down: FloatArray
 ) -> None:
@@ -434,7 +431,7 @@ def enlarge(
             _mix(wide[above % 2, axis], wide[below % 2, axis], share, factor, out[y, axis])
 
 
-@compiled_loops
+@inner_loops
 def _stretch(
     row: FloatArray,
     left: NDArray[np.uint64],
@@ -446,7 +443,7 @@ def _stretch(
         out[x] = row[left[x]] * (np.float32(1) - shares[x]) + row[right[x]] * shares[x]
 
 
-@compiled_loops
+@inner_loops
 def _mix(
     above: FloatArray, below: FloatArray, share: np.float32, factor: np.float32, out: FloatArray
 ) -> None:

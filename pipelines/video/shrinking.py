@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.io.arrays import FloatArray, GrayArray, IntArray
-from pipelines.io.compiling import compiled_loops
+from pipelines.io.compiling import compiled_loops, inner_loops
 
 
 def shrunk(image: GrayArray, height: int, width: int) -> GrayArray:
@@ -58,7 +58,7 @@ def _weighted_sums(rows: Rows, first: IntArray, shares: FloatArray) -> FloatArra
     return out
 
 
-@compiled_loops
+@inner_loops
 def _add(row: Rows, share: np.float32, total: FloatArray) -> None:
     for x in range(np.uint64(len(row))):
         total[x] += np.float32(row[x]) * share

@@ -32,14 +32,14 @@ def test_flow_is_opencvs(height):
 
     width = frames.shape[2]
 
-    found = np.array([np.moveaxis(flow[..., :width], 1, 2) for flow in motion_cells._flow(frames)])
+    flows = np.array([np.moveaxis(flow[..., :width], 1, 2) for flow in motion_cells._flow(frames)])
 
     # At the borders rounding decides whether a point is taken to leave the picture.
-    assert np.quantile(np.abs(found - expected), 0.999) < 1e-3
-    assert np.abs(found).max() > 1
+    assert np.quantile(np.abs(flows - expected), 0.999) < 1e-3
+    assert np.abs(flows).max() > 1
 
 
-def test_cells_have_the_means_of_a_literal_loop():
+def test_cells_have_the_sums_of_a_literal_loop():
     rng = np.random.default_rng(0)
     flow = rng.normal(0, 1, (60, 80, 2)).astype(np.float32)
     before, after = rng.integers(0, 256, (2, 60, 80), np.uint8)
@@ -58,12 +58,12 @@ def test_cells_have_the_means_of_a_literal_loop():
             if length >= least:
                 turn = np.arctan2(along[y, x], across[y, x]) * 4 / np.pi % 8
                 cell, lower = expected[y // 5, x // 5, kind], int(turn)
-                cell[lower % 8] += length * (lower + 1 - turn) / 25
-                cell[(lower + 1) % 8] += length * (turn - lower) / 25
+                cell[lower % 8] += length * (lower + 1 - turn)
+                cell[(lower + 1) % 8] += length * (turn - lower)
 
-    found = np.zeros((1, NUM_ROWS, NUM_COLUMNS, 16), np.float32)
+    sums = np.zeros((1, NUM_ROWS, NUM_COLUMNS, 16), np.float32)
     padded = np.zeros((1, 60, 2, 96), np.float32)
     padded[0, ..., :80] = np.moveaxis(flow, 2, 1)
-    motion_cells._add_up(padded, camera[None], np.stack([before, after]), fps, found)
+    motion_cells._add_up(padded, camera[None], np.stack([before, after]), fps, sums)
 
-    assert found == pytest.approx(expected.reshape(found.shape), abs=2e-3)
+    assert sums == pytest.approx(expected.reshape(sums.shape), abs=5e-2)

@@ -6,14 +6,12 @@
 These names are for programs of users; all others may move.
 """
 
-import gc
 import importlib
 import importlib.metadata
 import os
 from typing import TYPE_CHECKING
 
 from pipelines import moved
-from pipelines.io.errors import WORKFLOW_VARIABLE
 
 __version__: str
 
@@ -48,9 +46,9 @@ moved.install()
 # appear whole, and nobody changes them. HDF5 reads this when it is imported.
 os.environ.setdefault("HDF5_USE_FILE_LOCKING", "FALSE")
 
-if WORKFLOW_VARIABLE in os.environ:
-    # This is a job. At Python's threshold a sixth of its start would be a search for garbage.
-    gc.set_threshold(20_000)
+if "PIPELINE_IMPORT_SERVER" in os.environ:
+    # This is a job of `motion train`, and no library has been imported yet.
+    importlib.import_module("pipelines.io.shared_imports").hand_over()
 
 
 def __getattr__(name: str) -> object:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
 from pipelines.inference import workflow
+from pipelines.io import shared_imports
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.provenance import project_folder
@@ -25,6 +26,9 @@ HEADER = """\
 # What `motion train` does here; it keeps what you change. Other results and options:
 # motion make results/{name}.html --configfile {name}.yaml
 """
+
+# The user's environment may say "0" instead.
+SHARED_IMPORTS = {shared_imports.WANTED: "1"}
 
 
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
@@ -48,7 +52,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 
 def _train(args: argparse.Namespace) -> None:
     _, options = write_settings(args.clips, args.unlabelled, args.name)
-    workflow.run_here(options)
+    workflow.run_here(options, SHARED_IMPORTS)
 
 
 def train(
@@ -247,7 +251,7 @@ def _run(command: list[str]) -> None:
     is_seen = sys.stderr.isatty()
     with subprocess.Popen(
         command,
-        env=workflow.environment(),
+        env=SHARED_IMPORTS | workflow.environment(),
         stdout=None if is_seen else subprocess.PIPE,
         stderr=None if is_seen else subprocess.STDOUT,
         text=True,

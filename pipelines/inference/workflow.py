@@ -49,14 +49,14 @@ def _make(args: argparse.Namespace) -> None:
     if {"-h", "--help"} & {*args.options}:
         sys.stdout.write(HELP)
     else:
-        run_here(args.options)
+        run_here(args.options, {})
 
 
-def run_here(options: Sequence[str]) -> NoReturn:
+def run_here(options: Sequence[str], variables: dict[str, str]) -> NoReturn:
     """Become the process that runs the workflow, so that Ctrl-C and `kill` reach it."""
     arguments = command(options)
     sys.stdout.flush()
-    os.execve(arguments[0], arguments, environment())
+    os.execve(arguments[0], arguments, variables | environment())
 
 
 def run_module(module: str, *arguments: str) -> NoReturn:

@@ -10,7 +10,7 @@ import shutil
 import signal
 import sys
 from collections.abc import Callable, Iterable
-from contextlib import nullcontext, suppress
+from contextlib import ExitStack, nullcontext, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any, NoReturn
@@ -23,11 +23,18 @@ from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
 from pipelines.inference.installation import check_commands
+from pipelines.io import shared_imports
 from pipelines.io.exiting import exit_quickly
+from pipelines.io.provenance import project_folder
 from pipelines.plan import cost, legacy
 from pipelines.plan.explanations import describe_repeated_work, explain, show_results
 from pipelines.plan.links import link_all
-from pipelines.plan.machine import check_temporary_folder, hold_for_job, hold_for_run
+from pipelines.plan.machine import (
+    check_temporary_folder,
+    hold_for_job,
+    hold_for_run,
+    job_environment,
+)
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import PAGES, Job, Snakemake, stop, stopping
 from pipelines.plan.stage import scratch_file
@@ -44,6 +51,7 @@ class SnakemakeRun:
     def __init__(self, workflow: Snakemake, plan: Plan) -> None:
         self._workflow, self._plan = workflow, plan
         self._terminal: Terminal | None = None
+        self._while_jobs_run = ExitStack()
         # Jobs call the `python` that runs this, whether or not its environment is activated.
         programs = Path(sys.executable).parent
         os.environ["PATH"] = os.pathsep.join([str(programs), os.environ.get("PATH", "")])
@@ -102,7 +110,8 @@ class SnakemakeRun:
 
     def _execute_and_link(self, execute: Callable[[], None]) -> None:
         try:
-            execute()
+            with self._while_jobs_run:
+                execute()
         finally:
             if self._workflow.scheduler:
                 self._forget_failed_jobs()
@@ -142,6 +151,8 @@ class SnakemakeRun:
         if self._workflow.local_exec and not self._workflow.deployment_settings.deployment_method:
             commands = {job.rule: job for job in waiting if job.is_shell}.values()
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
+            environment = job_environment(self._plan.settings, project_folder())
+            self._while_jobs_run.enter_context(shared_imports.serving(environment))
         if warning := describe_repeated_work(self._plan.stages, waiting):
             logger.warning(warning)
         if not self._terminal:

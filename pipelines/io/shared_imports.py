@@ -1,0 +1,145 @@
+"""Lets the short jobs of `motion train` share their imports, which would take a third of its time.
+
+A server imports each job's module and forks, and the fork runs the job. The job's own process,
+`python -m pipelines...`, only hands over its arguments and streams and waits for the exit code.
+Rules and Snakemake know nothing of this, so of their `benchmarks/` only the duration is the job's.
+Without a server a job runs by itself.
+"""
+
+import gc
+import importlib
+import json
+import os
+import runpy
+import select
+import signal
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+# `motion train` asks for a server with the first variable. The second tells jobs that it is there.
+WANTED, ADDRESS = "PIPELINE_SHARE_IMPORTS", "PIPELINE_IMPORT_SERVER"
+# Trainings of networks are not among these, since they are long and may have several processes.
+PACKAGES = ("video", "data", "classifiers", "events", "tables", "inference", "web_pages")
+# The path is relative, because that of a socket may have only 107 bytes.
+SOCKET = Path(".snakemake/imports.socket")
+STREAMS = (0, 1, 2)
+
+
+@contextmanager
+def serving(environment: Mapping[str, str]) -> Iterator[None]:
+    """Run a server with the jobs' environment, if one is wanted and possible here."""
+    # On macOS the system's libraries may crash in a fork.
+    is_wanted = os.environ.get(WANTED) == "1" and sys.platform == "linux"
+    server = _start(environment) if is_wanted else None
+    if server is None:
+        yield
+        return
+    os.environ[ADDRESS] = str(SOCKET)
+    try:
+        with server:
+            yield
+    finally:
+        del os.environ[ADDRESS]
+        SOCKET.unlink(missing_ok=True)
+
+
+def _start(environment: Mapping[str, str]) -> "subprocess.Popen[bytes] | None":
+    with socket.socket(socket.AF_UNIX) as listener:
+        try:
+            SOCKET.unlink(missing_ok=True)
+            listener.bind(str(SOCKET))
+            SOCKET.chmod(0o600)
+        except OSError:
+            return None  # Some file systems have no sockets.
+        listener.listen()
+        return subprocess.Popen(
+            [sys.executable, "-m", __name__, str(listener.fileno())],
+            env={**os.environ, **environment},
+            stdin=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            pass_fds=[listener.fileno()],
+        )
+
+
+def hand_over() -> None:
+    """If this process is a job that the server can run, have it run there and exit like it."""
+    address, command = os.environ.pop(ADDRESS, ""), sys.orig_argv[2:]
+    is_job = sys.orig_argv[1:2] == ["-m"] and command[0].startswith(
+        tuple(f"pipelines.{package}." for package in PACKAGES)
+    )
+    with socket.socket(socket.AF_UNIX) as server:
+        if not is_job or server.connect_ex(address):
+            return
+        # Ctrl-C reaches the fork, which needs a moment to clean up.
+        signal.signal(signal.SIGINT, signal.SIG_IGN)
+        code = b""
+        with suppress(OSError):
+            socket.send_fds(server, [b"\n"], STREAMS)
+            request = [command, dict(os.environ), os.getpid()]
+            server.sendall(json.dumps(request).encode() + b"\n")
+            code = server.recv(8)
+        os._exit(int(code or 1))
+
+
+def _serve(listener: socket.socket) -> list[str]:
+    """Fork for each job until standard input ends. Only a job's fork returns, with its command."""
+    from pipelines.io.command import end_with
+
+    # Ctrl-C ends the server at once, so that no job starts after it.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    gc.disable()
+    while select.select([listener, sys.stdin], [], [])[0] == [listener]:
+        with listener.accept()[0] as client, client.makefile("rb") as lines:
+            streams = socket.recv_fds(client, 1, len(STREAMS))[1]
+            command, environment, waiting_process = json.loads(lines.readline())
+            # The job meets the same error again, and writes it into its log.
+            with suppress(Exception):
+                importlib.import_module(command[0])
+            gc.freeze()
+            is_job = _fork_job(listener, client)
+        for number, stream in zip(STREAMS, streams, strict=True):
+            if is_job:
+                os.dup2(stream, number)
+            os.close(stream)
+        if is_job:
+            gc.enable()
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            os.environ.clear()
+            os.environ.update(environment)
+            end_with(waiting_process)
+            return list(command)
+        _collect_forks(os.WNOHANG)
+    _collect_forks(0)
+    os._exit(0)
+
+
+def _fork_job(listener: socket.socket, client: socket.socket) -> bool:
+    """True in the job's process. A process in between sends its exit code, also after a kill."""
+    if os.fork():
+        return False
+    listener.close()
+    if not (job := os.fork()):
+        return True
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    code = os.waitstatus_to_exitcode(os.waitpid(job, 0)[1])
+    with suppress(OSError):
+        client.sendall(b"%d" % (code if code >= 0 else 128 - code))
+    os._exit(0)
+
+
+def _collect_forks(options: int) -> None:
+    """Wait for forks that have ended, so that their processor time counts for the run."""
+    with suppress(ChildProcessError):
+        while os.waitpid(-1, options)[0]:
+            pass
+
+
+if __name__ == "__main__":
+    sys.argv = _serve(socket.socket(fileno=int(sys.argv[1])))
+    # The module runs a second time, as the program.
+    sys.modules.pop(sys.argv[0], None)
+    runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -25,8 +25,8 @@ _intrinsic: Any = extending.intrinsic
 # One int32 holds two neighbouring int16.
 Pairs = NDArray[np.int32]
 
-# Longer blocks would be faster, but with whole rows DINOv2's answers change by more than 1e-3.
-BLOCK, LENGTH = 64, 32767
+# Longer blocks would be faster, but with 64 inputs some probabilities change by more than 1e-3.
+BLOCK, LENGTH = 32, 32767
 # numba compiles for these features, and keeps separate machine code for each set of them.
 FEATURES = (config.CPU_FEATURES or codegen.get_host_cpu_features()).split(",")
 # The sums of a tile of tokens and outputs stay in registers: in 24 of 32, or in 12 of 16.

@@ -84,7 +84,7 @@ def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:
     return sorted(box._replace(video_id=f"{name}/{box.video_id}") for box in boxes)
 
 
-def told_others(name: str, stanza: Mapping[str, Any]) -> str:
+def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
     """What lies beside videos of one's own and is left out, as a sentence; empty for nothing."""
     adapter, options = options_of(name, stanza)
     root = Path(options.root)

@@ -176,7 +176,7 @@ class Datasets:
                 "classes, keep it in one. To use the others, add rows with their class, and "
                 "delete the split columns to have the splits drawn anew"
             )
-        if self._is_main_process and (remark := catalog.told_others(dataset, entry)):
+        if self._is_main_process and (remark := catalog.remark_on_other_files(dataset, entry)):
             log.info(f"Dataset {dataset}: {remark}")
         return listing
 

@@ -46,7 +46,7 @@ def test_other_splits_labels_probes_and_seeds_need_no_second_look(encoded):
 
 def test_the_model_says_the_same_of_new_files_and_of_known_features(encoded):
     index = "results/predictions/mine/mine"
-    known = pd.concat(map(pd.read_parquet, (encoded.folder / index).glob("*.parquet")))
+    by_workflow = pd.concat(map(pd.read_parquet, (encoded.folder / index).glob("*.parquet")))
     clips = [f"clips/{name}.avi" for name in CLIPS]
 
     answer = encoded.execute(
@@ -54,9 +54,11 @@ def test_the_model_says_the_same_of_new_files_and_of_known_features(encoded):
     )
 
     assert answer.returncode == 0, answer.stdout
-    found = pd.read_parquet(encoded.folder / "new.parquet").set_index("video")
-    for row in known.to_dict("records"):
-        assert found.loc[row["video"], ["hug", "kick"]].tolist() == row["probabilities"].tolist()
+    by_command = pd.read_parquet(encoded.folder / "new.parquet").set_index("video")
+    for row in by_workflow.to_dict("records"):
+        assert (
+            by_command.loc[row["video"], ["hug", "kick"]].tolist() == row["probabilities"].tolist()
+        )
 
 
 def test_a_dataset_is_searched_without_the_encoder(encoded):
@@ -95,10 +97,10 @@ def test_a_continued_encoder_is_taken_away_without_its_publisher_s_files(encoded
         (encoded.folder / "gone").rename(encoded.folder / "tiny")
 
     assert answer.returncode == 0, answer.stdout
-    found = pd.read_parquet(encoded.folder / "taken.parquet").set_index("video")
+    by_export = pd.read_parquet(encoded.folder / "taken.parquet").set_index("video")
     for row in tested.to_dict("records"):
         video = row["video_id"].replace("mine/", "clips/")
-        seen = found.loc[f"{video}.avi", ["hug", "kick"]].tolist()
+        seen = by_export.loc[f"{video}.avi", ["hug", "kick"]].tolist()
         assert seen == row["probabilities"].tolist()
 
 

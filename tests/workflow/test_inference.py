@@ -22,8 +22,8 @@ def rows(work):
 
 def test_copies_of_test_videos_get_the_same_answers(smoke, tmp_path, monkeypatch):
     expected = rows(smoke)
-    found = list((smoke.folder / "results/data/demo_smoke/videos").rglob("*.avi"))
-    copies = [shutil.copy(path, tmp_path) for path in found if path.stem in expected]
+    videos = list((smoke.folder / "results/data/demo_smoke/videos").rglob("*.avi"))
+    copies = [shutil.copy(path, tmp_path) for path in videos if path.stem in expected]
     monkeypatch.chdir(tmp_path)
 
     model = load_model(smoke.folder / RUN / "model.pt")
@@ -51,8 +51,8 @@ def test_a_dataset_gets_the_same_answers(predicted):
     names = table["video"].str.extract(r"([^/]+)\.avi$")[0]
     expected = rows(predicted)
     assert len(table) > len(expected)
-    for name, found in zip(names, table[classes].to_numpy().tolist(), strict=True):
-        assert found == expected.get(name, found)
+    for name, probabilities in zip(names, table[classes].to_numpy().tolist(), strict=True):
+        assert probabilities == expected.get(name, probabilities)
 
 
 def test_a_second_run_does_nothing(predicted):

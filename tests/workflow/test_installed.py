@@ -27,9 +27,9 @@ def needed(requirement: str, seen: set[str]) -> Iterator[importlib.metadata.Dist
     if key in seen:
         return
     seen.add(key)
-    found = importlib.metadata.distribution(wanted.name)
-    yield found
-    for line in found.requires or ():
+    distribution = importlib.metadata.distribution(wanted.name)
+    yield distribution
+    for line in distribution.requires or ():
         marker = Requirement(line).marker
         if any(marker is None or marker.evaluate({"extra": e}) for e in ("", *wanted.extras)):
             yield from needed(line, seen)
@@ -41,19 +41,19 @@ def environment(folder: Path, wheel: Path, extras: str = "") -> Path:
     site = next(folder.glob("lib/python*/site-packages"))
     install = ["-m", "uv", "pip", "install", "--quiet", "--no-deps", "--python", folder, wheel]
     subprocess.run([sys.executable, *install], check=True)
-    own = next(importlib.metadata.distributions(name=NAME, path=[str(site)]))
+    project = next(importlib.metadata.distributions(name=NAME, path=[str(site)]))
     borrowed = folder / "borrowed"
     borrowed.mkdir()
     (site / "borrowed.pth").write_text(str(borrowed))
     seen: set[str] = set()
-    for line in own.requires or ():
+    for line in project.requires or ():
         marker = Requirement(line).marker
         if marker is not None and not marker.evaluate({"extra": extras}):
             continue
-        for each in needed(line, seen):
-            for name in {path.parts[0] for path in each.files or ()} - {"..", "__pycache__"}:
+        for package in needed(line, seen):
+            for name in {path.parts[0] for path in package.files or ()} - {"..", "__pycache__"}:
                 if not (borrowed / name).exists():
-                    (borrowed / name).symlink_to(each.locate_file(name))
+                    (borrowed / name).symlink_to(package.locate_file(name))
     return folder / "bin"
 
 

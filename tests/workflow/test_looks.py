@@ -46,14 +46,14 @@ def test_rows_without_an_encoder_of_their_own_need_no_second_look(seen):
 
     seen.make("results/mine_leaderboard.csv")
 
-    found = pd.read_csv(seen.folder / "results/mine_leaderboard.csv").set_index("method")
-    assert found.loc["encoder_linear", "top1_mean"] >= 0
+    leaderboard = pd.read_csv(seen.folder / "results/mine_leaderboard.csv").set_index("method")
+    assert leaderboard.loc["encoder_linear", "top1_mean"] >= 0
     assert not (seen.folder / "results/encoders").exists()
 
 
 def test_the_model_needs_no_other_file_and_says_the_same_of_new_files(seen):
     index = "results/predictions/mine/mine"
-    known = pd.concat(map(pd.read_parquet, (seen.folder / index).glob("*.parquet")))
+    by_workflow = pd.concat(map(pd.read_parquet, (seen.folder / index).glob("*.parquet")))
     clips = [f"clips/{name}.avi" for name in CLIPS]
     (seen.folder / "tiny").rename(seen.folder / "gone")
 
@@ -63,7 +63,7 @@ def test_the_model_needs_no_other_file_and_says_the_same_of_new_files(seen):
 
     (seen.folder / "gone").rename(seen.folder / "tiny")
     assert answer.returncode == 0, answer.stdout
-    found = pd.read_parquet(seen.folder / "new.parquet").set_index("video")
-    for row in known.to_dict("records"):
-        own = found.loc[row["video"], ["hug", "kick"]].tolist()
-        assert own == pytest.approx(row["probabilities"].tolist(), abs=1e-6)
+    by_command = pd.read_parquet(seen.folder / "new.parquet").set_index("video")
+    for row in by_workflow.to_dict("records"):
+        probabilities = by_command.loc[row["video"], ["hug", "kick"]].tolist()
+        assert probabilities == pytest.approx(row["probabilities"].tolist(), abs=1e-6)

@@ -16,16 +16,18 @@ PAGES = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md"))]
 
 def shown_commands(program: str) -> list[list[str]]:
     """Arguments of a program in all ```sh blocks, continued lines joined, comments dropped."""
-    found = []
+    commands = []
     for page in PAGES:
         blocks = re.findall(r"^```sh\n(.*?)^```", page.read_text(), re.MULTILINE | re.DOTALL)
         lines = "".join(blocks).replace("\\\n", " ").splitlines()
-        found += [shlex.split(line, comments=True) for line in lines if line.startswith(program)]
-    return [command[1:] for command in found if command[:1] == [program]]
+        commands += [shlex.split(line, comments=True) for line in lines if line.startswith(program)]
+    return [command[1:] for command in commands if command[:1] == [program]]
 
 
 def test_snakemake_commands_can_be_given(workspace):
-    (demo, *_) = [each for each in shown_commands("snakemake") if "results/demo_table5.csv" in each]
+    (demo, *_) = [
+        command for command in shown_commands("snakemake") if "results/demo_table5.csv" in command
+    ]
 
     answer = workspace().snakemake(*demo, "-n")
 

@@ -23,7 +23,7 @@ def vector_of(video_id):
 @pytest.fixture
 def classify(tiny_dataset, tmp_path):
     def run(
-        known=(*TRAIN, *TEST),
+        described=(*TRAIN, *TEST),
         role="test",
         fraction=0.0,
         vectors="sketched",
@@ -33,7 +33,7 @@ def classify(tiny_dataset, tmp_path):
     ):
         # Two shards, out of order and with a video that is not in the split.
         paths, form = [], FisherConfig(keep_unsketched=keep)
-        for number, names in enumerate((known[::-2], (*known[-2::-2], "tiny/other9"))):
+        for number, names in enumerate((described[::-2], (*described[-2::-2], "tiny/other9"))):
             paths.append(tmp_path / f"{number}.h5")
             with VectorWriter(paths[-1], SKETCH, (5, 2), form, {}) as out:
                 for name in names:
@@ -58,33 +58,35 @@ def classify(tiny_dataset, tmp_path):
 
 @pytest.mark.parametrize("vectors", ["sketched", "fisher"])
 def test_test_videos_are_predicted_by_their_vectors(classify, vectors):
-    found = classify(vectors=vectors)
+    predictions = classify(vectors=vectors)
 
-    assert found["video_id"].tolist() == list(TEST)
-    assert found["label"].tolist() == ["left", "right"]
-    assert found["predicted"].tolist() == ["left", "right"]
-    shares = np.stack(found["probabilities"])
+    assert predictions["video_id"].tolist() == list(TEST)
+    assert predictions["label"].tolist() == ["left", "right"]
+    assert predictions["predicted"].tolist() == ["left", "right"]
+    shares = np.stack(predictions["probabilities"])
     np.testing.assert_allclose(shares.sum(axis=1), 1, rtol=1e-6)
     assert shares.argmax(axis=1).tolist() == [0, 1]
 
 
 def test_validation_videos_are_held_out_of_the_fit(classify):
-    found = classify(role="validation", fraction=0.5)["video_id"].tolist()
+    video_ids = classify(role="validation", fraction=0.5)["video_id"].tolist()
 
-    assert found in (["tiny/left0", "tiny/right0"], ["tiny/left1", "tiny/right1"])
+    assert video_ids in (["tiny/left0", "tiny/right0"], ["tiny/left1", "tiny/right1"])
 
 
 def test_few_labels_are_learned_from_alone(classify, caplog):
-    few = classify(known=(TRAIN[0], TRAIN[2], *TEST), labels={"per_class": 1, "choice": "first"})
+    few = classify(
+        described=(TRAIN[0], TRAIN[2], *TEST), labels={"per_class": 1, "choice": "first"}
+    )
 
     assert (few["label"] == few["predicted"]).all()
     assert "left out of training" not in caplog.text
 
 
 def test_a_test_video_without_a_vector_still_counts(classify, caplog):
-    found = classify(known=(*TRAIN, TEST[0]))
+    predictions = classify(described=(*TRAIN, TEST[0]))
 
-    assert found["video_id"].tolist() == list(TEST)
+    assert predictions["video_id"].tolist() == list(TEST)
     assert "1 of 2 videos have no vector and are predicted as videos without" in caplog.text
     assert TEST[1] in caplog.text
 
@@ -100,9 +102,9 @@ def blobs(labels, seed=0):
 def test_two_classes_of_three_leave_the_third_impossible():
     labels = [0, 2] * 8
 
-    found = svm_margins(blobs(labels), labels, blobs([0, 1, 2], seed=1), 3, cost=1.0, seed=0)
+    margins = svm_margins(blobs(labels), labels, blobs([0, 1, 2], seed=1), 3, cost=1.0, seed=0)
 
-    assert np.isneginf(found[:, 1]).all()
-    np.testing.assert_array_equal(found[:, 0], -found[:, 2])
-    assert found[[0, 2]].argmax(axis=1).tolist() == [0, 2]
-    assert (as_probabilities(found)[:, 1] == 0).all()
+    assert np.isneginf(margins[:, 1]).all()
+    np.testing.assert_array_equal(margins[:, 0], -margins[:, 2])
+    assert margins[[0, 2]].argmax(axis=1).tolist() == [0, 2]
+    assert (as_probabilities(margins)[:, 1] == 0).all()

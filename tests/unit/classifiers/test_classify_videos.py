@@ -16,19 +16,20 @@ FACTS = (0, 1.0, 12.0, 24, 32, 12, 9, "checksum")
 def test_a_test_clip_that_lies_in_the_source_as_well_is_not_learned_from(tmp_path):
     rng = np.random.default_rng(0)
     kinds = rng.random((2, *SHAPE), np.float32) ** 6
-    own = {f"mine/{n}": kinds[n % 2] + rng.random(SHAPE, np.float32) ** 9 for n in range(8)}
-    roles = {key: "test" if key in ("mine/0", "mine/1") else "train" for key in own}
-    labels = {key: ("kick", "hug")[number % 2] for number, key in enumerate(own)}
-    pool = {"pool/labelled": own["mine/0"]}
+    labelled = {f"mine/{n}": kinds[n % 2] + rng.random(SHAPE, np.float32) ** 9 for n in range(8)}
+    roles = {key: "test" if key in ("mine/0", "mine/1") else "train" for key in labelled}
+    labels = {key: ("kick", "hug")[number % 2] for number, key in enumerate(labelled)}
+    pool = {"pool/labelled": labelled["mine/0"]}
     pool |= {f"pool/{n}": kinds[n] + rng.random(SHAPE, np.float32) ** 9 for n in range(2)}
-    for name, volumes in (("own", own), ("pool", pool)):
+    for name, volumes in (("own", labelled), ("pool", pool)):
         times = np.arange(NUM_TIMES)
         rows = [
             VideoFeatures(key, times, times, v.reshape(NUM_TIMES, -1)) for key, v in volumes.items()
         ]
         write_features(tmp_path / name, rows, rows[0].features.shape[1], {})
     videos = [
-        ProbedVideo(key, "x.avi", labels[key], None, {"split1": roles[key]}, *FACTS) for key in own
+        ProbedVideo(key, "x.avi", labels[key], None, {"split1": roles[key]}, *FACTS)
+        for key in labelled
     ]
     write_manifest(tmp_path / "manifest", videos, {})
     write_source(tmp_path / "source", dict.fromkeys(pool), {})
@@ -51,8 +52,8 @@ def test_a_test_clip_that_lies_in_the_source_as_well_is_not_learned_from(tmp_pat
         )
     )
 
-    known = safetensors.numpy.load_file(tmp_path / "model")["known"]
-    tested = in_parts(own["mine/0"][None])[0, 0].astype(known.dtype)
+    references = safetensors.numpy.load_file(tmp_path / "model")["known"]
+    tested = in_parts(labelled["mine/0"][None])[0, 0].astype(references.dtype)
     # Six training clips and two unlabelled ones.
-    assert len(known) == 8
-    assert not any(np.array_equal(one, tested) for one in known)
+    assert len(references) == 8
+    assert not any(np.array_equal(one, tested) for one in references)

@@ -19,8 +19,8 @@ def encoder(tmp_path_factory):
     """A small V-JEPA 2 for the tiny dataset's clips, and its weights as a start."""
     folder = write_encoder(tmp_path_factory.mktemp("encoder") / "tiny", side_px=12)
     name, start = f"encoder:{folder}", folder.with_name("start.pt")
-    told = {"backbone": name, "layout": "transformers", "encoder": str(folder)}
-    run_command(import_weights, **told, out=start)
+    weights = {"backbone": name, "layout": "transformers", "encoder": str(folder)}
+    run_command(import_weights, **weights, out=start)
     return name, start
 
 
@@ -29,8 +29,8 @@ def train(encoder, tiny_dataset, tmp_path):
     """Function that runs a training command from some weights."""
 
     def run(command, name, init_from, more, **changes):
-        told = tiny_dataset.training(tmp_path / name, **changes) | tiny_dataset.stores("rgb")
-        run_command(command, **told | more | {"backbone": encoder[0], "init_from": init_from})
+        arguments = tiny_dataset.training(tmp_path / name, **changes) | tiny_dataset.stores("rgb")
+        run_command(command, **arguments | more | {"backbone": encoder[0], "init_from": init_from})
         return tmp_path / name / "model.pt"
 
     return run

@@ -8,9 +8,9 @@ def test_neighbours_are_held_out_together_where_no_recording_is_known():
     labels = ["hug"] * 6 + ["kick"] * 9
     alone = [str(number) for number in range(len(labels))]
 
-    found = held_out_folds(labels, alone, 5)
+    folds = held_out_folds(labels, alone, 5)
 
-    parts = sorted(sorted(test.tolist()) for _, test in found)
+    parts = sorted(sorted(test.tolist()) for _, test in folds)
     assert parts == [[0, 1, 6, 7, 8], [2, 3, 9, 10, 11], [4, 5, 12, 13, 14]]
     # Known ones stay whole.
     recordings = ["a", "b", "a", "b", "c", "c"] + ["a", "b", "c"] * 3

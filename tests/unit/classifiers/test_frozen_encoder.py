@@ -28,14 +28,14 @@ def test_videos_are_encoded_as_the_publisher_prepares_them(tmp_path, make_video,
 
     with encoder.open(video) as reader:
         frames = list(reader)
-        found = encoder.encode(frames)
+        features = encoder.encode(frames)
 
-    assert found.shape == shape
-    assert np.isfinite(found).all()
+    assert features.shape == shape
+    assert np.isfinite(features).all()
     # Frames 2, 7, 12 and 17 of 20 are the middles of four equal parts.
     num_frames = encoder.num_frames
     few = [frames[int((part + 0.5) * len(frames) / num_frames)] for part in range(num_frames)]
-    np.testing.assert_array_equal(encoder.encode(few), found)
+    np.testing.assert_array_equal(encoder.encode(few), features)
 
 
 @pytest.mark.parametrize("kind", ["vjepa2", "videomae"])
@@ -45,14 +45,14 @@ def test_features_are_the_library_s(tmp_path, kind):
     folder = write_encoder(tmp_path / "encoder", kind)
     frames = [np.full((36, 48, 3), 60 * number, np.uint8) for number in range(4)]
 
-    found = FrozenEncoder(str(folder), CPU).encode(frames)
+    features = FrozenEncoder(str(folder), CPU).encode(frames)
 
     clip = torch.from_numpy(np.stack(frames)).permute(0, 3, 1, 2)
     shown = AutoVideoProcessor.from_pretrained(folder)([clip], return_tensors="pt")
     with torch.inference_mode():
         (pixels,) = shown.values()
         tokens = AutoModel.from_pretrained(folder).eval()(pixels).last_hidden_state[0]
-    np.testing.assert_allclose(found, tokens, rtol=1e-3, atol=1e-3)
+    np.testing.assert_allclose(features, tokens, rtol=1e-3, atol=1e-3)
 
 
 def test_pictures_are_seen_one_by_one(tmp_path):
@@ -62,11 +62,11 @@ def test_pictures_are_seen_one_by_one(tmp_path):
     rng = np.random.default_rng(0)
     frames = list(rng.integers(0, 256, (8, 36, 48, 3), np.uint8))
 
-    found = FrozenEncoder(str(folder), CPU).encode(frames).reshape(8, 16, 24)
+    pooled = FrozenEncoder(str(folder), CPU).encode(frames).reshape(8, 16, 24)
 
     model = AutoModel.from_pretrained(folder).eval()
     prepare = AutoImageProcessor.from_pretrained(folder)
-    for features, frame in zip(found, frames, strict=True):
+    for features, frame in zip(pooled, frames, strict=True):
         with torch.inference_mode():
             # Before the 4 x 4 patches of a picture: one token for the whole and four registers.
             tokens = model(**prepare(frame, return_tensors="pt")).last_hidden_state[0, 5:]

@@ -32,7 +32,7 @@ def test_learns_and_comes_back_from_its_arrays(method):
     held_out, expected, _ = volumes_of([RIGHT, DOWN, LEFT], seed=1)
     if method in PROBES:
         volumes, held_out = (
-            each.sum(axis=(2, 3)).astype(np.float16) for each in (volumes, held_out)
+            part.sum(axis=(2, 3)).astype(np.float16) for part in (volumes, held_out)
         )
 
     # Class 3 has no training video.
@@ -58,10 +58,10 @@ def test_one_class_is_nothing_to_tell_apart():
 @pytest.mark.parametrize("method", sorted(MOTION_CLASSIFIERS))
 def test_where_nothing_moves_a_class_is_as_likely_as_it_is_frequent(method):
     volumes, labels, groups = volumes_of([RIGHT, DOWN])
-    known = TrainingVideos(volumes[:-3], labels[:-3], groups[:-3], 2, seed=0)
+    training = TrainingVideos(volumes[:-3], labels[:-3], groups[:-3], 2, seed=0)
 
-    classifier = fit(method, known)
+    classifier = fit(method, training)
 
     again = restore(method, classifier.arrays(), 2)
-    found = again.score(np.zeros(SHAPE, np.float32)).probabilities
-    np.testing.assert_allclose(found, [6 / 9, 3 / 9], rtol=1e-6)
+    probabilities = again.score(np.zeros(SHAPE, np.float32)).probabilities
+    np.testing.assert_allclose(probabilities, [6 / 9, 3 / 9], rtol=1e-6)

@@ -29,14 +29,14 @@ def test_what_tells_the_classes_decides(moves, looks):
     volumes, features, labels, groups = seen(8, moves, looks, 0)
     asked, shown, expected, _ = seen(5, moves, looks, 1)
 
-    known = TrainingVideos(volumes, labels, groups, NUM_CLASSES, 0, looks=features)
-    classifier = fit("motion_and_looks", known)
+    training = TrainingVideos(volumes, labels, groups, NUM_CLASSES, 0, looks=features)
+    classifier = fit("motion_and_looks", training)
 
-    found = [classifier.score(Seen(*each)) for each in zip(asked, shown, strict=True)]
-    probabilities = np.stack([score.probabilities for score in found])
+    scores = [classifier.score(Seen(*video)) for video in zip(asked, shown, strict=True)]
+    probabilities = np.stack([score.probabilities for score in scores])
     assert (probabilities.argmax(axis=1) == expected).mean() > 0.9
     np.testing.assert_allclose(probabilities.sum(axis=1), 1, atol=1e-5)
-    assert [np.linalg.norm(s.embedding) for s in found] == pytest.approx([1] * len(found))
+    assert [np.linalg.norm(s.embedding) for s in scores] == pytest.approx([1] * len(scores))
 
 
 def test_classes_that_differ_in_how_the_picture_changes_are_told_apart():
@@ -98,12 +98,16 @@ def test_looks_that_only_guess_stay_out():
 
 
 def test_answers_are_as_sure_as_they_are_right():
-    known, asked = seen(20, False, 0.25, 0), seen(60, False, 0.25, 1)
+    training, asked = seen(20, False, 0.25, 0), seen(60, False, 0.25, 1)
 
-    videos = TrainingVideos(known[0], known[2], known[3], NUM_CLASSES, 0, looks=known[1])
+    videos = TrainingVideos(
+        training[0], training[2], training[3], NUM_CLASSES, 0, looks=training[1]
+    )
     classifier = fit("motion_and_looks", videos)
 
-    found = [classifier.score(Seen(*each)).probabilities for each in zip(*asked[:2], strict=True)]
-    right = np.mean(np.argmax(found, axis=1) == asked[2])
+    probabilities = [
+        classifier.score(Seen(*video)).probabilities for video in zip(*asked[:2], strict=True)
+    ]
+    right = np.mean(np.argmax(probabilities, axis=1) == asked[2])
     assert 0.4 < right < 0.95
-    assert np.max(found, axis=1).mean() == pytest.approx(right, abs=0.1)
+    assert np.max(probabilities, axis=1).mean() == pytest.approx(right, abs=0.1)

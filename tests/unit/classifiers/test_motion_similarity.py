@@ -43,8 +43,8 @@ def known_clips(volumes, has_short_waves=True):
 
 
 def accuracy(classifier, volumes, labels):
-    found = [classifier.score(volume).probabilities.argmax() for volume in volumes]
-    return np.mean(found == labels)
+    predicted = [classifier.score(volume).probabilities.argmax() for volume in volumes]
+    return np.mean(predicted == labels)
 
 
 def names(labels):
@@ -54,23 +54,24 @@ def names(labels):
 def test_the_best_match_is_that_of_a_literal_loop_over_moves():
     rng = np.random.default_rng(0)
     one, other = rng.exponential(1, (2, 3, *SHAPE)).astype(np.float32)
-    asked, known = (np.sqrt(in_parts(each)[0][..., MOTION]) for each in (one, other))
-    asked, known = (
-        each / np.sqrt((each**2).sum(axis=(1, 2, 3, 4), keepdims=True)) for each in (asked, known)
+    asked, references = (np.sqrt(in_parts(volumes)[0][..., MOTION]) for volumes in (one, other))
+    asked, references = (
+        volumes / np.sqrt((volumes**2).sum(axis=(1, 2, 3, 4), keepdims=True))
+        for volumes in (asked, references)
     )
     rows, columns = COMPARISONS[0].rows, COMPARISONS[0].columns
-    padded = np.pad(known, [(0, 0), (0, 0), (rows, rows), (columns, columns), (0, 0)])
+    padded = np.pad(references, [(0, 0), (0, 0), (rows, rows), (columns, columns), (0, 0)])
     expected = np.zeros((3, 3))
     for row in range(2 * rows + 1):
         for column in range(2 * columns + 1):
             moved = padded[:, :, row : row + 12, column : column + 16]
             expected = np.maximum(expected, np.einsum("vtrcd,wtrcd->vw", asked, moved))
 
-    found = similarities(one, known_clips(other))
+    similar = similarities(one, known_clips(other))
 
     # Other beginnings and ends may match better still.
-    assert (found[MOTION_MOVED] > expected - 1e-5).all()
-    assert found[MOTION_MOVED] == pytest.approx(expected, abs=0.03)
+    assert (similar[MOTION_MOVED] > expected - 1e-5).all()
+    assert similar[MOTION_MOVED] == pytest.approx(expected, abs=0.03)
 
 
 @pytest.mark.parametrize("has_short_waves", [True, False])
@@ -78,12 +79,12 @@ def test_a_moved_clip_is_as_similar_as_the_clip_itself(has_short_waves):
     volumes, _ = clips([(RIGHT, UP)], 1, noise=0)
     moved = np.roll(volumes, (2, 4), axis=(2, 3))
 
-    known = known_clips(volumes, has_short_waves)
-    plain, both = (similarities(moved, known, is_mirrored) for is_mirrored in (False, True))
+    references = known_clips(volumes, has_short_waves)
+    plain, both = (similarities(moved, references, is_mirrored) for is_mirrored in (False, True))
 
     assert plain[0, 0, 0] < 0.5
     assert plain[MOTION_MOVED, 0, 0] == pytest.approx(1, abs=1e-3 if has_short_waves else 0.05)
-    assert similarities(mirrored(moved), known, is_mirrored=True) == pytest.approx(both)
+    assert similarities(mirrored(moved), references, is_mirrored=True) == pytest.approx(both)
 
 
 def test_mirror_images_are_told_apart_where_they_are_classes():
@@ -104,9 +105,9 @@ def test_places_that_move_in_all_directions_are_a_class():
     volumes[labels == 1] += np.roll(volumes[labels == 1], 1, axis=-1)
     volumes[labels == 0] += np.roll(volumes[labels == 0], 1, axis=3)
 
-    known = TrainingVideos(volumes[:10], labels[:10], names(labels[:10]), 2, 0)
+    training = TrainingVideos(volumes[:10], labels[:10], names(labels[:10]), 2, 0)
 
-    assert accuracy(SimilarityClassifier.fit(known), volumes[10:], labels[10:]) > 0.95
+    assert accuracy(SimilarityClassifier.fit(training), volumes[10:], labels[10:]) > 0.95
 
 
 def test_classes_are_told_by_the_moving_part_where_the_whole_picture_says_nothing():
@@ -115,19 +116,19 @@ def test_classes_are_told_by_the_moving_part_where_the_whole_picture_says_nothin
     both = np.stack([wholes, parts], axis=1)
     taught = np.arange(len(labels)) % 16 < 8
 
-    found = [
+    accuracies = [
         accuracy(
             SimilarityClassifier.fit(
-                TrainingVideos(each[taught], labels[taught], names(labels[taught]), 2, 0)
+                TrainingVideos(views[taught], labels[taught], names(labels[taught]), 2, 0)
             ),
-            each[~taught],
+            views[~taught],
             labels[~taught],
         )
-        for each in (both, wholes)
+        for views in (both, wholes)
     ]
 
-    assert found[0] == 1
-    assert found[1] < 0.8
+    assert accuracies[0] == 1
+    assert accuracies[1] < 0.8
 
 
 def test_of_many_clips_some_of_every_class_are_compared(monkeypatch):
@@ -137,8 +138,8 @@ def test_of_many_clips_some_of_every_class_are_compared(monkeypatch):
     # 40 clips of the first class, and 3 of each other.
     order = [*range(40), *range(40, 43), *range(80, 83)]
 
-    known = TrainingVideos(volumes[order], labels[order], names(order), 3, 0)
-    classifier = SimilarityClassifier.fit(known)
+    training = TrainingVideos(volumes[order], labels[order], names(order), 3, 0)
+    classifier = SimilarityClassifier.fit(training)
 
     assert accuracy(classifier, *clips(directions, 5, seed=1)) == 1
 
@@ -158,14 +159,14 @@ def test_known_matches_are_not_computed_again(monkeypatch):
     pool, _ = clips([(RIGHT, UP), (DOWN, DOWN)], 2, seed=1)
     every = np.concatenate([volumes, pool])
     matches = both_matches(every, known_clips(every, has_short_waves=False))
-    known = TrainingVideos(volumes, labels, names(labels), 2, 0, pool)
-    expected = SimilarityClassifier.fit(known).arrays()
+    training = TrainingVideos(volumes, labels, names(labels), 2, 0, pool)
+    expected = SimilarityClassifier.fit(training).arrays()
     monkeypatch.setattr(motion_match, "both_matches", None)
 
-    found = SimilarityClassifier.fit(known._replace(matches=matches)).arrays()
+    arrays = SimilarityClassifier.fit(training._replace(matches=matches)).arrays()
 
     for name, array in expected.items():
-        np.testing.assert_allclose(found[name], array, atol=1e-4)
+        np.testing.assert_allclose(arrays[name], array, atol=1e-4)
 
 
 def test_unlabelled_clips_help_and_unrelated_ones_do_no_harm():
@@ -176,10 +177,12 @@ def test_unlabelled_clips_help_and_unrelated_ones_do_no_harm():
 
     alone, helped, disturbed = (
         accuracy(
-            SimilarityClassifier.fit(TrainingVideos(volumes, labels, names(labels), 3, 0, others)),
+            SimilarityClassifier.fit(
+                TrainingVideos(volumes, labels, names(labels), 3, 0, unlabelled)
+            ),
             *test,
         )
-        for others in ((), pool, np.concatenate([pool, unrelated]))
+        for unlabelled in ((), pool, np.concatenate([pool, unrelated]))
     )
 
     assert alone < helped
@@ -191,10 +194,10 @@ def test_unlabelled_clips_may_be_of_one_class_alone():
     pool, classes = hidden_clips(12, seed=1)
     rest = pool[classes == 0]
 
-    known = TrainingVideos(volumes, labels, names(labels), 3, 0, rest)
+    training = TrainingVideos(volumes, labels, names(labels), 3, 0, rest)
 
     # With the labelled clips' shares of the three classes a third would be right.
-    assert accuracy(SimilarityClassifier.fit(known), rest, np.zeros(12)) > 0.5
+    assert accuracy(SimilarityClassifier.fit(training), rest, np.zeros(12)) > 0.5
 
 
 def test_unlabelled_clips_are_answered_no_surer_than_new_ones():

@@ -28,12 +28,12 @@ def height(request):
 def motion_volume(height):
     """The volume of frames that are shrunk to some height first."""
 
-    def found(frames, fps):
+    def of_frames(frames, fps):
         size = frame_size(height)[::-1]
         small = [cv2.resize(frame, size, interpolation=cv2.INTER_AREA) for frame in frames]
         return volumes.motion_volume(small, fps)
 
-    return found
+    return of_frames
 
 
 def moving_square(step, num_frames=16, still=0, camera=0):
@@ -55,21 +55,21 @@ def moving_square(step, num_frames=16, still=0, camera=0):
     ("step", "direction"), [((2, 0), 0), ((0, 2), 2), ((-2, 0), 4), ((0, -2), 6), ((2, 2), 1)]
 )
 def test_motion_counts_for_its_direction(step, direction, motion_volume):
-    found = motion_volume(moving_square(step), FPS)[..., MOTION].sum(axis=(0, 1, 2))
+    by_direction = motion_volume(moving_square(step), FPS)[..., MOTION].sum(axis=(0, 1, 2))
 
-    assert found.argmax() == direction
-    assert found[direction] > 0.7 * found.sum()
+    assert by_direction.argmax() == direction
+    assert by_direction[direction] > 0.7 * by_direction.sum()
 
 
 def test_motion_stands_where_it_was(motion_volume):
-    found = motion_volume(moving_square((2, 0)), FPS)[..., MOTION].sum(axis=3)
+    by_cell = motion_volume(moving_square((2, 0)), FPS)[..., MOTION].sum(axis=3)
     columns = np.arange(NUM_COLUMNS)
 
     # From column 60 to 122 of 160 px, in rows 45 to 77 of 120.
-    place = [(part.sum(axis=0) * columns).sum() / part.sum() for part in found]
+    place = [(part.sum(axis=0) * columns).sum() / part.sum() for part in by_cell]
     assert place[0] == pytest.approx(75 / 10, abs=1)
     assert place[-1] == pytest.approx(105 / 10, abs=1)
-    rows = found.sum(axis=(0, 2))
+    rows = by_cell.sum(axis=(0, 2))
     assert rows[4:8].sum() > 0.85 * rows.sum()
     assert len(rows) == NUM_ROWS
 
@@ -81,15 +81,15 @@ def test_still_time_before_and_after_is_cut_off(motion_volume):
 
 
 def test_the_cameras_motion_is_taken_off(motion_volume):
-    found = motion_volume(moving_square((2, 0), camera=1), FPS)[..., MOTION]
+    motion = motion_volume(moving_square((2, 0), camera=1), FPS)[..., MOTION]
 
-    assert found[:, :3].sum() < 0.05 * found.sum()
+    assert motion[:, :3].sum() < 0.05 * motion.sum()
 
 
 def test_a_still_video_has_no_motion(motion_volume):
-    found = motion_volume([moving_square((0, 0))[0]] * 5, FPS)[..., MOTION]
+    motion = motion_volume([moving_square((0, 0))[0]] * 5, FPS)[..., MOTION]
 
-    assert (found == 0).all()
+    assert (motion == 0).all()
 
 
 def test_mirrored_is_the_volume_of_the_mirrored_video(motion_volume):
@@ -97,9 +97,9 @@ def test_mirrored_is_the_volume_of_the_mirrored_video(motion_volume):
     images = [np.ascontiguousarray(frame[:, ::-1]) for frame in frames]
     expected = motion_volume(images, FPS)
 
-    found = mirrored(motion_volume(frames, FPS)[None])[0]
+    mirror_image = mirrored(motion_volume(frames, FPS)[None])[0]
 
-    assert np.abs(found - expected).sum() < 0.15 * expected.sum()
+    assert np.abs(mirror_image - expected).sum() < 0.15 * expected.sum()
 
 
 def test_no_cell_has_less_than_no_motion():
@@ -142,9 +142,9 @@ def moving_file(path, fps, num_frames, step):
 def test_motion_is_seen_at_any_frame_rate(tmp_path, height, fps, num_frames, step):
     path = moving_file(tmp_path / "a.mp4", fps, num_frames, step)
 
-    found = read_motion(path, height)[..., MOTION].sum(axis=(0, 1, 2))
+    by_direction = read_motion(path, height)[..., MOTION].sum(axis=(0, 1, 2))
 
-    assert found[0] > 0.8 * found.sum()
+    assert by_direction[0] > 0.8 * by_direction.sum()
 
 
 def test_threads_change_nothing(tmp_path, height):
@@ -152,6 +152,6 @@ def test_threads_change_nothing(tmp_path, height):
 
     with volumes.open_motion(path, frame_size(height)) as reader:
         motion = volumes.motion_between(reader, volumes.usual_fps(reader.fps), 3)
-        found = volumes.volume_of(motion)
+        volume = volumes.volume_of(motion)
 
-    np.testing.assert_array_equal(found, read_motion(path, height))
+    np.testing.assert_array_equal(volume, read_motion(path, height))

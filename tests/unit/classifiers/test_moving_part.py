@@ -40,7 +40,7 @@ def test_a_small_thing_fills_its_part(film):
     whole, part = read_both(film)
 
     np.testing.assert_array_equal(whole, read_motion(film, 60))
-    small, large = ((each[..., MOTION].sum(axis=(0, 3)) > 0).mean() for each in (whole, part))
+    small, large = ((volume[..., MOTION].sum(axis=(0, 3)) > 0).mean() for volume in (whole, part))
     assert large > 2 * small
     # It goes to the right in both.
     assert part[..., MOTION].sum(axis=(0, 1, 2)).argmax() == 0

@@ -5,7 +5,7 @@ import pytest
 
 from pipelines.annotations.timed_events import Event
 from pipelines.data.annotations import marked_recordings
-from pipelines.data.catalog import told_others
+from pipelines.data.catalog import remark_on_other_files
 from pipelines.data.drawn_splits import update_annotations
 from pipelines.data.event_labels import read_events
 from pipelines.data.recording_summary import write_summary
@@ -290,9 +290,9 @@ def test_the_table_of_recordings_stays_as_it_is(root):
 def test_files_that_were_read_are_not_told_as_left_out(root):
     (root / "events.csv").write_text("video,start,end,label\nday1.mp4,1,2,peck\n")
     stanza = {"adapter": "csv", "root": str(root)}
-    assert told_others("mine", stanza) == ""
+    assert remark_on_other_files("mine", stanza) == ""
     (root / "notes.txt").touch()
-    assert "1 .txt" in told_others("mine", stanza)
+    assert "1 .txt" in remark_on_other_files("mine", stanza)
 
 
 def test_a_class_that_was_mistyped_once_is_asked_about(root):

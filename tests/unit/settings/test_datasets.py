@@ -5,10 +5,10 @@ from pipelines.settings.datasets import SourceEntry, parse_entry, parse_part
 
 
 def test_training_videos_may_stay_out():
-    found = parse_entry("few:one/unlabelled@57%")
+    entry = parse_entry("few:one/unlabelled@57%")
 
-    assert found == SourceEntry("few", "one", 57, is_unlabelled=True)
-    assert found.roles == ("unlabelled",)
+    assert entry == SourceEntry("few", "one", 57, is_unlabelled=True)
+    assert entry.roles == ("unlabelled",)
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ from pipelines.settings.load import read_settings
 WORKFLOW = Path(__file__).resolve().parents[3] / "workflow"
 
 
-def presets(**own):
-    return read_settings({"presets": own}, WORKFLOW).presets
+def presets(**defined):
+    return read_settings({"presets": defined}, WORKFLOW).presets
 
 
 @pytest.fixture
@@ -31,25 +31,25 @@ def lengths(preset):
 
 @pytest.mark.parametrize("base", ["paper", "demo", "cpu"])
 def test_an_edit_of_all_trainings_reaches_each(base):
-    found = presets(mine={"base": base, "training": {"common": {"schedule": {"length": 7000}}}})
+    resolved = presets(mine={"base": base, "training": {"common": {"schedule": {"length": 7000}}}})
 
-    assert set(lengths(found["mine"]).values()) == {7000}
+    assert set(lengths(resolved["mine"]).values()) == {7000}
 
 
 @pytest.mark.parametrize("base", ["paper", "demo", "cpu"])
 def test_an_edit_of_fine_tuning_reaches_every_row(base):
     change = {"evaluation": {"finetuning": {"schedule": {"length": 7000}}}}
     # As a preset of one's own, and as a change of one that comes with the project.
-    found = presets(mine={"base": base} | change, **{base: change})
+    resolved = presets(mine={"base": base} | change, **{base: change})
 
     for name in ("mine", base):
-        rows = found[name]["evaluation"]["methods"]
+        rows = resolved[name]["evaluation"]["methods"]
         assert {row["schedule"]["length"] for row in rows.values()} == {7000}
-        assert found[name]["training"] == presets()[base]["training"]
+        assert resolved[name]["training"] == presets()[base]["training"]
 
 
 def test_the_same_file_may_make_exceptions():
-    found = presets(
+    resolved = presets(
         mine={
             "base": "demo",
             "training": {
@@ -63,23 +63,23 @@ def test_the_same_file_may_make_exceptions():
         }
     )["mine"]
 
-    assert found["training"]["self_training"]["dropout"] == 0.1
-    assert found["training"]["appearance_teacher"]["dropout"] == 0.2
-    assert found["training"]["appearance_teacher"]["batch_size"] == 3
-    assert found["evaluation"]["methods"]["mars"]["dropout"] == 0.1
-    assert found["evaluation"]["methods"]["mers"]["dropout"] == 0.3
-    assert found["pretraining"]["vcop"]["clips"]["stride"] == 3
-    assert found["pretraining"]["mosi"]["clips"]["stride"] == found["clips"]["stride"] == 2
+    assert resolved["training"]["self_training"]["dropout"] == 0.1
+    assert resolved["training"]["appearance_teacher"]["dropout"] == 0.2
+    assert resolved["training"]["appearance_teacher"]["batch_size"] == 3
+    assert resolved["evaluation"]["methods"]["mars"]["dropout"] == 0.1
+    assert resolved["evaluation"]["methods"]["mers"]["dropout"] == 0.3
+    assert resolved["pretraining"]["vcop"]["clips"]["stride"] == 3
+    assert resolved["pretraining"]["mosi"]["clips"]["stride"] == resolved["clips"]["stride"] == 2
 
 
 def test_a_new_recipe_has_its_objectives_values_and_the_common_training():
-    found = presets(mine={"base": "demo", "pretraining": {"new": {"objective": "modist"}}})["mine"]
+    preset = presets(mine={"base": "demo", "pretraining": {"new": {"objective": "modist"}}})["mine"]
 
-    new, known = found["pretraining"]["new"], found["pretraining"]["modist"]
-    assert new["options"]["embedding_dim"] == known["options"]["embedding_dim"]
-    rate = found["training"]["common"]["optimizer"]["learning_rate"]
+    new, modist = preset["pretraining"]["new"], preset["pretraining"]["modist"]
+    assert new["options"]["embedding_dim"] == modist["options"]["embedding_dim"]
+    rate = preset["training"]["common"]["optimizer"]["learning_rate"]
     assert new["optimizer"]["learning_rate"] == rate
-    assert found["evaluation"]["methods"]["new"] == found["evaluation"]["finetuning"]
+    assert preset["evaluation"]["methods"]["new"] == preset["evaluation"]["finetuning"]
 
 
 def test_equal_changes_have_one_name_whatever_their_order(variants):
@@ -117,16 +117,16 @@ def test_a_protocol_is_part_of_the_variant_where_it_changes_anything(variants):
 
 
 def test_the_profile_for_8_gpus_trains_on_as_many_videos_a_step_in_bfloat16():
-    told = yaml.safe_load((WORKFLOW / "profiles/8_gpus/settings.yaml").read_text())
-    found, usual = read_settings(told, WORKFLOW).presets["paper"], presets()["paper"]
+    overlay = yaml.safe_load((WORKFLOW / "profiles/8_gpus/settings.yaml").read_text())
+    for_gpus, usual = read_settings(overlay, WORKFLOW).presets["paper"], presets()["paper"]
 
     for section in ("training", "pretraining"):
-        for name, recipe in found[section].items():
+        for name, recipe in for_gpus[section].items():
             same = usual[section][name]
             assert recipe["precision"] == "bfloat16"
             assert videos_per_step(recipe) == videos_per_step(same)
             # Each GPU has some of them.
-            assert recipe["batch_size"] >= told["compute"]["num_processes"]
+            assert recipe["batch_size"] >= overlay["compute"]["num_processes"]
 
 
 def videos_per_step(recipe):

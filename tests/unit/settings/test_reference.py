@@ -31,7 +31,7 @@ RECIPES = {
 
 def documented() -> dict[str, Section]:
     """By heading the configuration that has all defaults below it."""
-    found: dict[str, Section] = defaultdict(dict)
+    sections: dict[str, Section] = defaultdict(dict)
     is_preset, heading, tag = False, "", ""
     unset = "none"  # the last section that is null; its keys have no effect alone
     for line in (ROOT / "docs/settings.md").read_text().splitlines():
@@ -55,8 +55,8 @@ def documented() -> dict[str, Section]:
                 place, about = f"{heading}.{name}", about | ({"adapter": tag} if tag else {})
             change = nested({f"{place}.{row[1]}": yaml.safe_load(row[2])})
             key = f"{place} {tag}"
-            found[key] = merged(merged(found[key], nested({place: about})), change)
-    return found
+            sections[key] = merged(merged(sections[key], nested({place: about})), change)
+    return sections
 
 
 @pytest.mark.parametrize(("heading", "config"), documented().items())

@@ -12,10 +12,10 @@ PRESET = {"clips": {"num_frames": 8, "sizes": [1, 2]}, "flow": {"source": "raft"
 
 def test_the_upper_one_wins_key_by_key_and_lists_are_replaced():
     before = copy.deepcopy(PRESET)
-    found = merged(PRESET, {"clips": {"sizes": [3]}, "flow": "none", "new": {"a": 1}})
+    result = merged(PRESET, {"clips": {"sizes": [3]}, "flow": "none", "new": {"a": 1}})
 
-    assert found["clips"] == {"num_frames": 8, "sizes": [3]}
-    assert (found["flow"], found["new"], found["raft"]) == ("none", {"a": 1}, {"n": 3})
+    assert result["clips"] == {"num_frames": 8, "sizes": [3]}
+    assert (result["flow"], result["new"], result["raft"]) == ("none", {"a": 1}, {"n": 3})
     assert before == PRESET
 
 
@@ -79,10 +79,10 @@ def sweep(overrides: Section, grid: Section) -> Section:
     ],
 )
 def test_former_keys_mean_what_the_present_ones_mean(former, present, caplog):
-    found = load(former)
+    loaded = load(former)
     assert caplog.records != []
 
-    assert found == load(present) != load({})
+    assert loaded == load(present) != load({})
 
 
 def test_names_of_the_users_own_are_no_keys():

@@ -6,7 +6,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, did_you_mean
 from pipelines.io.provenance import sampled_digest
 from pipelines.settings.values import ENCODER_PREFIX
 
@@ -144,7 +144,24 @@ def clip_settings(encoder: str) -> dict[str, Any]:
 
 def read_config(encoder: str) -> dict[str, Any]:
     """Its config.json: all that is needed to build it without weights."""
-    return _read(encoder, "config.json")
+    config = _read(encoder, "config.json")
+    if "model_type" not in config:
+        raise ConfigError(
+            f"encoder {encoder}: expected model_type in its config.json, found none; name the "
+            "folder of a published encoder, or fetch its files again"
+        )
+    return config
+
+
+def check_name(place: str, encoder: str) -> None:
+    """Refuse a mistyped folder, which would be taken for a name on huggingface.co."""
+    path = Path(encoder)
+    if not path.is_dir() and not re.fullmatch(r"\w[\w.-]*/[\w.-]+", encoder):
+        folders = (str(config.parent) for config in path.parent.glob("*/config.json"))
+        raise ConfigError(
+            f"{place}: expected a folder, or a name on huggingface.co such as "
+            f"facebook/dinov2-small, found no folder {encoder}{did_you_mean(encoder, folders)}"
+        )
 
 
 def architecture(backbone: str) -> dict[str, Any]:

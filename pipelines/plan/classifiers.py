@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp
-from pipelines.models.encoder_files import folder_name, own_weights, size_to_fetch
+from pipelines.models.encoder_files import check_name, folder_name, own_weights, size_to_fetch
 from pipelines.plan.evaluation import FOLDER
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import NEW_SETTINGS, Stage, addressed
@@ -138,6 +138,7 @@ def without_looks(plan: Plan, preset: str) -> str:
         return f"presets.{preset}.looks names no encoder"
     if Path(looks_encoder(plan, preset)).is_file():
         return ""
+    check_name(f"presets.{preset}.looks", encoder)
     try:
         size_to_fetch(encoder)
     except OSError as error:

@@ -3,6 +3,8 @@ from pathlib import Path
 
 import pytest
 
+from pipelines.io.errors import ConfigError
+from pipelines.models.encoder_files import read_config
 from pipelines.plan.classifiers import classify_videos, describe_motion, matches
 from pipelines.plan.runs import compared
 from pipelines.plan.web_pages import build_page
@@ -45,6 +47,15 @@ def first_methods(make_plan, encoder):
     plan = make_plan(presets={"smoke": smoke})
     methods = [str(row["method"]) for row in compared(plan, "smoke")]
     return methods, build_page(plan, "smoke").settings["without_looks"]
+
+
+def test_a_mistyped_folder_of_the_encoder_is_refused(make_plan):
+    Path("my_dino").mkdir()
+    Path("my_dino/config.json").write_text("{}")
+    with pytest.raises(ConfigError, match="did you mean 'my_dino'"):
+        first_methods(make_plan, "my_dinno")
+    with pytest.raises(ConfigError, match="model_type"):
+        read_config("my_dino")
 
 
 def test_without_the_encoder_motion_decides_alone_and_the_page_says_so(make_plan):

@@ -571,7 +571,7 @@ def _summary(path: Path, rows: Rows, splits: Sequence[str], is_own: bool = True)
     else:
         said.append(
             "Recordings are not known. If several clips were cut from one, put them into a folder, "
-            "<class>/<recording>/, or set `recording`; tests come out too well otherwise"
+            "<class>/<recording>/. Otherwise the test makes the model look better than it is"
         )
     return [*said, *_untested(rows, splits, rows)]
 

@@ -80,8 +80,8 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
         said.append(
             "No stretch is marked throughout, so nobody knows which events that are found "
             "elsewhere are wrong. If all that happens is marked, write `fully_marked: true` below "
-            "`root` in the YAML file beside `results`; if in some stretches, add rows with label "
-            f"{NOTHING}"
+            f"`root: {options.root}` in your settings, the YAML file that `motion train` wrote. If "
+            f"only some stretches are, add rows with label {NOTHING}"
         )
     return said
 

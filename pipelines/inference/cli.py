@@ -19,6 +19,7 @@ import argparse
 import io
 import logging
 import os
+import shlex
 import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -293,7 +294,7 @@ def _label(args: argparse.Namespace) -> None:
         )
     for line in add_labels(args.labels, args.into, args.table, may_look_alike=args.new):
         print_line(line)
-    print_line("Run the command that made your page again.")
+    print_line(f"To make a model from these labels: motion train {shlex.quote(str(args.into))}")
 
 
 def _results(

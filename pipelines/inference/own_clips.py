@@ -94,8 +94,8 @@ def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
             f"{clips}: expected a folder of clips or a recording, found {there}. For a table of "
             "labels add --into and the folder of its clips"
         )
-    if unlabelled and not (clips.is_dir() and unlabelled.is_dir()):
-        raise ConfigError("--unlabelled: expected two folders of clips")
+    if unlabelled:
+        _check_folders(clips, unlabelled)
     workflow.check_packages()
     more: list[str] = []
     if clips.is_dir():
@@ -143,12 +143,7 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
     Raises:
         ConfigError: If a folder or packages are missing, or the file is about something else.
     """
-    for folder in filter(None, [clips, unlabelled]):
-        if not folder.is_dir() or not any(folder.iterdir()):
-            there = "nothing there"
-            if folder.exists():
-                there = "an empty folder" if folder.is_dir() else "a file"
-            raise ConfigError(f"{folder}: expected a folder of videos, found {there}")
+    _check_folders(clips, unlabelled)
     workflow.check_packages()
     import yaml
 
@@ -180,6 +175,15 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
         write_bytes(path, (HEADER.format(name=name) + text).encode())
     pages = [name, f"{name}_label_next"] if len(source) > 1 else [name]
     return name, [*(f"results/{page}.html" for page in pages), "--configfile", str(path)]
+
+
+def _check_folders(*folders: Path | None) -> None:
+    for folder in filter(None, folders):
+        if not folder.is_dir() or not any(folder.iterdir()):
+            there = "nothing there"
+            if folder.exists():
+                there = "an empty folder" if folder.is_dir() else "a file"
+            raise ConfigError(f"{folder}: expected a folder of videos, found {there}")
 
 
 def _settings(name: str, root: str) -> Section:

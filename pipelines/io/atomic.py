@@ -17,6 +17,7 @@ _CAUSES = {
     errno.ENAMETOOLONG: "the name is too long; choose a shorter one",
     errno.ENOSPC: "the disk is full; free space there and run the same command again",
     errno.EDQUOT: "the disk quota is used up; free space there and run the same command again",
+    errno.EFBIG: "the file is larger than this disk or `ulimit -f` allows; use another disk",
     errno.EROFS: "the file system is read-only; make it writable or choose another folder",
     errno.EACCES: "permission denied; make the folder writable or choose another one",
     errno.EPERM: "permission denied; make the folder writable or choose another one",

@@ -16,7 +16,7 @@ from typing import Annotated, Any, TypeVar, get_args
 import msgspec
 
 from pipelines.io.atomic import explained_full_disk
-from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, PipelineError
+from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, PipelineError, listed
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import git_revision, library_versions, module_of, results_version
 
@@ -101,7 +101,10 @@ def read_arguments(kind: type[A], given: Sequence[str]) -> A:
     arguments = filled(kind, values)
     missing = [path for path in arguments.paths() if not path.exists()]
     if missing:
-        raise ContractError(f"{len(missing)} files to read are not there, first: {missing[0]}")
+        raise ContractError(
+            f"expected {listed([*map(str, missing)], 3)}, found nothing there; if you have moved "
+            "or deleted it, put it back"
+        )
     return arguments
 
 

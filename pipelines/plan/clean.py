@@ -49,7 +49,7 @@ def main(args: argparse.Namespace) -> None:
     amount = f"{decimal(total)} in {len(folders)} folders"
     summary = f"Former settings have left {amount}. To remove them: motion clean --remove"
     summary = f"Removed {amount}." if args.remove else summary
-    sys.stdout.write(f"{summary if folders else 'All results are in use.'}\n")
+    sys.stdout.write(f"{summary if folders else 'Former settings have left nothing.'}\n")
 
 
 if __name__ == "__main__":

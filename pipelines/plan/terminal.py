@@ -125,7 +125,7 @@ LONGEST_NAME, BESIDE = 38, (20, 22, 20)
 START_SECONDS, HEAVY_START_SECONDS = 1.5, 5.0
 
 # These match the lines that `pipelines.io.command` logs.
-_ERROR = re.compile(r"^\d\d:\d\d:\d\d ERROR ")
+_ERROR = re.compile(r"^\d\d:\d\d:\d\d ERROR (\w+Error: )?")
 _PROGRESS = re.compile(r"^\d\d:\d\d:\d\d (DEBUG|INFO|WARNING) ")
 _WARNING = re.compile(r"^\d\d:\d\d:\d\d WARNING (.+)", re.MULTILINE)
 NUM_WARNINGS = 3
@@ -213,7 +213,9 @@ class Terminal(logging.Handler):
     def summary(self) -> str:
         if not self._num_jobs:
             return "Nothing to be done: everything is up to date."
-        return f"{self._count()} in {duration(time.monotonic() - self._started)}."
+        # Planned jobs are skipped if their inputs turn out to be unchanged.
+        jobs = "1 job" if self._num_done == 1 else f"{self._num_done} jobs"
+        return f"{jobs} done in {duration(time.monotonic() - self._started)}."
 
     def running_jobs(self) -> list[RunningJob]:
         """Jobs that have begun and not ended, the oldest first."""
@@ -312,8 +314,12 @@ class Terminal(logging.Handler):
         line = f"{time.strftime(CLOCK)} {how:<6} {job.name}"
         return f"{line} in {duration(job.seconds)}, {self._count()}"
 
+    @property
+    def _num_done(self) -> int:
+        return sum(map(len, self._ended.values()))
+
     def _count(self) -> str:
-        done = f"{sum(map(len, self._ended.values()))} of {self._num_jobs} jobs done"
+        done = f"{self._num_done} of {self._num_jobs} jobs done"
         return f"{done}, {len(self._failed)} failed" if self._failed else done
 
     def _now(self) -> RenderableType:
@@ -441,7 +447,8 @@ def last_words(jobs: Collection[tuple[str, Mapping[str, str], Sequence[str]]]) -
     for reason, same in groupby(failures, key=itemgetter(0)):
         _, names, logs = zip(*same, strict=True)
         lines += [*(f"  {name}" for name in names), reason, *(f"    log: {log}" for log in logs[0])]
-    return "\n".join([*lines, "What is finished is kept; the same command does the rest."])
+    lines.append("Finished work is kept. Fix the cause, then run the same command again.")
+    return "\n".join(lines)
 
 
 def reason_in(log: Path) -> str:
@@ -458,5 +465,5 @@ def reason_in(log: Path) -> str:
     reason = _ERROR.sub("", (telling or worded or [""])[-1].strip())
     if not reason or _PROGRESS.match(reason):
         last = f" after: {reason}" if reason else ", before it has logged anything"
-        reason = f"ended without an error, so killed from outside (memory, time?){last}"
+        reason = f"it was probably killed for lack of memory or time{last}"
     return reason if len(reason) <= MAX_REASON else f"{reason[:MAX_REASON]} ..."

@@ -137,8 +137,7 @@ def check_skipped_share(
     raise TooManySkippedError(
         f"{len(skipped)} of {total} videos cannot be used ({counts}), more than "
         f"limits.max_skipped_fraction {limit} allows. First: {first}. Repair or add these "
-        "videos, or raise the limit. A file that is repaired to its old size is looked at again "
-        "once you delete what names the video: "
+        "videos, or raise the limit. If a repaired file has the same size as before, also delete "
         f"{', '.join(places) or 'its shard in results/data/DATASET/probed'}"
     )
 

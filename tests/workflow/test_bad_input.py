@@ -52,7 +52,7 @@ def test_a_run_ends_with_the_reason_of_every_job_that_failed(workspace):
     for name in names:
         log = f"logs/data/build_manifest/{name}.log"
         reason = end.partition(f"list the videos, {name}\n")[2].partition(f"log: {log}\n")[0]
-        assert "TooManySkippedError: 1 of 1 videos cannot be used (1 unreadable)" in reason
+        assert "1 of 1 videos cannot be used (1 unreadable)" in reason
     assert len(answer.stdout.splitlines()) < 30
 
 

@@ -156,4 +156,4 @@ def test_a_failed_job_is_told_with_its_part_log_and_reason(finished):
     assert finished.failed["returncode"] != 0
     assert "extract flow, demo_smoke part 1 of 2" in text
     assert re.search(r"logs/flow/extract_flow/\w+-demo_smoke-shard-0000-of-0002.log", text)
-    assert "ConfigError: motion.raft.weights: no-such-file.pth is not a file" in text
+    assert "motion.raft.weights: no-such-file.pth is not a file" in text

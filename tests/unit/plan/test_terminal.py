@@ -99,7 +99,7 @@ def test_without_a_terminal_a_line_where_a_job_begins_and_one_where_it_ends(
     assert begun.endswith(" begin  fine-tune mers, split1")
     assert done.endswith(" done   fine-tune mers, split1 in 8 s, 2 of 2 jobs done")
     assert "failed fine-tune mers" in failed
-    assert failed.endswith("DatasetError: no video; add one")
+    assert failed.endswith(": no video; add one")
 
 
 def test_warnings_of_a_finished_job_are_shown(log):
@@ -117,8 +117,8 @@ def test_warnings_of_a_finished_job_are_shown(log):
 
 # --- failed jobs ----------------------------------------------------------------------------------
 
-REASON = "DatasetError: no video"
-REFUSAL = f"12:00:00 ERROR {REASON}"
+REASON = "no video"
+REFUSAL = f"12:00:00 ERROR DatasetError: {REASON}"
 
 
 @pytest.mark.parametrize(
@@ -131,13 +131,12 @@ REFUSAL = f"12:00:00 ERROR {REASON}"
         ("step 1\nstep 2\n\n======\n", "step 2"),
         (
             "12:00:00 INFO begun\n12:00:01 INFO step 300 of 700\n",
-            "ended without an error, so killed from outside (memory, time?) after: "
+            "it was probably killed for lack of memory or time after: "
             "12:00:01 INFO step 300 of 700",
         ),
         (
             "",
-            "ended without an error, so killed from outside (memory, time?), before it has logged "
-            "anything",
+            "it was probably killed for lack of memory or time, before it has logged anything",
         ),
         ("x" * 4000, "x" * 2000 + " ..."),
         (None, "no log was written"),

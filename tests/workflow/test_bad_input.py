@@ -64,7 +64,7 @@ def test_a_video_repaired_to_its_old_size_is_looked_at_as_the_message_says(mine,
     answer = work.snakemake(manifest, "--cores", "1", overlay=strict)
     shard = f"shard-{shard_of('mine/garbage', 2):04d}-of-0002.parquet"
     table = f"results/data/mine/problems/{shard}"
-    assert table in answer.stdout.partition("delete what names the video: ")[2]
+    assert table in answer.stdout.partition("also delete ")[2]
 
     garbage = work.folder / "videos/garbage.mp4"
     garbage.write_bytes(garbage.read_bytes()[::-1])
@@ -142,4 +142,4 @@ def test_a_job_that_failed_in_the_middle_is_not_forgotten(mine, tmp_path):
 
     for _ in range(2):
         answer = work.snakemake(source, "--cores", "1", overlay=strict)
-        assert "TooManySkippedError" in answer.stdout
+        assert "limits.max_skipped_fraction" in answer.stdout

@@ -226,6 +226,6 @@ def test_a_job_that_failed_is_not_forgotten(smoke, tmp_path):
     for _ in range(2):
         answer = work.snakemake(TABLE, "--cores", "2", overlay=overlay)
         assert answer.returncode != 0, answer.stdout
-        assert "NonFiniteError" in answer.stdout
+        assert "non_finite.json" in answer.stdout
     assert "self_train" in work.counts(TABLE, overlay=overlay)
     assert work.counts(TABLE).keys() <= {"build_table5"}

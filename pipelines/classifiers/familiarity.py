@@ -31,12 +31,12 @@ MARGIN = 1e-3
 # DINOv2's mean features have a cosine below this for most unrelated footage. The same behaviour in
 # another place stays above it, but far below the training videos, so it can't be learned from them.
 FOREIGN_COSINE = 0.4
-# Where the training videos are as diverse as that, the limit falls until only this share is lost.
+# The limit is lowered for diverse training videos, so that it rejects at most this share of them.
 MOST_LOST_BY_SCENE = 0.01
 
 
 class Scenes(NamedTuple):
-    """What the training videos look like, whatever their class."""
+    """The looks of all training videos, which tell whether a new video shows a foreign scene."""
 
     vectors: FloatArray  # Their mean features are (V, D), of length 1.
     least_cosine: DoubleArray  # It is (1,). A foreign video is less like each of them than this.
@@ -81,8 +81,8 @@ def least_familiarity(
 ) -> float | None:
     """The threshold of a model; None if too few videos were held out.
 
-    The arguments are those of `HeldOut`, summed over the model's members. The foreign videos may
-    come in parts, of which only those are read that can change the result.
+    Both arguments hold familiarities (V, K), summed over the model's members. `foreign_parts` has
+    the videos of held-out classes. Reading stops as soon as more parts can't change the threshold.
     """
     familiar = _highest(familiarity)
     if len(familiar) < FEWEST_VIDEOS:

@@ -67,7 +67,7 @@ class LinearProbe:
         return Score(as_probabilities(logits[None])[0], _vector(summary, self.mean), familiarity)
 
     def logits(self, summary: FloatArray) -> NDArray[np.float64]:
-        """The scores of the classes for one video, (K,), whose softmax are the probabilities."""
+        """One video's class scores before the softmax, (K,)."""
         return (self.weights @ _vector(summary, self.mean) + self.bias).astype(np.float64)
 
     def sharpened(self, factor: float) -> "LinearProbe":

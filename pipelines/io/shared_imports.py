@@ -24,7 +24,7 @@ from pathlib import Path
 WANTED, ADDRESS = "PIPELINE_SHARE_IMPORTS", "PIPELINE_IMPORT_SERVER"
 # Trainings of networks are not among these, since they are long and may have several processes.
 PACKAGES = ("video", "data", "classifiers", "events", "tables", "inference", "web_pages")
-# The path is relative, because that of a socket may have only 107 bytes.
+# Linux limits a socket's path to 107 bytes, so this path is relative.
 SOCKET = Path(".snakemake/imports.socket")
 STREAMS = (0, 1, 2)
 

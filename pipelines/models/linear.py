@@ -160,7 +160,7 @@ class _Matrix:
         return builder.gep(self._data, [builder.add(builder.mul(row, self.width), column)])
 
     def address(self, row: ir.Value, number: int) -> ir.Value:
-        """Where a row's vector with this number lies."""
+        """A pointer to the vector that begins at column `number * LANES` of a row."""
         first = self._place(row, row.type(number * LANES))
         return self._builder.bitcast(first, self.vector.as_pointer())
 

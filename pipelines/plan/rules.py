@@ -124,7 +124,7 @@ class Rules:
     def uncompared(self, function: PlanFunction) -> Callable[[Wildcards, object], Any]:
         """Make a parameter that can change without re-running its job.
 
-        Snakemake does not track a parameter whose function takes `output`.
+        The unused argument `output` does that: Snakemake ignores changes of such parameters.
         """
         return lambda wildcards, output: self.computed(function)(wildcards)
 

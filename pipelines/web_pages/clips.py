@@ -33,7 +33,7 @@ def motion_strips(path: Path, size: tuple[int, int]) -> dict[str, bytes]:
     if len(frames) < 2:
         return {}
     method = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
-    # With these the pictures look like those of the medium preset, which is slower.
+    # These two settings make the flow look as good as OpenCV's slower medium preset.
     method.setFinestScale(1)
     method.setVariationalRefinementIterations(2)
     greys = [cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) for frame in frames]

@@ -16,6 +16,7 @@ split are drawn anew N times: a single draw can be off by ten points.
 """
 
 import argparse
+import sys
 import warnings
 from collections import defaultdict
 from pathlib import Path
@@ -189,4 +190,4 @@ if __name__ == "__main__":
     else:
         results = measured(Clips(args.folder), args.splits)
     for name, values in results.items():
-        print(f"{100 * np.mean(values):5.1f}  {name} ({len(values)} values)")  # noqa: T201
+        sys.stdout.write(f"{100 * np.mean(values):5.1f}  {name} ({len(values)} values)\n")

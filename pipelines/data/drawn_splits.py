@@ -565,12 +565,12 @@ def _summary(path: Path, rows: Rows, splits: Sequence[str], is_own: bool = True)
     later = f"add new rows {new}, or delete the split columns to have all drawn anew"
     if not is_own:
         later = "edit it as you like, later runs only add new clips"
-    said.append(f"This stands in {path}: {later}")
+    said.append(f"The split is saved in {path}: {later}")
     if recordings:
         said.append(f"The clips of each of {len(recordings)} recordings stay together")
     else:
         said.append(
-            "Recordings are not known. If several clips were cut from one, put them into a folder, "
+            "If several clips were cut from one recording, put them into a folder, "
             "<class>/<recording>/. Otherwise the test makes the model look better than it is"
         )
     return [*said, *_untested(rows, splits, rows)]

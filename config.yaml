@@ -8,6 +8,7 @@
 # Where the videos are. Your own need a folder alone:
 #   mine: {root: clips} # clips/<class>/1.mp4, or clips/<class>/<recording>/1.mp4
 #   pool: {root: recordings, labels: none} # unlabelled videos, anywhere below
+#   ucf101: {classes: 9} # only the first nine classes; or their names: [Archery, Biking]
 datasets: {}
 
 # What to make: results/{target}.html, results/{target}_table5.csv. Labelled videos of your own are a

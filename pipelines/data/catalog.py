@@ -13,6 +13,7 @@ from typing import Any
 from pipelines.annotations.answers import ANSWERS
 from pipelines.annotations.track_files import find_track_files
 from pipelines.data import annotations, ava, demo, folder, hmdb51, images, kinetics, ssv2, ucf101
+from pipelines.data.class_subsets import select_classes
 from pipelines.data.listing import ActionBox, Adapter, Listing
 from pipelines.data.manifest import Video
 from pipelines.io.errors import ConfigError, DatasetError, check_one_of
@@ -63,10 +64,13 @@ def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
     check_dataset(name, stanza)
     with explain_permission_error(name):
         listing = adapter.list_videos(Path(options.root), options)
-    return Listing(
-        [Video(f"{name}/{v.video_id}", v.path, v.label, v.group, v.roles) for v in listing.videos],
-        [replace(problem, video_id=f"{name}/{problem.video_id}") for problem in listing.problems],
+    listing = select_classes(listing, options, f"datasets.{name}")
+    videos, omitted = (
+        [Video(f"{name}/{v.video_id}", v.path, v.label, v.group, v.roles) for v in part]
+        for part in (listing.videos, listing.omitted)
     )
+    problems = [replace(row, video_id=f"{name}/{row.video_id}") for row in listing.problems]
+    return Listing(videos, problems, omitted)
 
 
 def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:

@@ -51,6 +51,8 @@ class Listing:
 
     videos: Sequence[Video]
     problems: Sequence[Problem]
+    # Annotated videos that are not used: missing, mislabelled, or of a class that is not selected.
+    omitted: Sequence[Video] = ()
 
 
 @dataclass(frozen=True)
@@ -161,7 +163,11 @@ def merge_entries(
         for path in files
         if path not in named
     ]
-    return Listing(videos, [*all_problems, *contested, *unlisted])
+    omitted = [
+        Video(key, "", mentions[key][0].label, None, _roles(mentions[key]))
+        for key in sorted(mentions.keys() - {video.video_id for video in videos})
+    ]
+    return Listing(videos, [*all_problems, *contested, *unlisted], omitted)
 
 
 def repeated(entries: Sequence[Entry]) -> list[Problem]:
@@ -183,11 +189,15 @@ def repeated(entries: Sequence[Entry]) -> list[Problem]:
     ]
 
 
+def _roles(mentions: Iterable[Entry]) -> dict[str, str]:
+    return {split: role for entry in mentions for split, role in entry.roles.items()}
+
+
 def _merge(video_id: str, mentions: Sequence[Entry], needs_labels: bool) -> Video | Problem | None:
     first, *repeats = mentions
     roles, fault = first.roles, first.fault
     if repeats:
-        roles = {split: role for entry in mentions for split, role in entry.roles.items()}
+        roles = _roles(mentions)
         fault = next((entry.fault for entry in mentions if entry.fault), _disagreement(mentions))
     if needs_labels and not first.label:
         needing = sorted(split for split, role in roles.items() if role != "unlabelled")

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from pipelines.data import catalog
 from pipelines.data.annotations import marked_recordings
+from pipelines.data.class_subsets import subset_advice
 from pipelines.data.drawn_splits import update_annotations
 from pipelines.data.listing import Adapter, Listing
 from pipelines.data.manifest import ROLES, shard_of
@@ -29,7 +30,7 @@ from pipelines.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part
 from pipelines.settings.load import Settings
 from pipelines.settings.sections import Section
-from pipelines.video.probed_files import check_skipped_share
+from pipelines.video.probed_files import check_skipped_share, read_probed
 
 log = logging.getLogger(__name__)
 
@@ -67,7 +68,7 @@ def _present_counts(dataset: str, results: Path) -> set[int]:
     return {int(path.stem[-4:]) for path in paths}
 
 
-def check_shard_count(dataset: str, num_shards: int, results: Path) -> None:
+def check_shard_count(dataset: str, num_shards: int, results: Path, num_videos: int = 0) -> None:
     """Refuse a changed number of shards, which would repeat all jobs of a dataset."""
     counts = sorted(_present_counts(dataset, results))
     # If shards with the new count exist too, the change was made on purpose.
@@ -75,6 +76,9 @@ def check_shard_count(dataset: str, num_shards: int, results: Path) -> None:
         return
     old = ", ".join(map(str, counts))
     probed = results / "data" / dataset / "probed"
+    shards = probed.glob(f"shard-????-of-{counts[-1]:04d}.parquet")
+    if num_videos and num_videos > 2 * sum(len(read_probed(path)) for path in shards):
+        return  # After a trial on a few classes, every shard changes anyway.
     stale = sorted(results.rglob(f"{dataset}/shard-*-of-{counts[-1]:04d}.h5"))
     size = sum(path.stat().st_size for path in stale) / 1e9
     raise ConfigError(
@@ -166,7 +170,10 @@ class Datasets:
         listing = catalog.list_videos(dataset, entry)
         limit = self._settings.limits["max_skipped_fraction"]
         with blaming(f"datasets.{dataset}"):
-            check_skipped_share(listing.problems, len(listing.videos), limit=limit, least=1)
+            advice = subset_advice(listing, dataset)
+            check_skipped_share(
+                listing.problems, len(listing.videos), limit=limit, least=1, advice=advice
+            )
         unused = [problem.video_id for problem in listing.problems if problem.kind == "unlisted"]
         if unused and entry["adapter"] == "csv" and self._is_main_process:
             # This is an f-string because Snakemake's logger ignores a message's arguments.
@@ -193,7 +200,7 @@ class Datasets:
         if total is None:
             total = choose_shard_count(dataset, len(self.videos(dataset).videos), RESULTS)
         else:
-            check_shard_count(dataset, total, RESULTS)
+            check_shard_count(dataset, total, RESULTS, len(self.videos(dataset).videos))
         return [f"{number:04d}-of-{total:04d}" for number in range(total)]
 
     def check_shard(self, dataset: str, shard: str) -> None:

@@ -124,6 +124,7 @@ def finetune_detector(plan: Plan, target: str, method: str, split: str, seed: in
         raise ConfigError(
             f"targets.{target}: no detector of row {method!r}; mars has no weights of its own"
         )
+    plan.check_schedule(preset, "evaluation.detection.recipe")
     detection = "evaluation.detection.recipe", "evaluation.detection.widen_last_stage"
     return _from_initial(plan, target, method, split, seed, "validation", *detection)
 

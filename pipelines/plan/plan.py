@@ -9,8 +9,10 @@ from typing import TYPE_CHECKING, Any
 from pipelines.io.atomic import digest_of
 from pipelines.plan.datasets import Datasets
 from pipelines.plan.stage import Stages
+from pipelines.settings.checks import converted
 from pipelines.settings.load import Settings
 from pipelines.settings.sections import Section, as_given, at_path, canonical
+from pipelines.settings.training import ScheduleConfig
 
 if TYPE_CHECKING:
     from pipelines.plan.rules import Rules
@@ -62,6 +64,7 @@ class Plan:
 
     def training(self, preset: str, recipe: str, network: str, clips: str = "clips") -> Section:
         """The settings of a training; `recipe` and `clips` are dotted paths in the preset."""
+        self.check_schedule(preset, recipe)
         values = {"validation": self.setting(preset, "validation"), **self.setting(preset, recipe)}
         return {
             "clips": as_given(self.setting(preset, clips)),
@@ -69,6 +72,11 @@ class Plan:
             "backbone": self.setting(preset, f"backbones.{network}"),
             "recipe": {key: value for key, value in values.items() if key != "clips"},
         }
+
+    def check_schedule(self, preset: str, recipe: str) -> None:
+        path = f"{recipe}.schedule"
+        place = f"presets.{preset}.{path}"
+        converted(self.setting(preset, path), ScheduleConfig, place).check(place)
 
     def changed_target(
         self,

@@ -16,6 +16,7 @@ from pipelines.settings.sections import Section, as_given
 @addressed("results/pretraining")
 def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> Stage:
     values, place = recipe_of(plan, preset, recipe), f"pretraining.{recipe}"
+    plan.check_schedule(preset, place)
     datasets = plan.datasets.in_source(source)
     made_from = clip_stores(plan, preset, datasets, values["reads"], f"{place}.clips")
     if values["init_from"]:

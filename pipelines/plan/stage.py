@@ -38,7 +38,9 @@ FOLDERS: set[str] = set()
 # before", so that finished work keeps its address.
 NEW_SETTINGS: Mapping[str, object] = {
     "class_folder": None,
+    "classes": None,
     "detected_boxes": None,
+    "exclude_classes": None,
     "frame_rate": 24.0,
     "fully_marked": False,
     "motion_height": LEGACY_MOTION_HEIGHT,

@@ -85,6 +85,7 @@ class ViewConfig(Config):
     """A part of a dataset as a source: write its name in a target's `source`.
 
     Its results are stored under its name, but it shares the dataset's frames, flow and features.
+    As a target's `dataset` it is a dataset of its own, with `exclude_classes`.
     """
 
     dataset: str

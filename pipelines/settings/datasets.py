@@ -76,6 +76,11 @@ class DatasetOptions(Config, kw_only=True):
     # its id, so that adding videos touches only their shards. Changing the number re-extracts
     # everything; the workflow stops once and says what that means.
     num_shards: Annotated[int, Meta(ge=1, le=9999)] | None = None
+    # Use only these classes: their names, or a count for the first ones in alphabetical order.
+    # Null uses all. Videos without a label are always used.
+    classes: Count | Annotated[tuple[str | int, ...], Meta(min_length=1)] | None = None
+    # Classes to leave out, or a text file with one per line.
+    exclude_classes: Annotated[str, Meta(min_length=1)] | tuple[str | int, ...] | None = None
 
 
 class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):

@@ -16,12 +16,20 @@ from pipelines.settings.datasets import parse_entry
 from pipelines.settings.methods import LOOKS_ROWS, METHODS, ROWS_WITHOUT_NETWORK
 from pipelines.settings.preset import Preset
 from pipelines.settings.presets import Presets, resolved
-from pipelines.settings.sections import KnownNames, Section, merged, present_path, with_present_keys
+from pipelines.settings.sections import (
+    KnownNames,
+    Section,
+    is_known,
+    merged,
+    present_path,
+    with_present_keys,
+)
 
 # Legacy (0.1): this was the function's name.
 check_repeated_keys = check_config_file
 # A preset without a `base` is based on this one.
 FIRST = "paper"
+SUBSET_KEYS = ("classes", "exclude_classes")
 
 
 @dataclass(frozen=True)
@@ -73,7 +81,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
     config["presets"] = with_present_keys(
         config["presets"], dict[str, Preset], "presets", objectives
     )
-    shipped = {**_shipped_datasets(folder), "protocols": _read(folder / "protocols.yaml")}
+    shipped = {**_shipped_datasets(folder, config), "protocols": _read(folder / "protocols.yaml")}
     _check_datasets(config.get("datasets"), shipped["datasets"])
     written = merged(shipped, config)
     if isinstance(written["datasets"], dict):
@@ -112,10 +120,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
     changes = _changes(file["set"], objectives)
     for name in files if changes else ():
         presets.add(name, presets.overridden(name, changes, "set"))
-    for name, view in settings.views.items():
-        check_one_of(f"views.{name}.dataset", view["dataset"], settings.datasets)
-        if name in settings.datasets:
-            raise ConfigError(f"views.{name}: a dataset has this name; give the view another")
+    _resolve_views(settings)
     for name, target in settings.targets.items():
         _check_target(name, target, settings)
     for name, sweep in file["sweeps"].items():
@@ -123,10 +128,14 @@ def read_settings(config: Section, folder: Path) -> Settings:
     return settings
 
 
-def _shipped_datasets(folder: Path) -> Section:
+def _shipped_datasets(folder: Path, config: Section) -> Section:
     shipped = _read(folder / "datasets.yaml")
     for view in shipped["views"].values():
         view["exclude_classes"] = str(folder / view["exclude_classes"])
+    for name, dataset in shipped["datasets"].items():
+        if any(is_known(config, f"datasets.{name}.{key}") for key in SUBSET_KEYS):
+            # The built-in number of shards suits only the complete dataset.
+            shipped["datasets"][name] = dataset | {"num_shards": None}
     return shipped
 
 
@@ -237,7 +246,7 @@ def _completed(name: str, written: Any) -> Any:  # noqa: ANN401 - what was writt
                 f"datasets.{name}: found labels and adapter {dataset['adapter']}; leave one out"
             )
     for key in dataset:
-        if meant := did_you_mean(key, ["labels"]):
+        if key != "classes" and (meant := did_you_mean(key, ["labels"])):
             raise ConfigError(f"datasets.{name}: unknown key {key!r}{meant}")
     dataset.setdefault("adapter", "csv")
     if not isinstance(dataset.get("root"), str):
@@ -252,6 +261,31 @@ def _completed(name: str, written: Any) -> Any:  # noqa: ANN401 - what was writt
     here = Path.cwd()
     dataset["root"] = str(root.relative_to(here) if root.is_relative_to(here) else root)
     return dataset
+
+
+def _resolve_views(settings: Settings) -> None:
+    for name, view in settings.views.items():
+        check_one_of(f"views.{name}.dataset", view["dataset"], settings.datasets)
+        if name in settings.datasets:
+            raise ConfigError(f"views.{name}: a dataset has this name; give the view another")
+    for name, target in settings.targets.items():
+        if (dataset := target["dataset"] or name) in settings.views:
+            _convert_view(dataset, settings)
+
+
+def _convert_view(name: str, settings: Settings) -> None:
+    """Turn a view that a target is tested on into a dataset with its own splits and frames."""
+    view = settings.views.pop(name)
+    dataset = settings.datasets[view["dataset"]]
+    if dataset["exclude_classes"]:
+        raise ConfigError(
+            f"views.{name}: its dataset {view['dataset']} has exclude_classes too; name all "
+            "excluded classes in one of them"
+        )
+    dataset = dataset | {"exclude_classes": view["exclude_classes"], "num_shards": None}
+    if dataset["adapter"] == "demo":  # Two jobs must not generate videos into one folder.
+        dataset["root"] = f"results/data/{name}/videos"
+    settings.datasets[name] = dataset
 
 
 def _check_target(name: str, target: Section, settings: Settings) -> None:

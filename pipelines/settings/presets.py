@@ -13,6 +13,7 @@ Two rules save trainings from repeating what they have in common:
 import functools
 import hashlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import msgspec
@@ -71,7 +72,25 @@ def changed(preset: Section, layer: Section) -> Section:
         said = _section(layer, leader)
         for path in _expanded(preset, followers) if said else ():
             layer = merged(layer, nested({path: merged(said, _section(layer, path))}))
-    return merged(preset, layer)
+    return merged(preset, _with_fitting_warmups(preset, layer))
+
+
+def _with_fitting_warmups(before: Section, layer: Section) -> Section:
+    """Scale down the inherited warm-ups that a layer's schedules are too short for."""
+    layer = {
+        key: _with_fitting_warmups(before[key], value)
+        if isinstance(value, dict) and isinstance(before.get(key), dict)
+        else value
+        for key, value in layer.items()
+    }
+    if "warmup" in before and "length" in layer and "warmup" not in layer:
+        with suppress(TypeError, ValueError):  # `checked` reports values that are no numbers.
+            length, warmup, full_length = map(
+                int, (layer["length"], before["warmup"], before["length"])
+            )
+            if 0 < length <= warmup < full_length:
+                layer["warmup"] = warmup * length // full_length
+    return layer
 
 
 def checked(preset: Section, place: str) -> Section:

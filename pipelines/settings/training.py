@@ -4,6 +4,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
+from pipelines.io.errors import ConfigError
 from pipelines.settings.clips import ColourConfig
 from pipelines.settings.values import Config, Count, Positive, PositiveShare, Share
 
@@ -89,23 +90,26 @@ class ScheduleConfig(Config):
     decay: Literal["step", "cosine", "plateau"] = "step"
     drops: tuple[Count, ...] = EPOCHS_OF_DROPS
     drop_factor: PositiveShare = 0.1  # A drop of `step` or `plateau` multiplies the rate by it.
-    warmup: Annotated[int, Meta(ge=0)] = 0  # The rate rises to learning_rate in this many units.
+    # The rate rises to learning_rate in this many units. If you set only a `length`, and the
+    # inherited warm-up does not fit into it, the warm-up shrinks in proportion.
+    warmup: Annotated[int, Meta(ge=0)] = 0
     validate_every: Count = 1
     # Share of the rate that the warm-up begins with; null for 1 / (steps + 1).
     warmup_start: Share | None = None
     # `plateau` waits this many validations for a better score. Video LA's official code uses 5.
     patience: Annotated[int, Meta(ge=0)] = 5
 
-    def __post_init__(self) -> None:
+    def check(self, place: str) -> None:
+        """Raise a ConfigError for contradictory values; called only for trainings that run."""
         if self.warmup >= self.length:
-            raise ValueError(
-                f"warmup: expected less than length, which is {self.length}, found {self.warmup}: "
-                "the learning rate would never be reached; set both"
+            raise ConfigError(
+                f"{place}.warmup: expected less than length, which is {self.length}, found "
+                f"{self.warmup}: the learning rate would never be reached"
             )
         if self.unit == "steps" and self.decay == "step" and self.drops == EPOCHS_OF_DROPS:
-            raise ValueError(
-                f"drops: expected numbers of steps, found {list(self.drops)}, which are epochs; "
-                "set drops, or another decay"
+            raise ConfigError(
+                f"{place}.drops: expected numbers of steps, found {list(self.drops)}, which are "
+                "epochs; set drops, or another decay"
             )
 
 

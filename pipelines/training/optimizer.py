@@ -82,6 +82,7 @@ def in_steps(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) ->
 
     Where a step takes more videos than there are, it spans several epochs.
     """
+    schedule.check("schedule")
     if schedule.unit == "steps":
         return schedule
     epoch = Fraction(num_videos, videos_per_step)

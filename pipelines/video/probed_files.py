@@ -116,11 +116,13 @@ def check_skipped_share(
     tables: Mapping[Problem, Path] = {},
     limit: float | None = None,
     least: int = 0,
+    advice: str = "",
 ) -> None:
     """Raise a `TooManySkippedError` where a stage, or one of its shards, lacks too many videos.
 
     `tables` are the files that name a problem, where somebody has to delete them. The usual limit
     is limits.max_skipped_fraction; beside that so many videos have to be usable at `least`.
+    `advice` replaces the message's general advice.
     """
     if limit is None:
         limit = float(os.environ.get(VARIABLE, MAX_SKIPPED_FRACTION))
@@ -134,11 +136,13 @@ def check_skipped_share(
     named = skipped[:NUM_NAMED]
     first = "; ".join(f"{problem.video_id} ({problem.kind}): {problem.detail}" for problem in named)
     places = dict.fromkeys(str(tables[row]) for row in named if row in tables)
+    advice = advice or (
+        "Repair or add these videos, or raise the limit. If a repaired file has the same size as "
+        f"before, also delete {', '.join(places) or 'its shard in results/data/DATASET/probed'}"
+    )
     raise TooManySkippedError(
         f"{len(skipped)} of {total} videos cannot be used ({counts}), more than "
-        f"limits.max_skipped_fraction {limit} allows. First: {first}. Repair or add these "
-        "videos, or raise the limit. If a repaired file has the same size as before, also delete "
-        f"{', '.join(places) or 'its shard in results/data/DATASET/probed'}"
+        f"limits.max_skipped_fraction {limit} allows. First: {first}. {advice}"
     )
 
 

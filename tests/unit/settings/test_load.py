@@ -66,12 +66,6 @@ def test_the_overlays_in_the_manual_load(name):
         ("presets.demo.pretraining.mers", {"objective": "mosi"}, ["two rows are called 'mers'"]),
         ("presets.demo.weights.vcop", {"path": "a", "layout": "vcop"}, ["two rows", "'vcop'"]),
         ("presets.demo.training.appearance_teacher.class_weight", 0.5, ["found 1"]),
-        ("presets.demo.training.motion_teacher.schedule.warmup", 500, ["schedule: warmup", "500"]),
-        (
-            "presets.demo.training.supervised.schedule",
-            {"decay": "step", "drops": [40, 60, 80]},
-            ["schedule: drops", "epochs"],
-        ),
         ("presets.demo.clustering.kmeans.max_fit_units", 31, ["clustering.kmeans", "31", "32"]),
         ("datasets.pool", {"root": "x", "labelz": "none"}, ["'labelz' (did you mean 'labels'?)"]),
         ("presets.demo.base", "papr", ["presets.demo.base", "did you mean 'paper'"]),

@@ -196,11 +196,13 @@ def train(
     label: str,
     measures: Mapping[str, Measure] = MappingProxyType({}),
     report: Callable[[Mapping[str, float]], None] = not_reported,
+    report_step: Callable[[int, float, float], None] | None = None,
 ) -> None:
     """Train `run`, in place, to the end of its schedule, from its last checkpoint if there is one.
 
     `validate` scores the task on held-out videos, if there are any; `measures` are more numbers for
     the history, by name. `report` is given every row of it, those before a resumption first.
+    `report_step` is given the number, loss and learning rate of every step.
     """
     # A checkpoint brings the last step's.
     seed = torch.initial_seed()
@@ -238,6 +240,8 @@ def train(
             task.after_step()
             run.step += 1
             run.add(values | {"learning_rate": rate})
+            if report_step:
+                report_step(run.step, values["loss"], rate)
 
             if is_validated:
                 # Batch norm's running statistics differ between processes: those of process 0 are

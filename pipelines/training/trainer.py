@@ -1,9 +1,8 @@
 """The common end and middle of every training command: seed, train, publish."""
 
 import os
-import shutil
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
+from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -27,37 +26,9 @@ from pipelines.settings.training import RecipeConfig, ValidationConfig
 from pipelines.training import clip_sources, distributed
 from pipelines.training.engine import Batches, CheckpointFolder, Measure, Run, not_reported, train
 from pipelines.training.history_store import write_history
+from pipelines.training.live_curves import LiveCurves
 from pipelines.training.optimizer import build_optimizer, in_steps, shares_by_depth
 from pipelines.training.tasks import Task
-
-# Training curves for TensorBoard, on request: event files beside `history.parquet`.
-#
-# Folder `tensorboard/` there; one scalar per column of the history, by step. They are for looking
-# on while a run goes; no job reads them. A resumed run writes them anew from its first row.
-
-FOLDER = "tensorboard"
-
-
-@contextmanager
-def curve_writer(folder: Path) -> Iterator[Callable[[Mapping[str, float]], None]]:
-    """Function that adds a row of the history to event files below `folder`.
-
-    Those of an earlier run give way.
-    """
-    # Importing it takes seconds, which only those who asked for it pay.
-    from torch.utils.tensorboard import SummaryWriter
-
-    target = folder / FOLDER
-    shutil.rmtree(target, ignore_errors=True)
-    with SummaryWriter(str(target)) as writer:
-
-        def add(row: Mapping[str, float]) -> None:
-            for name, value in row.items():
-                if name != "step":
-                    writer.add_scalar(name, value, int(row["step"]))
-            writer.flush()
-
-        yield add
 
 
 def prepare(seed: int) -> torch.device:
@@ -117,9 +88,9 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
     checkpoints = CheckpointFolder(args.state, identity, args.inputs())
     run = _new_run(task, recipe, training.num_videos)
     # Config key compute.tensorboard.
-    is_shown = os.environ.get("PIPELINE_TENSORBOARD") == "1" and distributed.rank() == 0
-    curves = curve_writer(args.history.parent) if is_shown else nullcontext(not_reported)
-    with curves as report:
+    has_tensorboard = os.environ.get("PIPELINE_TENSORBOARD") == "1"
+    is_first = distributed.rank() == 0
+    with LiveCurves(args.history.parent, has_tensorboard) if is_first else nullcontext() as curves:
         train(
             run,
             training.batches,
@@ -130,7 +101,8 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
             device(),
             module_of(args).rsplit(".", 1)[-1],
             training.measures,
-            report,
+            curves.add_interval if curves else not_reported,
+            curves.add_step if curves else None,
         )
         if distributed.rank() == 0:
             _publish(run, args, training, identity)

@@ -25,7 +25,7 @@ def results(produced: Path) -> list[str]:
     """The documented paths of all results; files in addressed folders count by their links."""
     files = (path for path in (produced / "results").rglob("*") if path.is_file())
     names = [path.relative_to(produced).as_posix() for path in files]
-    undocumented = f"/videos/|/\\.|{ADDRESS.pattern}|/settings/"
+    undocumented = f"/videos/|/\\.|{ADDRESS.pattern}|/settings/|/(history|steps)\\.csv"
     return sorted(name for name in names if not re.search(undocumented, name))
 
 

@@ -142,7 +142,8 @@ Other files:
 - `results/settings/` holds the settings of results with a fixed path. A job runs again when its
   file here changes. To move a project, copy all of `results/` with its links and file times.
 - `results/.{target}_scores.json` holds what the page compares a result with: "92 % last time".
-- `tensorboard/` lies beside a training's history if `compute.tensorboard` is true.
+- `history.csv`, `steps.csv` and `tensorboard/` beside a training's history are its
+  [live curves](figures.md#training-curves).
 - `scratch/` holds the state of interrupted trainings, and `non_finite.json` with the step and the
   videos where one met a NaN.
 - `scratch/` also holds caches, which you can delete when nothing runs: `motion/` (0.15 MB a clip),

@@ -1,9 +1,9 @@
 import json
 
 import msgspec
+import pandas as pd
 import pytest
 import torch
-from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 from torch import nn
 
 from pipelines.io.errors import ConfigError
@@ -16,7 +16,7 @@ from pipelines.training import trainer
 from pipelines.training.history_store import read_history
 from pipelines.training.monitors import NonFiniteError
 from pipelines.training.tasks import Classification, Task
-from pipelines.training.trainer import FOLDER, Training, curve_writer, train_and_publish
+from pipelines.training.trainer import Training, train_and_publish
 
 MODULE = "pipelines.training.trainer"
 CLIPS = ClipConfig(4, 1, 12, False, (0.5,) * 3, (0.25,) * 3, 4.0)
@@ -127,30 +127,9 @@ def test_clips_that_the_network_cannot_take_are_refused_before_training(publish,
     assert not (tmp_path / "state").exists()
 
 
-ROWS = [{"step": 2.0, "loss": 1.5}, {"step": 4.0, "loss": 0.5, "validation_score": 0.25}]
+def test_the_live_curves_equal_the_history(publish, tmp_path):
+    publish()
 
-
-def stored(folder):
-    events = EventAccumulator(str(folder / FOLDER))
-    events.Reload()
-    return {
-        name: [(event.step, event.value) for event in events.Scalars(name)]
-        for name in events.Tags()["scalars"]
-    }
-
-
-def test_every_number_is_a_scalar_by_step(tmp_path):
-    with curve_writer(tmp_path) as add:
-        for row in ROWS:
-            add(row)
-
-    assert stored(tmp_path) == {"loss": [(2, 1.5), (4, 0.5)], "validation_score": [(4, 0.25)]}
-
-
-def test_a_resumed_run_takes_the_place_of_the_first(tmp_path):
-    for rows in (ROWS[:1], ROWS):
-        with curve_writer(tmp_path) as add:
-            for row in rows:
-                add(row)
-
-    assert stored(tmp_path)["loss"] == [(2, 1.5), (4, 0.5)]
+    history = read_history(tmp_path / "out/h.parquet")
+    assert pd.read_csv(tmp_path / "out/history.csv")["loss"].tolist() == history["loss"].tolist()
+    assert pd.read_csv(tmp_path / "out/steps.csv")["loss"].tolist() == [5, 4.5, 4, 3.5, 3, 2.5]

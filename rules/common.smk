@@ -18,12 +18,13 @@ import os
 import sys
 from pathlib import Path
 
-ROOT = Path(workflow.basedir).parent
-if (ROOT / "pipelines").is_dir():
-    # This is a clone; otherwise the rules lie in the installed package.
+# `workflow.basedir` would be the importing project's where this workflow is a module.
+ROOT = Path(str(workflow.current_basedir)).parent
+is_clone = (ROOT / "pipelines").is_dir()
+if is_clone:
     sys.path.insert(0, str(ROOT))
 
-from pipelines.io.provenance import results_version
+from pipelines.io.provenance import project_folder, results_version
 from pipelines.plan import classifiers, cost, data, evaluation, events, figures, flow, inference
 from pipelines.plan import (
     links,
@@ -39,15 +40,21 @@ from pipelines.plan.machine import shell_prefix
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping, wildcard_patterns
 from pipelines.plan.snakemake_run import SnakemakeRun
+from pipelines.plan.table_targets import table_targets
 from pipelines.settings.config_file import check_config_file, is_own_config
 from pipelines.settings.load import read_settings
+
+if not is_clone:
+    # The rules are in the installed package, or at a URL.
+    ROOT = project_folder()
 
 if set("{}") & set(str(ROOT)):
     stop(f"{ROOT}: Snakemake takes braces in the project's path for wildcards; rename the folder")
 
 # config.yaml is optional. Jobs on a cluster get the configuration that they were planned with.
 with stopping():
-    has_config = workflow.is_main_process and is_own_config(Path("config.yaml"))
+    reads_config = workflow.is_main_process and not workflow.modifier.skip_configfile
+    has_config = reads_config and is_own_config(Path("config.yaml"))
 
 if has_config:
 

@@ -89,7 +89,7 @@ class Job:
     """A rule with its wildcards, whether or not Snakemake is going to run it."""
 
     def __init__(self, rules: "Rules", rule: Snakemake, wildcards: Wildcards) -> None:
-        self.rule, self.name, self.wildcards = rule, str(rule.name), dict(wildcards.items())
+        self.rule, self.name, self.wildcards = rule, rules.name_of(rule), dict(wildcards.items())
         self._rules = rules
         # The rule names it by `settings_of`.
         settings = rule.params.get("settings") or rule.input.get("settings")
@@ -115,7 +115,21 @@ class Rules:
         self._plan, self._workflow, self._checkpoints = plan, workflow, checkpoints
         self.is_dry = True  # A dry run writes no settings into results/.
         self.waits_for_comparisons = True
+        self.target_rules: dict[str, str] = {}  # The file of each rule that only names a table.
+        # `use rule * from motion as motion_*` renames all rules.
+        self._renamed = workflow.modifier.modify_rulename
+        self._prefix, _, self._suffix = self._renamed("\0").partition("\0")
         plan.rules = self
+
+    def name_of(self, rule: Snakemake) -> str:
+        """Return a rule's name as in rules/, whatever an importing workflow calls it."""
+        return str(rule.name).removeprefix(self._prefix).removesuffix(self._suffix)
+
+    def add_target_rule(self, name: str, path: str, title: str) -> None:
+        """Record a rule that only names a table, and describe it for --list-target-rules."""
+        if self._workflow.is_rule(name := self._renamed(name)):
+            self._workflow.get_rule(name).docstring = f"{path}: {title}"
+            self.target_rules[name] = path
 
     def computed(self, function: PlanFunction) -> Callable[[Wildcards], Any]:
         """An input, parameter or resource that a function of the plan computes."""
@@ -261,7 +275,8 @@ class Rules:
 
     def asked(self) -> set[str]:
         """The files that the command line names."""
-        return {os.path.normpath(path) for path in self._workflow.dag_settings.targets}
+        targets = self._workflow.dag_settings.targets
+        return {os.path.normpath(self.target_rules.get(path, path)) for path in targets}
 
     def finished_comparison(self, target: str) -> Path:
         """The comparison of a target's methods; Snakemake plans again once it is made."""

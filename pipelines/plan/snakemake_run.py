@@ -52,6 +52,14 @@ class SnakemakeRun:
         self._workflow, self._plan = workflow, plan
         self._terminal: Terminal | None = None
         self._while_jobs_run = ExitStack()
+        self.is_module = not workflow.modifier.is_main_snakefile()
+        # Those of an importing workflow, which keep their own logs and environments.
+        self.earlier_rules = set(workflow.rules)
+        if workflow.modifier.modify_path("results/x") != "results/x" and self.is_module:
+            stop(
+                "module: expected no `prefix` or `replace_prefix`, since jobs name each other's "
+                "files in results/; remove it, and use --directory for another place"
+            )
         # Jobs call the `python` that runs this, whether or not its environment is activated.
         programs = Path(sys.executable).parent
         os.environ["PATH"] = os.pathsep.join([str(programs), os.environ.get("PATH", "")])
@@ -72,10 +80,10 @@ class SnakemakeRun:
     def add_logs(self) -> None:
         """Give every rule the environment, and a log and a benchmark named like its output."""
         for rule in self._workflow.rules:
-            if rule.output:
+            if rule.output and rule not in self.earlier_rules:
                 output = Path(strip_wildcard_constraints(rule.output[0]))
                 name = "-".join(part for part in output.with_suffix("").parts if "{" in part)
-                place = f"{Path(rule.snakefile).stem}/{rule.name}/{name}"
+                place = f"{Path(rule.snakefile).stem}/{self._plan.rules.name_of(rule)}/{name}"
                 rule.log_modifier = rule.benchmark_modifier = rule.output_modifier
                 rule.conda_env = "../envs/pipeline.yaml"
                 rule.set_log(f"logs/{place}.log")
@@ -103,7 +111,8 @@ class SnakemakeRun:
                 return
             self._keep_config()
             usual = [one for one in logger.handlers if one.name == "DefaultStreamHandler"]
-            if output.quiet or output.verbose or not usual:
+            # A module's `onstart` and `onerror` are not called, which the terminal needs.
+            if output.quiet or output.verbose or not usual or self.is_module:
                 self._execute_and_link(execute)
             else:
                 self._show(execute, *usual)
@@ -181,7 +190,7 @@ class SnakemakeRun:
             is_made = job and (job.name != "link_result" or plan.rules.resolved(path))
             if is_made or self._workflow.is_rule(path):
                 continue
-            rules = [rule for rule in self._workflow.rules if rule.name != "link_result"]
+            rules = [r for r in self._workflow.rules if plan.rules.name_of(r) != "link_result"]
             patterns = [documented_pattern(file) for rule in rules for file in rule.output]
             tables = [*plan.tables]
             names = {"table": tables, "page": [*tables, *PAGES], "role": ["test", "validation"]}

@@ -178,6 +178,19 @@ def read_definition(path: Path) -> TableDefinition:
     return definition
 
 
+def read_header(path: Path) -> tuple[str, set[str]]:
+    """Return a table's title and the datasets that its paper reports, without checking its rows.
+
+    An invalid file has none; `read_definition` explains its error when the table is asked for.
+    """
+    try:
+        content = _told(path)
+        parts = [content, *content["rows"], *content.get("each", {}).values()]
+        return content["title"], {name for part in parts for name in part.get("columns", {})}
+    except (msgspec.MsgspecError, ConfigError, KeyError, TypeError, AttributeError):
+        return "", set()
+
+
 def _told(path: Path) -> Section:
     """What a file says, over what its base does."""
     content = msgspec.yaml.decode(path.read_bytes(), type=dict[str, Any])

@@ -15,14 +15,18 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from pipelines.io.csv_rows import Table as CsvTable
 from pipelines.io.csv_rows import read_table
 from pipelines.io.errors import ConfigError, did_you_mean, listed
 from pipelines.plan.stage import Stages
 from pipelines.plan.terminal import duration
+from pipelines.tables.scope import shared_remarks, without_remarks
 
 # The terminal leaves out columns with longer cells.
 LONGEST_CELL = 16
 MAX_FILES = 5
+MAX_NAMED_ROWS = 8
+MAIN_COLUMNS = ("measure", "mean", "top1_mean", "published", "published_top1", "status")
 # A page's description lies within this many characters of its start.
 HEAD_LETTERS = 2000
 
@@ -38,7 +42,10 @@ def show_results(console: Console, files: Iterable[str]) -> None:
     for table in tables:
         if len(tables) > 1:
             console.print(Text(f"{table}:"), soft_wrap=True)
-        console.print(_as_text(table, console.width))
+        content = read_table(table)
+        console.print(_as_text(content, console.width))
+        for line in _remarks(content):
+            console.print(Text(line), soft_wrap=True)
     said = [str(path) for path in made[:MAX_FILES] if path.suffix != ".html"]
     if len(made) > MAX_FILES:
         said.append(f"and {len(made) - MAX_FILES} more files")
@@ -67,15 +74,35 @@ def _description(page: Path) -> str:
     return html.unescape(written[1]) if written else ""
 
 
-def _as_text(path: Path, width: int) -> Table:
-    """The columns of a table that fit side by side, numbers before words."""
-    table = read_table(path)
-    columns = [(name, *(row.values[name] for row in table.rows)) for name in table.columns]
+def _remarks(table: CsvTable) -> list[str]:
+    """Return the column `reason` as lines, each text once with the rows that have it."""
+    if not {"status", "reason"} <= {*table.columns}:
+        return []
+    rows = [row.values for row in table.rows]
+    shared = shared_remarks([row["reason"] for row in rows if row["status"] == "measured"])
+    names: dict[str, dict[str, None]] = defaultdict(dict)
+    for row in rows:
+        for remark in filter(None, without_remarks(row["reason"], shared).split("; ")):
+            names[remark][row[table.columns[0]]] = None
+    by_rows = defaultdict(list, {"All measured rows": shared} if shared else {})
+    for remark, row_names in names.items():
+        by_rows[listed([*row_names], MAX_NAMED_ROWS)].append(remark)
+    return [f"{row_names}: {'; '.join(remarks)}" for row_names, remarks in by_rows.items()]
+
+
+def _as_text(table: CsvTable, width: int) -> Table:
+    """Return the columns that fit side by side: `MAIN_COLUMNS`, then numbers, then words."""
+    # The reasons are printed below the table.
+    headers = [name for name in table.columns if name != "reason" or "status" not in table.columns]
+    columns = [(name, *(row.values[name] for row in table.rows)) for name in headers]
     fitting: list[Sequence[str]] = []
+    main = (table.columns[0], *MAIN_COLUMNS)
+    ranks = {cells: 0 if cells[0] in main else 2 - _is_numeric(cells) for cells in columns}
     # The first column is always shown.
-    for column in sorted(columns, key=lambda cells: (cells != columns[0], not _is_numeric(cells))):
+    for column in sorted(columns, key=ranks.__getitem__):
+        limit = width if column[0] in main else LONGEST_CELL
         needed = max(map(len, column)) + 2
-        if not fitting or (any(column[1:]) and needed <= min(width, LONGEST_CELL + 2)):
+        if not fitting or (any(column[1:]) and needed <= min(width, limit + 2)):
             fitting.append(column)
             width -= needed
     in_order = [column for column in columns if column in fitting]

@@ -109,7 +109,9 @@ def comparable(value: object) -> str:
             return [*map(effective, item)]
         if not isinstance(item, Mapping):
             return item
-        return {k: effective(v) for k, v in item.items() if NEW_SETTINGS.get(k, ...) != v}
+        # A table's `scope` counts through its `content`, see `pipelines.plan.scope.rebuilt_by`.
+        kept = {k: v for k, v in item.items() if k != "scope" and NEW_SETTINGS.get(k, ...) != v}
+        return {key: effective(value) for key, value in kept.items()}
 
     return _ROOT.sub("", canonical(effective(value)))
 

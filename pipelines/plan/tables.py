@@ -17,12 +17,14 @@ from pipelines.plan.cost import grouped
 from pipelines.plan.datasets import blaming
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs, unavailable
+from pipelines.plan.scope import rebuilt_by, table_scope
 from pipelines.plan.stage import Stage
 from pipelines.settings.datasets import parse_entry, with_share
 from pipelines.settings.methods import ENCODER_ROWS, METHODS, TEACHERS
 from pipelines.settings.sections import Section, canonical
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.tables.build_plan import datasets_of
+from pipelines.tables.build_table5 import TABLE5_COLUMNS
 from pipelines.tables.definition import (
     TARGET,
     RowDefinition,
@@ -54,7 +56,9 @@ def _headline_table(plan: Plan, target: str, table: str) -> Stage:
         if reason:
             plan.missing_rows.setdefault(f"{target}_{table}: {reason}", []).append(row)
     paths = [path for run in planned for path in (run.predictions, run.model)]
-    return Stage({"table": config}, runs=declared(plan, target, paths))
+    has_published = table == "table5" and plan.dataset(target) in TABLE5_COLUMNS
+    content = rebuilt_by(table_scope(plan, target, plan.preset(target)), has_published)
+    return Stage({"table": config}, runs=declared(plan, target, paths), **content)
 
 
 def build_table5(plan: Plan, target: str) -> Stage:
@@ -83,6 +87,7 @@ def _headline_config(plan: Plan, target: str, table: str) -> Section:
         "unavailable": {method: unavailable(plan, target, method) for method in methods},
         "runs": [asdict(run) for run in runs(plan, target, methods)],
         "published": {k: v["layout"] for k, v in preset["weights"].items() if k in methods},
+        "scope": msgspec.to_builtins(table_scope(plan, target, values["preset"])),
     }
 
 
@@ -102,7 +107,12 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
     settings: Section = {"title": about.title, "target": target, "rows": rows}
     settings["is_smoke"] = plan.is_based_on(target, "smoke")
     settings["others"] = about.others(plan.dataset(target))
-    return Stage(settings, tested=target, runs=declared(plan, target, paths))
+    preset = about.presets.get(plan.preset(target), plan.preset(target))
+    uses_source = any(row.source is None for row in about.rows)
+    scope = table_scope(plan, target, preset, about.splits == "first", uses_source)
+    settings["scope"] = msgspec.to_builtins(scope)
+    content = rebuilt_by(scope, any(row["published"] for row in rows))
+    return Stage(settings, tested=target, runs=declared(plan, target, paths), **content)
 
 
 def _row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Section:

@@ -4,6 +4,7 @@ from pipelines.evaluation.metrics import paired_gap
 from pipelines.io.command import run
 from pipelines.tables import publication
 from pipelines.tables.runs_store import TableConfig
+from pipelines.tables.scope import qualify
 
 
 class LeaderboardRow(publication.HeadlineRow):
@@ -37,6 +38,7 @@ def leaderboard_rows(config: TableConfig, measured: publication.Measured) -> lis
             gap = paired_gap(publication.top1_of(measured, method), base)
             row |= dict(zip(GAP_COLUMNS, map(publication.rounded, gap), strict=True))
         rows.append(row)
+    rows = qualify(rows, config.scope, "published_top1")
     return sorted(rows, key=lambda row: -(row["top1_mean"] or -1.0))
 
 

@@ -12,8 +12,9 @@ from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.tables.build_leaderboard import leaderboard_rows
 from pipelines.tables.build_table5 import table5_rows
-from pipelines.tables.publication import MakeRows, Row, grid, spread
+from pipelines.tables.publication import MakeRows, Row, grid, scope_lines, spread
 from pipelines.tables.runs_store import TableConfig, measure
+from pipelines.tables.scope import shared_remarks
 
 NUMERIC = ("top-1 (%)", "published (%)", "runs")
 NOTE = (
@@ -35,6 +36,7 @@ class Summary(NamedTuple):
     table: pd.DataFrame  # what `headline` gives
     missing: Sequence[str]  # rows that are not measured, or not all of whose runs are
     whole: str  # name of the file that has them all
+    remarks: Sequence[str]  # on all measured rows
 
 
 def main(args: BuildSummary) -> None:
@@ -68,7 +70,8 @@ def summarise(config: TableConfig, name: str, make_rows: MakeRows) -> Summary:
         for method, count in planned.items()
         if counts[method] < count
     ]
-    return Summary(headline(rows), missing, f"{config.target}_{name}.csv")
+    remarks = shared_remarks([row["reason"] for row in rows if row["status"] == "measured"])
+    return Summary(headline(rows), missing, f"{config.target}_{name}.csv", remarks)
 
 
 def headline(rows: Sequence[Row]) -> pd.DataFrame:
@@ -93,8 +96,8 @@ def summary_page(target: str, tables: Mapping[str, Summary]) -> str:
     Columns that are empty everywhere are left out.
     """
     lines, latex = [f"# {target}: summary", "", NOTE], []
-    for title, (table, missing, whole) in tables.items():
-        lines += ["", f"## {title}", ""]
+    for title, (table, missing, whole, remarks) in tables.items():
+        lines += ["", f"## {title}", "", *scope_lines(remarks)]
         if len(table):
             filled = table.loc[:, (table != "").any()]
             lines += [*grid(filled), ""]

@@ -22,6 +22,7 @@ from pipelines.io.errors import ContractError
 from pipelines.tables import publication
 from pipelines.tables.definition import Printed
 from pipelines.tables.runs_store import RunConfig, measure
+from pipelines.tables.scope import Scope, qualify
 from pipelines.training.history_store import read_history
 
 
@@ -45,7 +46,7 @@ class TableLine(NamedTuple):
     num_splits: int  # Number of splits behind the mean.
     num_seeds: int  # Number of seeds for each split and draw.
     num_draws: int  # Number of random draws of few labels.
-    published: float  # The value that the paper prints.
+    published: float  # The value that the paper prints; in `reason` if it is not comparable.
     status: str  # One of measured, smoke, published and unavailable.
     reason: str  # The reason for the status, and remarks.
 
@@ -80,6 +81,7 @@ class BuildTable(publication.TableArguments, kw_only=True):
     is_smoke: bool
     rows: tuple[RowConfig, ...]
     others: tuple[Printed, ...]  # of rows that are not ours
+    scope: Scope = Scope()
 
 
 def main(args: BuildTable) -> None:
@@ -96,11 +98,10 @@ def main(args: BuildTable) -> None:
         for name in row.measures
     ]
     lines += map(_printed_line, args.others)
-    table = pd.DataFrame(lines, columns=list(COLUMNS))
-    page = publication.measures_page(
-        f"{args.target}: {args.title}", table, publication.leak_notes(args.overlap)
-    )
+    table = pd.DataFrame(qualify(lines, args.scope, "published"), columns=list(COLUMNS))
     behind = [{"row": name, **item} for name, runs in measured.items() for item in runs]
+    notes = publication.leak_notes(args.overlap, publication.count_tested(behind))
+    page = publication.measures_page(f"{args.target}: {args.title}", table, notes)
     publication.write_files(args, table, page, behind)
 
 

@@ -4,6 +4,7 @@ from pipelines.io.command import run
 from pipelines.tables import publication
 from pipelines.tables.definition import transcript
 from pipelines.tables.runs_store import TableConfig
+from pipelines.tables.scope import qualify
 
 # MotionFit's Table 5, in its order, and each row's key in the transcript: name, backbone, labels
 # beyond the target's.
@@ -33,7 +34,8 @@ def main(args: BuildTable5) -> None:
 
 def table5_rows(config: TableConfig, measured: publication.Measured) -> list[publication.Row]:
     """One row per method of MotionFit's Table 5, in its order, beside the printed values."""
-    return [_table5_row(method, config, measured) for method in TABLE5_ROWS]
+    rows = [_table5_row(method, config, measured) for method in TABLE5_ROWS]
+    return qualify(rows, config.scope, "published_top1")
 
 
 def _table5_row(
@@ -57,7 +59,7 @@ def _table5_row(
             "status": "published" if top1 else "unavailable",
             "reason": "not reimplemented, printed value only"
             if top1
-            else "not reimplemented; the paper prints no value for this target",
+            else "not reimplemented, and the paper prints no value for this target",
         }
     row |= publication.measured_cells(method, config, measured)
     if method == "random" and top1 and row["status"] == "measured":

@@ -1,5 +1,6 @@
 """How tables are published: measured runs, a CSV file and a page to read."""
 
+import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,7 @@ from pipelines.tables.runs_store import (
     comparisons,
     measure,
 )
+from pipelines.tables.scope import shared_remarks, without_remarks
 
 
 class HeadlineRow(msgspec.Struct):
@@ -37,7 +39,8 @@ class HeadlineRow(msgspec.Struct):
     top1_std: float  # Its sample standard deviation over splits, or over seeds with one split.
     num_splits: int  # Number of splits behind the mean.
     num_seeds: int  # Number of seeds for each split.
-    published_top1: float  # The accuracy that the paper prints; empty in the leaderboard.
+    # The paper's accuracy; in `reason` if it is not comparable. Empty in the leaderboard.
+    published_top1: float
     status: str  # One of measured, smoke, published and unavailable.
     reason: str  # The reason for the status, and remarks.
 
@@ -160,7 +163,9 @@ def headline_page(
         "deviation over splits (over seeds where there is one split).",
     ]
     if len(comparisons):
-        lines += ["", "Paired, same videos, splits and seeds:", "", *grid(comparisons)]
+        is_single = all(row["num_seeds"] in ("", 1) for row in rows)
+        caution = " (one seed, so a gap may be chance)" if is_single else ""
+        lines += ["", f"Paired, same videos, splits and seeds{caution}:", "", *grid(comparisons)]
     shown = shown[["method", "top1", beside, "source", "status", "reason"]]
     return _page(title, shown, lines, notes)
 
@@ -192,7 +197,15 @@ def grid(table: pd.DataFrame) -> list[str]:
 
 def _page(title: str, table: pd.DataFrame, lines: Sequence[str], notes: Sequence[str]) -> str:
     paragraphs = [line for note in notes for line in ("", note)]
-    return "\n".join([f"# {title}", "", *grid(table), "", *lines, *paragraphs]) + "\n"
+    shared = shared_remarks(table.loc[table["status"] == "measured", "reason"].tolist())
+    table = table.assign(reason=[without_remarks(reason, shared) for reason in table["reason"]])
+    head = [f"# {title}", "", *scope_lines(shared)]
+    return "\n".join([*head, *grid(table), "", *lines, *paragraphs]) + "\n"
+
+
+def scope_lines(remarks: Sequence[str]) -> list[str]:
+    """Return the Markdown above a table for remarks on all its measured rows."""
+    return ["All measured rows:", "", *(f"- {text}" for text in remarks), ""] if remarks else []
 
 
 MakeRows = Callable[[TableConfig, Measured], list[Row]]
@@ -220,7 +233,7 @@ def publish_table(
     config = args.table
     measured = [measure(item) for item in config.runs]
     table = pd.DataFrame(make_rows(config, measured), columns=list(columns))
-    title, notes = f"{config.target}: {title}", leak_notes(args.overlap)
+    title, notes = f"{config.target}: {title}", leak_notes(args.overlap, count_tested(measured))
     page = headline_page(title, table, comparisons(config.runs), notes)
     write_files(args, table, page, measured)
 
@@ -234,24 +247,37 @@ def write_files(args: TableArguments, table: pd.DataFrame, page: str, runs: Meas
     log.info("%s\n%s", args.out, page)
 
 
-def leak_notes(overlap: Path) -> list[str]:
-    """What a reader must know of test videos that were trained on; none where there are none."""
+def count_tested(measured: Measured) -> int:
+    """Return the number of test videos, summed over splits."""
+    return sum({item["split"]: item["num_videos"] for item in measured}.values())
+
+
+def leak_notes(overlap: Path, num_tested: int = 0) -> list[str]:
+    """Describe the test videos that were trained on, each once.
+
+    `num_tested` is the number of all test videos, summed over splits, if it is known.
+    """
     overlaps = read_table(overlap, OVERLAP_SCHEMA, RULE)
-    is_trained = overlaps["source"] == TRAINING
-    tested = ["split", "target_video_id"]
-    num_trained = len(overlaps.loc[is_trained, tested].drop_duplicates())
-    num_shared = len(overlaps.loc[~is_trained, tested].drop_duplicates())
+    trained, tested = overlaps[overlaps["source"] == TRAINING], ["split", "target_video_id"]
+    num_trained = len(trained[tested].drop_duplicates())
+    num_shared = len(overlaps[tested].drop_duplicates()) - num_trained
     lines = []
     if num_trained:
-        first = overlaps[is_trained].iloc[0]
+        first = trained.iloc[0]
+        points = min(100.0, math.ceil(1000 * num_trained / max(1, num_tested)) / 10)
+        effect = f"accuracy by up to {points:.3g} points" if num_tested else "the scores"
         lines.append(
-            f"WARNING: {num_trained} test videos (counted per split) are identical to training "
-            "videos of the same split, so the scores here are not those of new videos. First: "
+            f"WARNING: {_test_videos(num_trained)} identical to training videos of the same split, "
+            f"which can raise {effect}. First: "
             f"{first['target_video_id']} and {first['source_video_id']}."
         )
     if num_shared:
         lines.append(
-            f"{num_shared} test videos (counted per split) are in the source, too: methods may "
-            "have learned from them without their labels."
+            f"{_test_videos(num_shared)} in the source, too: methods may have learned from them "
+            "without their labels."
         )
     return lines
+
+
+def _test_videos(count: int) -> str:
+    return "1 test video is" if count == 1 else f"{count} test videos (counted per split) are"

@@ -12,6 +12,7 @@ from pipelines.evaluation.metrics import Repeat
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
 from pipelines.io.atomic import digest_of
 from pipelines.io.parquet import Int64, read_stamp, schema_of
+from pipelines.tables.scope import Scope
 
 # File name of what a detector found.
 DETECTIONS = "detections.parquet"
@@ -56,6 +57,7 @@ class TableConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     unavailable: dict[str, str]
     runs: tuple[RunConfig, ...]
     published: dict[str, str] = {}
+    scope: Scope = Scope()
 
 
 def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:

@@ -163,3 +163,18 @@ def test_the_best_guess_comes_first_and_few_others_follow(asked, guess):
     named = re.findall(r"results/\w+\.(?:csv|html)", message.removeprefix(asked))
     assert named[0] == f"results/{guess}"
     assert len(named) <= 3
+
+
+def test_a_papers_table_keeps_its_status_and_says_each_reason_once(results):
+    (results / "t.csv").write_text(
+        "method,frames,resolution,top1_mean,published_top1,status,reason\n"
+        "random,8,48,61.0,,measured,subset; single\n"
+        "mine,8,48,64.8,,measured,subset\n"
+        "stc,16,112,,84.7,published,quoted\n"
+    )
+
+    lines = shown(50, "results/t.csv")
+
+    assert lines[0] == ["method", "top1_mean", "published_top1", "status"]
+    assert [line[-1] for line in lines[4:7]] == ["subset", "single", "quoted"]
+    assert lines[5][0] == "random:"

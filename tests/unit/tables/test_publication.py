@@ -12,6 +12,7 @@ from pipelines.tables.build_leaderboard import leaderboard_rows
 from pipelines.tables.build_table5 import table5_rows
 from pipelines.tables.publication import COLUMNS, empty_row, leak_notes, remark
 from pipelines.tables.runs_store import RUNS_SCHEMA, TableConfig
+from pipelines.tables.scope import ONE_SEED
 from tests.unit.tables.conftest import table_config
 
 
@@ -61,7 +62,7 @@ def test_a_measured_row_of_table_5_is_complete(build, runs):
         "num_seeds": "1",
         "published_top1": "87.4",
         "status": "measured",
-        "reason": "",
+        "reason": ONE_SEED,
     }
 
 
@@ -103,11 +104,19 @@ def test_a_test_video_counts_once_per_split_however_often_it_was_trained_on(note
     assert line.startswith("WARNING: 2 test videos (counted per split) are identical to training")
 
 
+def test_a_duplicate_gets_one_note_with_its_largest_effect(notes, tmp_path):
+    notes(("split1", "t", TRAINING, "a"), ("split1", "t", "many", "a"))
+
+    (note,) = leak_notes(tmp_path / "overlap.parquet", 341)
+
+    assert " 0.3 " in note
+
+
 def test_videos_of_a_source_are_no_warning(notes):
     found = [("split1", "t", "many", "a"), ("split1", "t", "others", "b")]
 
     (note,) = notes(*found)
-    assert note.startswith("1 test videos")
+    assert note.startswith("1 test video ")
 
 
 def config_of(*methods, **changes):

@@ -1,0 +1,100 @@
+"""Compare a target's data and settings with those of the papers."""
+
+from collections.abc import Iterator, Sequence
+from functools import cache
+
+import msgspec
+
+from pipelines.io.errors import listed
+from pipelines.io.provenance import project_folder
+from pipelines.plan.plan import Plan
+from pipelines.settings.datasets import parse_entry
+from pipelines.settings.load import Settings, read_settings
+from pipelines.settings.sections import Section, at_path, canonical, is_known, paths
+from pipelines.tables.scope import Coverage, Scope
+
+PAPER_PRESETS = ("paper", "modist", "modist_ava", "modist_ssv2")
+PAPER_TARGETS, PAPER_SOURCE = ("ucf101", "hmdb51", "ssv2", "ava"), "kinetics400"
+# These sections of a preset change no score.
+UNSCORED = ("compare", "figures", "looks")
+# Sizes by adapter and split, to notice official lists that were shortened.
+OFFICIAL = {
+    ("ucf101", "split1"): Coverage(101, 9537, 3783),
+    ("ucf101", "split2"): Coverage(101, 9586, 3734),
+    ("ucf101", "split3"): Coverage(101, 9624, 3696),
+    **{("hmdb51", f"split{number}"): Coverage(51, 3570, 1530) for number in (1, 2, 3)},
+}
+# Every copy of Kinetics lacks some videos, so a source with this share counts as complete.
+COMPLETE_SOURCE = 0.9
+
+
+@cache
+def table_scope(
+    plan: Plan, target: str, preset: str, first_split_only: bool = False, uses_source: bool = True
+) -> Scope:
+    """Return the scope of a target's table whose rows start from `preset`."""
+    dataset, count = plan.dataset(target), 1 if first_split_only else None
+    splits, all_splits = plan.splits(target)[:count], plan.datasets.splits(dataset)[:count]
+    listing, adapter = plan.datasets.videos(dataset), plan.settings.datasets[dataset]["adapter"]
+    complete = Coverage.of([*listing.videos, *listing.omitted], splits)
+    classes, train, test = zip(
+        *(OFFICIAL.get((adapter, s), Coverage()) for s in splits), strict=True
+    )
+    differences = [*_preset_differences(plan, preset)]
+    if {*splits} != {*all_splits}:
+        differences.append(f"{', '.join(splits)} instead of {', '.join(all_splits)}")
+    return Scope(
+        splits=tuple(splits),
+        complete=Coverage(*map(max, complete, (max(classes), sum(train), sum(test)))),
+        listed=Coverage.of(listing.videos, splits),
+        manifest=f"results/data/{dataset}/manifest.parquet",
+        differences=tuple(differences),
+        source_differences=tuple(_source_differences(plan, target)) if uses_source else (),
+    )
+
+
+def rebuilt_by(scope: Scope, has_published: bool) -> Section:
+    """Return the `content` of a table's stage, if the scope matters to its scores' meaning.
+
+    Digests ignore `scope` itself, so that other finished tables stay up to date.
+    """
+    differs = scope.differences or scope.source_differences
+    if scope.listed != scope.complete or (has_published and differs):
+        return {"content": canonical(msgspec.to_builtins(scope))}
+    return {}
+
+
+@cache
+def _shipped() -> Settings:
+    return read_settings({}, project_folder() / "workflow")
+
+
+def _preset_differences(plan: Plan, preset: str) -> Iterator[str]:
+    chain = [preset, *plan.settings.bases_of(preset)]
+    folder = project_folder() / "workflow/presets"
+    name = next(name for name in chain if (folder / f"{name}.yaml").is_file())
+    if name not in PAPER_PRESETS:
+        yield f"preset {preset} instead of the paper's settings"
+    elif changed := _changed_paths(_shipped().presets[name], plan.settings.presets[preset]):
+        yield f"settings differ from the paper's in {listed(changed, 2)}"
+
+
+def _changed_paths(original: Section, preset: Section) -> Sequence[str]:
+    return [
+        path
+        for path in paths({key: value for key, value in original.items() if key not in UNSCORED})
+        if not isinstance(value := at_path(original, path), dict)
+        and (not is_known(preset, path) or at_path(preset, path) != value)
+    ]
+
+
+def _source_differences(plan: Plan, target: str) -> Iterator[str]:
+    source = plan.settings.targets[target]["source"]
+    if plan.dataset(target) in PAPER_TARGETS and source != [PAPER_SOURCE]:
+        yield f"source {'+'.join(source)} instead of {PAPER_SOURCE}"
+    for name in (parse_entry(entry).name for entry in source):
+        dataset = plan.datasets.dataset_of_view(name)
+        listing = plan.datasets.videos(dataset)
+        used, total = len(listing.videos), len(listing.videos) + len(listing.omitted)
+        if dataset != plan.dataset(target) and used < COMPLETE_SOURCE * total:
+            yield f"{used:,} of {total:,} videos of the source {dataset}"

@@ -1,0 +1,91 @@
+"""What a table measured, where that differs from the papers' experiments."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from pipelines.data.manifest import Video, read_manifest
+from pipelines.settings.values import Config
+
+ONE_SEED = "one seed: differences between rows may be chance"
+
+
+class Coverage(NamedTuple):
+    """The size of a dataset. Videos are summed over splits."""
+
+    num_classes: int = 0
+    num_train: int = 0
+    num_test: int = 0
+
+    @classmethod
+    def of(cls, videos: Iterable[Video], splits: Sequence[str]) -> "Coverage":
+        labels, roles = set(), Counter[str]()
+        for video in videos:
+            for split in splits:
+                if (role := video.roles.get(split)) in ("train", "test"):
+                    roles[role] += 1
+                    labels.add(video.label)
+        return cls(len(labels - {None}), roles["train"], roles["test"])
+
+
+class Scope(Config):
+    """The data and settings behind a table. The defaults mean that nothing differs."""
+
+    splits: tuple[str, ...] = ()
+    complete: Coverage = Coverage()  # The whole dataset.
+    listed: Coverage = Coverage()  # The selected videos that have a file.
+    manifest: str = ""  # If it exists, it replaces `listed`: it also lacks unreadable videos.
+    differences: tuple[str, ...] = ()  # In settings and splits.
+    source_differences: tuple[str, ...] = ()  # They concern only rows that have a source.
+
+    def caveats(self) -> list[str]:
+        """Return the differences that concern every row. Reads the manifest."""
+        used, complete = self.listed, self.complete
+        if Path(self.manifest).is_file():
+            used = Coverage.of(read_manifest(Path(self.manifest)), self.splits)
+        if all(part >= whole for part, whole in zip(used, complete, strict=True)):
+            return [*self.differences]
+        classes, train, test = (f"{a:,} of {b:,}" for a, b in zip(used, complete, strict=True))
+        counted = f"{train} training and {test} test videos"
+        if complete.num_classes:
+            counted = f"{classes} classes, {counted}"
+        if len(self.splits) > 1:
+            counted += f" (summed over {len(self.splits)} splits)"
+        return [counted, *self.differences]
+
+
+def qualify(rows: Iterable[dict[str, Any]], scope: Scope, column: str) -> list[dict[str, Any]]:
+    """Add the caveats to each row's `reason`, and move incomparable published values there.
+
+    `column` holds the published values. Rows that are only quoted from a paper keep theirs.
+    """
+    common, qualified = scope.caveats(), []
+    for row in rows:
+        caveats = [*common, *(scope.source_differences if row["source"] else ())]
+        remarks, published = [row["reason"]], row[column]
+        if row["status"] == "measured":
+            is_single = row["num_seeds"] == 1 and row.get("num_draws", 1) == 1
+            remarks = [*caveats, *[ONE_SEED] * is_single, *remarks]
+        if published != "" and row["status"] == "published":
+            remarks += ["not comparable with the measured rows"] * bool(common)
+        elif published != "" and (caveats or row["status"] == "smoke"):
+            remarks.append(f"the published {published} is not comparable")
+            published = ""
+        qualified.append(row | {column: published, "reason": "; ".join(filter(None, remarks))})
+    return qualified
+
+
+def shared_remarks(reasons: Sequence[str]) -> list[str]:
+    """Return the remarks that all of several rows have, so that they can be shown once.
+
+    >>> shared_remarks(["9 classes; one seed", "9 classes"]), shared_remarks(["9 classes"])
+    (['9 classes'], ['9 classes'])
+    """
+    remarks = [reason.split("; ") for reason in reasons]
+    first = remarks[0] if remarks else []
+    return [remark for remark in first if remark and all(remark in row for row in remarks)]
+
+
+def without_remarks(reason: str, remarks: Sequence[str]) -> str:
+    return "; ".join(remark for remark in reason.split("; ") if remark not in remarks)

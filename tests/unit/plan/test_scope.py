@@ -1,0 +1,86 @@
+import msgspec
+import pytest
+
+from pipelines.data.manifest import ProbedVideo, write_manifest
+from pipelines.plan.scope import rebuilt_by, table_scope
+from pipelines.plan.stage import Stage
+from pipelines.tables.scope import ONE_SEED, Coverage, Scope, qualify
+from tests.workflow.workspace import write_ucf101
+
+WHOLE = Coverage(2, 2, 2)
+
+
+def row(**changes):
+    cells = {"source": "", "published": 58.9, "status": "measured", "reason": "", "num_seeds": 3}
+    return cells | changes
+
+
+@pytest.fixture
+def scope_of(make_plan, tmp_path):
+    write_ucf101(tmp_path / "data/ucf101")
+
+    def scope(target=(), **config):
+        plan = make_plan(targets={"ucf101": {"source": ["ucf101"], **dict(target)}}, **config)
+        return table_scope(plan, "ucf101", plan.preset("ucf101"))
+
+    return scope
+
+
+def test_shortened_lists_and_subsets_count_against_the_official_size(scope_of):
+    listed = scope_of({"splits": ["split1"]})
+    subset = scope_of({"splits": ["split1"]}, datasets={"ucf101": {"classes": 1}})
+
+    assert listed.complete == subset.complete == (101, 9537, 3783)
+    assert subset.listed.num_classes == 1 < listed.listed.num_classes
+    assert "1 of 101" in subset.caveats()[0]
+
+
+@pytest.mark.parametrize(
+    ("target", "config", "word"),
+    [
+        ({}, {}, ""),
+        ({"preset": "copy"}, {"presets": {"copy": {"base": "paper", "compare": ["random"]}}}, ""),
+        ({"preset": "cpu"}, {}, "cpu"),
+        ({}, {"set": "clustering.kmeans.num_clusters=7"}, "num_clusters"),
+        ({"splits": ["split2"]}, {}, "split2"),
+    ],
+)
+def test_other_settings_than_the_papers_are_named(scope_of, target, config, word):
+    scope = scope_of(target, **config)
+
+    assert [word in text for text in scope.differences] == [True] * bool(word)
+    assert "kinetics400" in scope.source_differences[0]
+
+
+def test_a_published_value_stays_only_beside_a_comparable_one():
+    scope = Scope(complete=WHOLE, listed=WHOLE, source_differences=("another source",))
+
+    same, single, other = qualify([row(), row(num_seeds=1), row(source="a")], scope, "published")
+
+    assert same == row()
+    assert (single["published"], single["reason"]) == (58.9, ONE_SEED)
+    assert other["published"] == ""
+    assert all(part in other["reason"] for part in ("another source", "58.9"))
+
+
+def test_unreadable_videos_count_as_missing(tmp_path):
+    videos = [
+        ProbedVideo(f"{label}{role}", "", label, None, {"s": role}, 0, 1.0, 1.0, 1, 1, 1, 1, "")
+        for label, role in [("a", "train"), ("b", "train"), ("a", "test")]
+    ]
+    write_manifest(tmp_path / "manifest.parquet", videos, {})
+    scope = Scope(("s",), WHOLE, WHOLE, str(tmp_path / "manifest.parquet"))
+
+    (qualified,) = qualify([row()], scope, "published")
+
+    assert qualified["published"] == ""
+    assert "1 of 2 test" in qualified["reason"]
+
+
+@pytest.mark.parametrize("has_published", [False, True])
+def test_a_finished_table_is_rebuilt_only_if_it_misled(has_published):
+    scope = Scope(differences=("another preset",))
+
+    stage = Stage({"scope": msgspec.to_builtins(scope)}, **rebuilt_by(scope, has_published))
+
+    assert (stage.digest() != Stage({}).digest()) == has_published

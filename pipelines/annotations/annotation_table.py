@@ -14,7 +14,7 @@ from pipelines.annotations.columns import column_names
 from pipelines.io.csv_rows import CsvRow, Form, read_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.video import video_files
-from pipelines.video.video_names import VideoNames
+from pipelines.video.video_names import VideoNames, is_rounded
 
 
 def class_key(name: str) -> str:
@@ -231,6 +231,8 @@ def _renamed(root: Path, path: Path, rows: Sequence[Annotation]) -> list[Annotat
         try:
             fit = names.nearest(text, path, root)
         except DatasetError:
+            if is_rounded(text):
+                raise
             hints[text] = f"; several clips are called so: write paths from {root}"
             continue
         # Clips of several classes often have one name, so the folder has to fit where it is there.

@@ -7,16 +7,14 @@ and a no says nothing about other classes.
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.event_files import beginning_of
+from pipelines.annotations.event_files import ANSWER_COLUMNS, ANSWERS, has_answers
 from pipelines.annotations.timed_events import Event, checked, parse_seconds, seconds_text
 from pipelines.io.atomic import check_unedited, update_file
-from pipelines.io.csv_rows import CsvRow, Form, Table, has_columns, read_table, write_csv_rows
+from pipelines.io.csv_rows import CsvRow, Form, Table, read_table, write_csv_rows
 from pipelines.io.errors import DatasetError
 from pipelines.video.video_files import path_cell
 
-ANSWERS = "answers.csv"
-COLUMNS = ("video", "start", "end", "label", "answer", "subject")
-_NEEDED = COLUMNS[:-1]
+_NEEDED = ANSWER_COLUMNS[:-1]
 _MEANINGS = {"yes": True, "y": True, "no": False, "n": False}
 
 
@@ -26,7 +24,7 @@ class Answer(NamedTuple):
 
 
 def is_answer_table(path: Path) -> bool:
-    return path.name == ANSWERS and has_columns(beginning_of(path), _NEEDED)
+    return path.name == ANSWERS and has_answers(path)
 
 
 def read_answers(path: Path) -> list[tuple[str, Answer]]:
@@ -55,13 +53,13 @@ def write_answer(path: Path, video: str, event: Event, is_yes: bool | None) -> N
         if is_yes is not None:
             rows.append(question | {"answer": "yes" if is_yes else "no"})
         check_unedited(path, table.form.digest)
-        write_csv_rows(path, [*dict.fromkeys([*table.columns, *COLUMNS])], rows, table.form)
+        write_csv_rows(path, [*dict.fromkeys([*table.columns, *ANSWER_COLUMNS])], rows, table.form)
 
     update_file(path, update)
 
 
 def _read(path: Path) -> Table:
-    return read_table(path, _NEEDED) if path.exists() else Table([*COLUMNS], [], Form())
+    return read_table(path, _NEEDED) if path.exists() else Table([*ANSWER_COLUMNS], [], Form())
 
 
 def _answer(path: Path, row: CsvRow) -> Answer:

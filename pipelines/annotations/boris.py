@@ -5,7 +5,9 @@ and begins at the observation's time offset. As in BORIS's source: `boris/write_
 `boris/observation_operations.py` and `boris/project_functions.py`.
 """
 
+import csv
 import gzip
+import io
 import json
 import math
 import zlib
@@ -16,20 +18,31 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pipelines.annotations.timed_events import (
+from pipelines.annotations.intervals import within
+from pipelines.annotations.observation import (
+    MODIFIER_SEPARATOR,
     Annotations,
     Coded,
-    Event,
-    Mark,
-    PlacedVideo,
-    within_videos,
+    CodingScheme,
+    Observation,
 )
+from pipelines.annotations.timed_events import Event, Mark, PlacedVideo, within_videos
 from pipelines.io.errors import DatasetError, listed
 
 # Lengths of videos and times of their last frames are rounded.
 SLACK_SECONDS = 1.0
 OFFSET_REMEDY = "in BORIS, check the time offset of the observation"
+# An independent variable of an observation: who was watched, separated by commas.
+SUBJECTS_VARIABLE = "observed subjects"
+NO_SUBJECT = "No focal subject"
+# The description of written projects. Their ethogram has only behaviours that were searched for.
+_BY_MODEL = "Events detected by motion find"
 _MALFORMED = (ValueError, KeyError, TypeError, AttributeError, IndexError)
+
+
+class ModifiedEvent(NamedTuple):
+    event: Event
+    modifiers: str
 
 
 class Moment(NamedTuple):
@@ -40,79 +53,163 @@ class Moment(NamedTuple):
     label: str
     modifiers: str
 
+    def until(self, end: float) -> ModifiedEvent:
+        event = Event(self.time, end, self.label, self.subject)
+        return ModifiedEvent(event, modifiers_of([self.modifiers]))
 
-class Observation(NamedTuple):
-    """What was coded in videos that were played one after the other."""
+
+class Session(NamedTuple):
+    """An observation of BORIS, in which videos are played one after the other."""
 
     place: str  # for messages
+    name: str
     videos: Sequence[PlacedVideo]
-    events: Sequence[Event]  # by the observation's clock
-    coded: Sequence[Coded]
+    events: Sequence[ModifiedEvent]  # by the observation's clock
+    coded: Sequence[Coded]  # of the videos within the observation's time interval
     remedy: str = OFFSET_REMEDY  # for events that are in none of the videos
 
 
 def read_project(path: Path) -> Annotations:
-    """All observations of videos in a project file; those without events are coded, too.
+    """Read all observations of videos, also those without events.
 
-    An observation that makes no sense is left out, with a remark.
+    An invalid observation is left out, with a remark.
     """
     content = path.read_bytes()
     try:
         is_compressed = path.suffix.lower() == ".gz"
         project = json.loads(gzip.decompress(content) if is_compressed else content)
-        states = {
-            behaviour["code"]
-            for behaviour in project["behaviors_conf"].values()
-            if behaviour["type"].startswith("State")
-        }
-        of_videos = {
-            f"{path}, observation {name}": observation
-            for name, observation in project["observations"].items()
-            if observation["type"] == "MEDIA"
-        }
+        scheme = _declared_scheme(project)
+        by_name = project["observations"]
+        not_of_videos = [name for name in by_name if by_name[name]["type"] != "MEDIA"]
     except (*_MALFORMED, gzip.BadGzipFile, zlib.error, EOFError) as error:
         raise _not_boris_7(str(path), error) from error
-    observations, remarks = [], []
-    for place, observation in of_videos.items():
+    sessions, problems = [], []
+    states = scheme.behaviours - scheme.points
+    for name, observation in by_name.items():
+        place = f"{path}, observation {name}"
         try:
-            observations.append(_read_observation(place, observation, states))
+            if observation["type"] == "MEDIA":
+                sessions.append(_read_session(place, name, observation, states))
         except DatasetError as error:
-            remarks.append(str(error))
+            problems.append(str(error))
         except _MALFORMED as error:
-            remarks.append(str(_not_boris_7(place, error)))
-    return in_their_videos(observations, remarks)
+            problems.append(str(_not_boris_7(place, error)))
+    remarks = without_videos(path, not_of_videos)
+    labels = {event.label for session in sessions for event, _ in session.events}
+    repeated = {
+        label
+        for session in sessions
+        for label, count in Counter(event.label for event, _ in session.events).items()
+        if count > 1
+    }
+    if undeclared := sorted(repeated - scheme.behaviours):
+        remarks.append(
+            f"{path}: the ethogram lacks {listed(undeclared, 5)}, so each start and stop is read "
+            "as a point event; in BORIS, add the behaviours to the ethogram"
+        )
+    if project.get("project_description") != _BY_MODEL:
+        scheme = scheme._replace(unused=scheme.behaviours - labels)
+    return in_their_videos(sessions, scheme, problems, remarks)
 
 
-def in_their_videos(observations: Iterable[Observation], remarks: Sequence[str]) -> Annotations:
-    """The events of observations in the seconds of each video file.
+def _declared_scheme(project: Mapping[str, Any]) -> CodingScheme:
+    ethogram = {behaviour["code"]: behaviour for behaviour in project["behaviors_conf"].values()}
+    states = {code for code in ethogram if ethogram[code]["type"].startswith("State")}
+    exclusions = {
+        pair
+        for code in states
+        for other in states.intersection((ethogram[code].get("excluded") or "").split(","))
+        for pair in ((code, other), (other, code))
+    }
+    return CodingScheme(
+        frozenset(ethogram),
+        frozenset(ethogram.keys() - states),
+        frozenset(subject["name"] for subject in (project.get("subjects_conf") or {}).values()),
+        is_closed=True,
+        exclusions=frozenset(exclusions),
+    )
 
-    `remarks` say why other observations are left out; if all are, this is an error.
+
+def without_videos(path: Path, names: Sequence[str]) -> list[str]:
+    """Return a remark on live observations and those of images, if there are any."""
+    remark = f"{path}: live observations and those of images are left out: {listed(names, 5)}"
+    return [remark] if names else []
+
+
+def in_their_videos(
+    sessions: Sequence[Session],
+    scheme: CodingScheme,
+    problems: Sequence[str],
+    remarks: Sequence[str],
+) -> Annotations:
+    """Convert the times of events to seconds of each video file.
+
+    `problems` say why other observations are left out; if all are, the first one is raised.
     """
+    events = [event for session in sessions for event, _ in session.events]
+    subjects = frozenset(event.subject for event in events)
+    # A project may declare subjects and never use the feature.
+    scheme = scheme._replace(
+        behaviours=scheme.behaviours | {event.label for event in events},
+        subjects=scheme.subjects | subjects if any(subjects) else frozenset(),
+    )
     marks: list[Mark] = []
     coded: list[Coded] = []
-    remarks = [*remarks]
-    for place, videos, events, looked_through, remedy in observations:
-        outside = []
-        name = place.rpartition(", observation ")[2]
-        for event in events:
-            parts = within_videos(event.start, event.end, videos)
-            marks += [
-                Mark(video, event._replace(start=start, end=end), observation=name)
-                for video, start, end in parts
+    problems, remarks = [*problems], [*remarks]
+    for place, name, videos, session_events, observed, remedy in sessions:
+        spans = {part.video: [(part.start, part.end)] for part in observed}
+        outside, num_clipped = [], 0
+        for event, modifiers in session_events:
+            parts = [
+                Mark(video, event._replace(start=start, end=end), "", False, name, modifiers)
+                for video, start, end in within_videos(event.start, event.end, videos)
             ]
-            if not parts:
-                outside.append(event)
+            marks += [mark for mark in parts if mark.video in spans]
+            num_clipped += any(
+                within([mark.event], spans.get(mark.video, ()), is_closed=True) != [mark.event]
+                for mark in parts
+            )
+            outside += [] if parts else [event]
         if outside:
-            remarks.append(
+            problems.append(
                 f"{place}: expected events between {videos[0].begin:g} and {videos[-1].end:g} s, "
                 f"where its videos are, found {outside[0].label} at {outside[0].start:g} s. "
-                f"{len(outside)} of {len(events)} events are left out; {remedy}"
+                f"{len(outside)} of {len(session_events)} events are left out; {remedy}"
             )
-        else:
-            coded += [part._replace(observation=name) for part in looked_through]
-    if remarks and not marks and not coded:
-        raise DatasetError(remarks[0])
-    return Annotations(marks, coded, remarks)
+        if num_clipped:
+            remarks.append(
+                f"{place}: {num_clipped} of {len(session_events)} events reach outside the "
+                "observation's time interval; only what is inside counts"
+            )
+        if not outside or len(outside) < len(session_events):
+            coded += [
+                part._replace(
+                    observation=name, scheme=scheme, has_gaps=part.has_gaps or bool(outside)
+                )
+                for part in observed
+            ]
+    if problems and not marks and not coded:
+        raise DatasetError(problems[0])
+    return Annotations(marks, coded, [*problems, *remarks])
+
+
+def modifiers_of(cells: Iterable[str]) -> str:
+    """Join the chosen modifiers of all sets; BORIS writes None where none is chosen.
+
+    >>> modifiers_of(["self |None"]), modifiers_of(["None", "left", ""]), modifiers_of(["None"])
+    ('self', 'None|left', '')
+    """
+    sets = [part.strip() or "None" for part in "|".join(cells).split("|")]
+    while sets and sets[-1] == "None":
+        sets.pop()
+    return MODIFIER_SEPARATOR.join(sets)
+
+
+def listed_subjects(variables: Mapping[str, object]) -> tuple[str, ...]:
+    """Return the subjects that an observation's independent variables say were watched."""
+    text = " ".join(str(variables.get(SUBJECTS_VARIABLE) or "").splitlines())
+    names = (name.strip() for name in next(csv.reader([text], skipinitialspace=True), ()))
+    return tuple("" if name == NO_SUBJECT else name for name in names if name)
 
 
 def in_a_row(
@@ -133,7 +230,9 @@ def shifted(video: PlacedVideo, seconds: float) -> PlacedVideo:
     return video._replace(begin=video.begin + seconds, end=video.end + seconds)
 
 
-def paired(starts: Iterable[Moment], stops: Iterable[Moment]) -> tuple[list[Event], list[Moment]]:
+def paired(
+    starts: Iterable[Moment], stops: Iterable[Moment]
+) -> tuple[list[ModifiedEvent], list[Moment]]:
     """States with their start and stop, and moments without the other one."""
     by_state: defaultdict[tuple[str, ...], tuple[list[Moment], list[Moment]]]
     by_state = defaultdict(lambda: ([], []))
@@ -149,14 +248,16 @@ def paired(starts: Iterable[Moment], stops: Iterable[Moment]) -> tuple[list[Even
                 alone.append(waiting.popleft())
             if waiting and waiting[0].time <= following:
                 stop = waiting.popleft()
-                events.append(Event(start.time, stop.time, start.label, start.subject))
+                events.append(start.until(stop.time))
             else:
                 alone.append(start)
         alone += waiting
     return events, alone
 
 
-def _read_observation(place: str, observation: Mapping[str, Any], states: set[str]) -> Observation:
+def _read_session(
+    place: str, name: str, observation: Mapping[str, Any], states: frozenset[str]
+) -> Session:
     info = observation.get("media_info") or {}
     has_video = info.get("hasVideo", {})
     # With several players, events belong to the first one that shows a film.
@@ -190,14 +291,20 @@ def _read_observation(place: str, observation: Mapping[str, Any], states: set[st
         videos = _told_apart(place, max(placements, key=fits))
 
     start, end = observation.get("observation time interval") or (0, 0)
-    end = float(end) or float("inf")
-    coded = [
-        # What is coded up to the end of a file is so whatever length BORIS has measured.
-        Coded(name, first, float("inf") if end >= video.end - SLACK_SECONDS else last)
-        for video in played
-        for name, first, last in within_videos(float(start), end, [video])
-    ]
-    return Observation(place, videos, _events(place, observation["events"], states), coded)
+    subjects = listed_subjects(observation.get("independent_variables") or {})
+    coded = []
+    for video in played:
+        seconds = float(lengths.get(video.video) or 0)
+        for file, first, last in within_videos(float(start), float(end) or math.inf, [video]):
+            # What is coded up to the end of a file is so whatever length BORIS has measured.
+            until = math.inf if 0 < round(seconds, 3) <= round(last, 3) else last
+            coded.append(Coded(file, first, until, subjects=subjects, seconds=seconds))
+    if not coded:
+        raise DatasetError(
+            f"{place}: expected a time interval within its videos, found one from {start:g} s; in "
+            "BORIS, edit the observation. The interval counts without the time offset"
+        )
+    return Session(place, name, videos, _events(place, observation["events"], states), coded)
 
 
 def _num_at_their_frames(
@@ -225,16 +332,18 @@ def _told_apart(place: str, videos: Iterable[PlacedVideo]) -> list[PlacedVideo]:
     return in_order
 
 
-def _events(place: str, rows: Iterable[Sequence[Any]], states: set[str]) -> list[Event]:
+def _events(
+    place: str, rows: Iterable[Sequence[Any]], states: frozenset[str]
+) -> list[ModifiedEvent]:
     """Of states every second moment is a stop."""
     starts: list[Moment] = []
     stops: list[Moment] = []
-    points: list[Event] = []
+    points: list[ModifiedEvent] = []
     is_open: defaultdict[tuple[str, ...], bool] = defaultdict(bool)
     for time, *texts in sorted(rows, key=lambda row: float(row[0])):
         moment = Moment(float(time), *texts[:3])
         if moment.label not in states:
-            points.append(Event(moment.time, moment.time, moment.label, moment.subject))
+            points.append(moment.until(moment.time))
             continue
         (stops if is_open[moment[1:]] else starts).append(moment)
         is_open[moment[1:]] ^= True
@@ -257,26 +366,31 @@ def _not_boris_7(place: str, error: Exception) -> DatasetError:
 
 def project_text(
     name: str,
-    recordings: Mapping[Path, tuple[float, float, Sequence[Event]]],
+    observations: Sequence[Observation],
     date: str,
-    classes: Iterable[str] = (),
-    comments: Mapping[Path, Mapping[Event, str]] | None = None,
+    comments: Mapping[str, Mapping[Event, str]],
 ) -> str:
-    """A project file that BORIS opens, with an observation for each recording.
+    """Format observations that share a coding scheme as a project file.
 
-    Of these the length in seconds, the frames per second and the events are given. Its behaviours
-    are those of the events and all `classes`. `comments` stand at the starts of their events.
+    `comments`, by video, go with the starts of their events.
     """
-    events = [event for *_, observation in recordings.values() for event in observation]
-    points = {event.label for event in events if event.end == event.start}
-    states = {event.label for event in events if event.end > event.start} | {*classes} - points
-    stems = Counter(path.stem for path in recordings)
-    subjects = sorted({event.subject for event in events} - {""})
+    scheme = observations[0].scheme
+    stems = Counter(Path(observation.video).stem for observation in observations)
+    subjects = sorted(
+        {name for observation in observations for name in observation.subjects} - {""}
+    )
+    variable = {
+        "label": SUBJECTS_VARIABLE,
+        "description": "The subjects that were watched, separated by commas",
+        "type": "text",
+        "default value": "",
+        "possible values": "",
+    }
     project = {
         "time_format": "hh:mm:ss",
         "project_date": date,
         "project_name": name,
-        "project_description": "",
+        "project_description": _BY_MODEL,
         "project_format_version": "7.0",
         "subjects_conf": {
             str(number): {"key": "", "name": subject, "description": ""}
@@ -284,7 +398,7 @@ def project_text(
         },
         "behaviors_conf": {
             str(number): {
-                "type": "State event" if label in states else "Point event",
+                "type": "Point event" if label in scheme.points else "State event",
                 "key": chr(ord("a") + number) if number < 26 else "",
                 "code": label,
                 "description": "",
@@ -294,16 +408,16 @@ def project_text(
                 "excluded": "",
                 "coding map": "",
             }
-            for number, label in enumerate(sorted(points | states))
+            for number, label in enumerate(sorted(scheme.behaviours))
         },
         "observations": {
-            path.stem if stems[path.stem] == 1 else str(path): _observation(
-                path, *observation, states, date, (comments or {}).get(path, {})
+            stem if stems[stem := Path(one.video).stem] == 1 else one.video: _observation(
+                one, date, comments.get(one.video, {})
             )
-            for path, observation in recordings.items()
+            for one in observations
         },
         "behavioral_categories": [],
-        "independent_variables": {},
+        "independent_variables": {"0": variable} if subjects else {},
         "coding_map": {},
         "behaviors_coding_map": [],
         "converters": {},
@@ -312,20 +426,23 @@ def project_text(
 
 
 def _observation(
-    path: Path,
-    seconds: float,
-    fps: float,
-    events: Sequence[Event],
-    states: set[str],
-    date: str,
-    comments: Mapping[Event, str],
+    observation: Observation, date: str, comments: Mapping[Event, str]
 ) -> dict[str, object]:
-    video = str(path.absolute())
+    video, seconds, fps = (
+        str(Path(observation.video).absolute()),
+        observation.seconds,
+        observation.fps,
+    )
+    subjects = io.StringIO()
+    csv.writer(subjects, lineterminator="").writerow(
+        name or NO_SUBJECT for name in observation.subjects
+    )
+    variables = {SUBJECTS_VARIABLE: subjects.getvalue()} if any(observation.subjects) else {}
     moments = [
         [round(time, 3), event.subject, event.label, "", comment, round(time * fps)]
-        for event in events
+        for event in observation.events
         for time, comment in ((event.start, comments.get(event, "")), (event.end, ""))[
-            : 2 if event.label in states else 1
+            : 1 if event.label in observation.scheme.points else 2
         ]
     ]
     return {
@@ -336,7 +453,7 @@ def _observation(
         "time offset": 0.0,
         "events": sorted(moments, key=lambda moment: (moment[0], moment[2])),
         "observation time interval": [0, 0],
-        "independent_variables": {},
+        "independent_variables": variables,
         "visualize_spectrogram": False,
         "visualize_waveform": False,
         "close_behaviors_between_videos": False,

@@ -15,33 +15,31 @@ import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
+from itertools import repeat
 from pathlib import Path
 
 from pipelines.annotations.boris import (
+    NO_SUBJECT,
     OFFSET_REMEDY,
     SLACK_SECONDS,
+    ModifiedEvent,
     Moment,
-    Observation,
+    Session,
     in_a_row,
     in_their_videos,
+    listed_subjects,
     paired,
     shifted,
+    without_videos,
 )
-from pipelines.annotations.timed_events import (
-    Annotations,
-    Coded,
-    Event,
-    PlacedVideo,
-    checked,
-    parse_seconds,
-)
+from pipelines.annotations.observation import Annotations, Coded, CodingScheme
+from pipelines.annotations.timed_events import PlacedVideo, checked, parse_seconds
 from pipelines.io.csv_rows import Table
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.video.video_files import plain_path
 
 TABULAR = ("Subject", "Behavior", "Time")
 AGGREGATED = ("Subject", "Behavior", "Start (s)", "Stop (s)")
-_NOBODY = "No focal subject"
 _OFFSET = "Time offset (s)"
 # What stands in place of a video in live observations and where BORIS finds none.
 _NO_VIDEO = {"", "NA", "LIVE", "Not found"}
@@ -63,52 +61,66 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
             continue
         key = tuple(values.get(name, "") for name in ("Observation id", "Source", _OFFSET))
         by_observation[key].append(values | {"place": f"{path} line {line}"})
-    observations, remarks = [], []
-    for (name, *_), rows in by_observation.items():
-        place = f"{path}, observation {name or ''.join(above['Observation id'])}"
+    sessions, problems, not_of_videos = [], [], []
+    for (row_name, *_), rows in by_observation.items():
+        name = row_name or "".join(above["Observation id"])
+        place = f"{path}, observation {name}"
         try:
             videos, remedy = _videos(path, place, rows, above)
             events, alone = _events(rows) if videos else ([], [])
         except DatasetError as error:
-            remarks.append(str(error))
+            problems.append(str(error))
             continue
         if alone:
             # A table may have a part of an observation alone.
-            remarks.append(
+            problems.append(
                 f"{place}: {len(alone)} states have no start or no stop here, and are left out; "
                 f"the first is {alone[0].label} at {alone[0].time:g} s"
             )
-        if videos:
-            coded = [] if alone or remedy else [Coded(video) for video, *_ in videos]
-            observations.append(Observation(place, videos, events, coded, remedy or OFFSET_REMEDY))
+        if not videos:
+            not_of_videos.append(name)
+            continue
+        lengths = _lengths(rows[0], place)
+        about = Coded("", has_gaps=bool(alone or remedy), subjects=listed_subjects(rows[0]))
+        coded = [
+            about._replace(video=video, seconds=seconds)
+            for (video, *_), seconds in zip(
+                videos, lengths if len(lengths) == len(videos) else repeat(0.0), strict=False
+            )
+        ]
+        if events:
+            sessions.append(Session(place, name, videos, events, coded, remedy or OFFSET_REMEDY))
+    remarks = without_videos(path, not_of_videos)
     has_offsets = _OFFSET in above or _OFFSET in table.columns
-    if observations and not has_offsets and not any(_frame(row.values) for row in table.rows):
+    if sessions and not has_offsets and not any(_frame(row.values) for row in table.rows):
         remarks.append(
             f"{path}: this version of BORIS leaves time offsets out of its tables; if an "
             "observation has one, use the project in place of the table"
         )
-    return in_their_videos(observations, remarks)
+    return in_their_videos(sessions, CodingScheme(), problems, remarks)
 
 
-def _events(rows: Rows) -> tuple[list[Event], list[Moment]]:
-    """Events by the observation's clock, and starts and stops without the other one."""
+def _events(rows: Rows) -> tuple[list[ModifiedEvent], list[Moment]]:
+    """Return the events by the observation's clock, and the unpaired starts and stops."""
     events = []
     moments: dict[str, list[Moment]] = {"START": [], "STOP": []}
     for row in rows:
-        subject = "" if row["Subject"] == _NOBODY else row["Subject"]
-        label, place = row["Behavior"], row["place"]
+        subject = "" if row["Subject"] == NO_SUBJECT else row["Subject"]
+        modifiers = "|".join(row[name] for name in row if name.startswith("Modifier"))
+        moment = Moment(_time(row), subject, row["Behavior"], modifiers)
         if AGGREGATED[2] in row:
-            start, end = (_seconds(row[name], place) for name in AGGREGATED[2:])
-            events.append(checked(Event(start, end, label, subject), place))
-            continue
-        time, status = _seconds(row["Time"], place), _status(row)
-        if status == "POINT":
-            events.append(Event(time, time, label, subject))
+            events.append(moment.until(_seconds(row[AGGREGATED[3]], row["place"])))
+            checked(events[-1].event, row["place"])
+        elif (status := _status(row)) == "POINT":
+            events.append(moment.until(moment.time))
         else:
-            modifiers = "|".join(row[name] for name in row if name.startswith("Modifier"))
-            moments[status].append(Moment(time, subject, label, modifiers))
+            moments[status].append(moment)
     states, alone = paired(moments["START"], moments["STOP"])
     return events + states, alone
+
+
+def _lengths(row: Mapping[str, str], place: str) -> list[float]:
+    return [_seconds(text, place) for text in _first_player(row.get("Media duration (s)", ""))]
 
 
 def _status(row: Mapping[str, str]) -> str:
@@ -131,7 +143,7 @@ def _videos(
     names = [name for name in names if name not in _NO_VIDEO]
     if not names or first.get("Observation type", "").startswith(("Live", "From")):
         return [], ""
-    lengths = [_seconds(text, place) for text in _first_player(first.get("Media duration (s)", ""))]
+    lengths = _lengths(first, place)
     if len(lengths) != len(names):
         # The last one's length is not needed.
         lengths = [*(_length_of(path, name) for name in names[:-1]), 0.0]

@@ -9,29 +9,25 @@ import re
 import xml.etree.ElementTree as ElementTree
 from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from itertools import count, pairwise
+from itertools import count, pairwise, product
 from pathlib import Path
 
+from pipelines.annotations.intervals import Span
+from pipelines.annotations.observation import Annotations, Coded, CodingScheme, Observation
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.timed_events import (
-    Annotations,
-    Coded,
-    Event,
-    Mark,
-    PlacedVideo,
-    checked,
-    within_videos,
-)
+from pipelines.annotations.timed_events import Event, Mark, PlacedVideo, checked, within_videos
 from pipelines.io.errors import DatasetError
 
 _SCHEMA = "http://www.mpi.nl/tools/elan/EAFv3.0.xsd"
 # The type of tiers that are called as their class: an annotation without text is of that class.
 _CLASS_TIER = "event"
+# Likewise for a class of point events. ELAN has no annotations without length, so a point event is
+# the start of an annotation: of any in such a tier, and of the shortest possible in a class tier.
+_POINT_TIER = "point event"
+_SHORTEST_MS = 1
 # The type of tiers with a comment on each event of their parent tier; these are no events.
 _COMMENT_TIER = "comment on event"
 _WITH_TIMES, _PART = "ALIGNABLE_ANNOTATION", "REF_ANNOTATION"
-# A stretch of time in milliseconds.
-_Span = tuple[float, float]
 
 
 def read_annotation_file(path: Path) -> Annotations:
@@ -54,14 +50,23 @@ def read_annotation_file(path: Path) -> Annotations:
     except ValueError as error:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
     marks, remarks = [], []
+    tier_types: dict[str, str] = {}  # of the tiers that are called as their class
+    participants = []
     for tier in document.iterfind("TIER"):
-        if tier.get("LINGUISTIC_TYPE_REF") == _COMMENT_TIER:
+        if (tier_type := tier.get("LINGUISTIC_TYPE_REF")) == _COMMENT_TIER:
             continue
         name, subject = tier.get("TIER_ID", ""), tier.get("PARTICIPANT", "")
+        tier_class = name.removesuffix(f" ({subject})")
+        participants.append(subject)
+        if tier_type in {_CLASS_TIER, _POINT_TIER}:
+            tier_types[tier_class] = tier_type
         num_left_out = 0
-        for annotation, label in _labels(tier, name.removesuffix(f" ({subject})")):
+        for annotation, label in _labels(tier, tier_class):
             span = spans.get(annotation.get("ANNOTATION_ID", ""), (math.nan, math.nan))
             start, end = (time / 1000 for time in span)
+            is_shortest = tier_type == _CLASS_TIER and span[1] - span[0] == _SHORTEST_MS
+            if is_shortest or tier_type == _POINT_TIER:
+                end = start
             checked(Event(start, end, label), str(path))
             parts = within_videos(start, end, placed) if label else []
             marks += [Mark(video, Event(first, last, label, subject)) for _, first, last in parts]
@@ -72,14 +77,18 @@ def read_annotation_file(path: Path) -> Annotations:
                 f"{path}: {num_left_out} annotations in tier {name} have no text, or no time in "
                 "the film, and are left out"
             )
-    return Annotations(marks, [Coded(video)], remarks)
+    points = [label for label, tier_type in tier_types.items() if tier_type == _POINT_TIER]
+    events = (mark.event for mark in marks)
+    scheme = CodingScheme.closed(tier_types, points, events) if tier_types else CodingScheme()
+    coded = Coded(video, scheme=scheme, subjects=tuple(dict.fromkeys(filter(None, participants))))
+    return Annotations(marks, [coded], remarks)
 
 
 def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.Element, str]]:
     """Annotations and their classes; where nobody has typed any text, the tier's name is it."""
     annotations = tier.findall("ANNOTATION/*")
     texts = [(one.findtext("ANNOTATION_VALUE") or "").strip() for one in annotations]
-    is_class = tier.get("LINGUISTIC_TYPE_REF") == _CLASS_TIER or not any(texts)
+    is_class = tier.get("LINGUISTIC_TYPE_REF") in {_CLASS_TIER, _POINT_TIER} or not any(texts)
     for annotation, text in zip(annotations, texts, strict=True):
         yield annotation, text or (name if is_class and annotation.tag == _WITH_TIMES else "")
 
@@ -90,8 +99,8 @@ def _is_no_film(media: ElementTree.Element) -> int:
     return {"video": 0, "audio": 2, "image": 2}.get(kind, 1)
 
 
-def _spans(document: ElementTree.Element) -> dict[str, _Span]:
-    """Start and end of each annotation, by its ID.
+def _spans(document: ElementTree.Element) -> dict[str, Span]:
+    """Return the start and end of each annotation in milliseconds, by its ID.
 
     As in ELAN, parts without times of their own share the time between their neighbours or that of
     their parent equally.
@@ -101,7 +110,7 @@ def _spans(document: ElementTree.Element) -> dict[str, _Span]:
         for slot in document.iterfind("TIME_ORDER/TIME_SLOT")
         if (value := slot.get("TIME_VALUE"))
     }
-    spans: dict[str, _Span] = {}
+    spans: dict[str, Span] = {}
     for tier in _parents_first(document.findall("TIER")):
         aligned = tier.findall(f"ANNOTATION/{_WITH_TIMES}")
         slots = [(one.get("TIME_SLOT_REF1", ""), one.get("TIME_SLOT_REF2", "")) for one in aligned]
@@ -146,24 +155,18 @@ def _chains(
         yield chain
 
 
-def _shares(span: _Span, num: int) -> list[_Span]:
+def _shares(span: Span, num: int) -> list[Span]:
     start, end = span
     borders = [start + (end - start) * number / num for number in range(num + 1)]
     return [*pairwise(borders)]
 
 
-def annotation_text(
-    video: Path,
-    events: Sequence[Event],
-    date: str,
-    classes: Iterable[str] = (),
-    comments: Mapping[Event, str] | None = None,
-) -> bytes:
-    """A file that ELAN opens: a tier for each class, and for each subject of it.
+def annotation_text(observation: Observation, date: str, comments: Mapping[Event, str]) -> bytes:
+    """Format an observation as a file with a tier for each class and subject, empty or not.
 
-    ELAN allows no overlap within a tier. Each of the `classes` without an event gets an empty tier.
-    `comments` stand in a tier below that of their events.
+    ELAN allows no overlap within a tier. `comments` go into a tier below that of their events.
     """
+    video, scheme = Path(observation.video), observation.scheme
     schema = "{http://www.w3.org/2001/XMLSchema-instance}noNamespaceSchemaLocation"
     document = ElementTree.Element(
         "ANNOTATION_DOCUMENT",
@@ -179,22 +182,30 @@ def annotation_text(
         MIME_TYPE=f"video/{'mp4' if video.suffix.lower() == '.mp4' else '*'}",
     )
     order = ElementTree.SubElement(document, "TIME_ORDER")
-    times = sorted({time for event in events for time in (event.start, event.end)})
-    slots = {time: f"ts{number}" for number, time in enumerate(times, 1)}
-    for time, slot in slots.items():
-        ElementTree.SubElement(
-            order, "TIME_SLOT", TIME_SLOT_ID=slot, TIME_VALUE=str(round(1000 * time))
-        )
+    milliseconds = {}
+    for event in observation.events:
+        start, end = round(1000 * event.start), round(1000 * event.end)
+        milliseconds[event] = start, max(end, start + _SHORTEST_MS)
+    # Annotations that shared a time slot would move together.
+    borders = sorted(
+        (time, not is_end, event)
+        for event, times in milliseconds.items()
+        for is_end, time in enumerate(times)
+    )
+    slots = {}
+    for number, (time, is_start, event) in enumerate(borders, 1):
+        slots[event, is_start] = f"ts{number}"
+        ElementTree.SubElement(order, "TIME_SLOT", TIME_SLOT_ID=f"ts{number}", TIME_VALUE=str(time))
     numbers = count(1)
-    tiers: dict[tuple[str, str], list[Event]] = {}
-    for event in events:
+    tiers: dict[tuple[str, str], list[Event]]
+    tiers = {key: [] for key in product(sorted(scheme.behaviours), observation.subjects or [""])}
+    for event in sorted(milliseconds):
         tiers.setdefault((event.label, event.subject), []).append(event)
-    for label in {*classes} - {event.label for event in events}:
-        tiers[label, ""] = []
-    for (label, subject), of_tier in sorted(tiers.items()):
+    for (label, subject), of_tier in tiers.items():
         name = f"{label} ({subject})" if subject else label
+        tier_type = _POINT_TIER if label in scheme.points else _CLASS_TIER
         tier = ElementTree.SubElement(
-            document, "TIER", LINGUISTIC_TYPE_REF=_CLASS_TIER, PARTICIPANT=subject, TIER_ID=name
+            document, "TIER", LINGUISTIC_TYPE_REF=tier_type, PARTICIPANT=subject, TIER_ID=name
         )
         commented = {}
         for event in of_tier:
@@ -202,21 +213,24 @@ def annotation_text(
                 ElementTree.SubElement(tier, "ANNOTATION"),
                 "ALIGNABLE_ANNOTATION",
                 ANNOTATION_ID=f"a{next(numbers)}",
-                TIME_SLOT_REF1=slots[event.start],
-                TIME_SLOT_REF2=slots[event.end],
+                TIME_SLOT_REF1=slots[event, True],
+                TIME_SLOT_REF2=slots[event, False],
             )
             ElementTree.SubElement(annotation, "ANNOTATION_VALUE").text = event.label
-            if comments and event in comments:
+            if event in comments:
                 commented[annotation.attrib["ANNOTATION_ID"]] = comments[event]
         if commented:
             _add_comments(document, name, commented, numbers)
-    ElementTree.SubElement(
-        document,
-        "LINGUISTIC_TYPE",
-        GRAPHIC_REFERENCES="false",
-        LINGUISTIC_TYPE_ID=_CLASS_TIER,
-        TIME_ALIGNABLE="true",
-    )
+    last_id = ElementTree.SubElement(header, "PROPERTY", NAME="lastUsedAnnotationId")
+    last_id.text = str(next(numbers) - 1)
+    for tier_type in (_CLASS_TIER, _POINT_TIER):
+        ElementTree.SubElement(
+            document,
+            "LINGUISTIC_TYPE",
+            GRAPHIC_REFERENCES="false",
+            LINGUISTIC_TYPE_ID=tier_type,
+            TIME_ALIGNABLE="true",
+        )
     if comments:
         kind = {"CONSTRAINTS": "Symbolic_Association", "LINGUISTIC_TYPE_ID": _COMMENT_TIER}
         ElementTree.SubElement(document, "LINGUISTIC_TYPE", kind, TIME_ALIGNABLE="false")

@@ -14,7 +14,9 @@ from pathlib import Path
 from pipelines.annotations import boris, boris_tables, elan, feral, label_studio, recording_table
 from pipelines.annotations.columns import EVENT_COLUMNS, event_columns
 from pipelines.annotations.event_table import end_column, read_event_table, table_marks
-from pipelines.annotations.timed_events import Annotations, Coded, Mark
+from pipelines.annotations.observation import Annotations, Coded
+from pipelines.annotations.observed_file import observed_path, with_observed
+from pipelines.annotations.timed_events import NOTHING, Mark
 from pipelines.io.atomic import decoded
 from pipelines.io.csv_rows import TABLE_ENDINGS, Table, has_columns, read_table
 from pipelines.io.errors import DatasetError, PipelineError, listed
@@ -27,6 +29,10 @@ _JSON = re.compile(
     r'|\s*{(\s*"(labels|splits)"|.*?"(class_names|is_multilabel)")',
     re.DOTALL,
 )
+
+# The table of `motion ask`, see `answers`. Its rows are questions, not events.
+ANSWERS = "answers.csv"
+ANSWER_COLUMNS = ("video", "start", "end", "label", "answer", "subject")
 
 # Reads the events of a file; the frame rate is for files that count frames.
 Reader = Callable[[float], Annotations]
@@ -46,6 +52,11 @@ def read_annotations(path: Path, frame_rate: float) -> Annotations:
     """What a file says; the frame rate is for files that count frames."""
     if read := event_reader(path):
         return read(frame_rate)
+    if has_answers(path):
+        raise DatasetError(
+            f"{path}: expected events, found answers to `motion ask`. They are for training, and "
+            "say nothing about the rest of a recording"
+        )
     if ending_of(path) == ".json":
         return label_studio.read_export(path, frame_rate)
     # It says which columns are missing.
@@ -72,7 +83,13 @@ def event_reader(path: Path) -> Reader | None:
             return lambda _: feral.read_labels(path)
         if label_studio.has_events(path):
             return partial(label_studio.read_export, path)
-    return _table_reader(path) if ending in TABLE_ENDINGS else None
+    return _table_reader(path) if ending in TABLE_ENDINGS and not has_answers(path) else None
+
+
+def has_answers(path: Path) -> bool:
+    """Return whether a file is the table of `motion ask`, or a copy of it under another name."""
+    columns = ANSWER_COLUMNS[:-1] if path.name == ANSWERS else ANSWER_COLUMNS
+    return ending_of(path) in TABLE_ENDINGS and has_columns(beginning_of(path), columns)
 
 
 def beginning_of(path: Path) -> str:
@@ -103,7 +120,8 @@ def _table_reader(path: Path) -> Reader | None:
     ):
         if has_columns(beginning, needed, names):
             table = read_event_table(path, needed, names)
-            if any(row.values["start"] and end_column(row.values) for row in table.rows):
+            has_times = any(row.values["start"] and end_column(row.values) for row in table.rows)
+            if has_times or _is_detected(path, table):
                 return partial(_read_titled, marks_of, path, table)
             return None
     if recording_table.has_times_alone(beginning):
@@ -117,10 +135,20 @@ def _read_titled(
 ) -> Annotations:
     notes = [next(filter(None, values.values())) for values in table.form.below]
     remarks = [f"{path}: not read are the notes below the table: {listed(notes, 3)}"]
-    return _of_table(marks_of(path, table), remarks * bool(notes))
+    annotations = _of_table(marks_of(path, table), remarks * bool(notes))
+    return with_observed(path, annotations) if _is_detected(path, table) else annotations
+
+
+def _is_detected(path: Path, table: Table) -> bool:
+    """Return whether `motion find` wrote the table, and what it searched for is beside it."""
+    return "probability" in table.columns and observed_path(path).is_file()
 
 
 def _of_table(marks: list[Mark], remarks: Sequence[str] = ()) -> Annotations:
-    """The recordings that a table names have been looked through."""
-    coded = [*map(Coded, dict.fromkeys(mark.video for mark in marks))]
+    """Declare a table's recordings as observed; background rows name who was watched."""
+    watched: dict[str, set[str]] = {mark.video: set() for mark in marks}
+    for video, event, *_ in marks:
+        if event.label.casefold() == NOTHING and event.subject:
+            watched[video].add(event.subject)
+    coded = [Coded(video, subjects=tuple(sorted(names))) for video, names in watched.items()]
     return Annotations(marks, coded, remarks)

@@ -115,7 +115,11 @@ def _check_is_whole(values: Values, place: str) -> None:
     """Raise a DatasetError for a row in which a cell was forgotten."""
     label, has_start, end = values["label"], _has_time(values, "start"), end_column(values)
     if not values["video"] or is_missing(label):
-        raise DatasetError(f"{place}: expected a video and a label, found {dict(values)}")
+        column = "label" if values["video"] else "video"
+        raise DatasetError(
+            f"{place}: expected a {column}, found {values[column] or 'an empty cell'}. Write it "
+            "into every row: of merged cells, a spreadsheet saves only the first"
+        )
     if label.casefold() in UNCLEAR:
         raise DatasetError(
             f"{place}: found the label {label}. If nobody knows what happens there, delete the "

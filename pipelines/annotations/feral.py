@@ -11,7 +11,8 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations.timed_events import BACKGROUND, Annotations, Coded, Event, Mark
+from pipelines.annotations.observation import Annotations, Coded
+from pipelines.annotations.timed_events import BACKGROUND, Event, Mark
 from pipelines.io.errors import DatasetError
 
 _LABELLED = ("train", "val", "test")

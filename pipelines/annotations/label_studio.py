@@ -11,7 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from pipelines.annotations.timed_events import Annotations, Coded, Event, Mark, checked
+from pipelines.annotations.observation import Annotations, Coded
+from pipelines.annotations.timed_events import Event, Mark, checked
 from pipelines.io.csv_rows import CsvRow, Table
 from pipelines.io.errors import DatasetError
 from pipelines.video.video_files import VIDEOS
@@ -54,7 +55,7 @@ def read_export(path: Path, frame_rate: float, table: Table | None = None) -> An
                 continue
             rate = _frame_rate(data) or frame_rate
             for annotation, regions in _regions(task).items():
-                coded.append(Coded(video, observation=annotation))
+                coded.append(Coded(video, observation=annotation, replaces_earlier=True))
                 events = (event for region in regions for event in _events(region, rate))
                 marks += [
                     Mark(video, checked(event, f"{path}, {video}"), observation=annotation)

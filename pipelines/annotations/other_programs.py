@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.event_files import beginning_of
+from pipelines.annotations.event_files import ANSWERS, beginning_of, has_answers
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
 from pipelines.video.video_files import VIDEOS
 
@@ -58,6 +58,8 @@ def why_not_read(path: Path) -> Unread | None:
     ending = path.suffix.lower()
     if ending in _BY_ENDING:
         return _BY_ENDING[ending]
+    if has_answers(path):
+        return Unread("answers to `motion ask`", f"only {ANSWERS} counts, and only in training")
     patterns = {_FILM: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
     text = beginning_of(path) if patterns else ""
     if _BUDGET.match(text):

@@ -1,7 +1,7 @@
 """What happens from when to when in a recording, however somebody has written it down."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from pipelines.io.errors import DatasetError
@@ -10,6 +10,8 @@ from pipelines.io.errors import DatasetError
 NOTHING = "nothing"
 # What people call clips that show nothing they look for, in any capitals.
 BACKGROUND = (NOTHING, "other", "background")
+# Where a point event needs a length, it is the middle of an interval of this one.
+POINT_SECONDS = 1.0
 # pandas writes "0 days 00:00:05", and spreadsheets may add the first day that they know.
 _CLOCK = re.compile(
     r"(?:(?P<days>\d+) days?,? |1899-12-3[01][ T]|1900-01-0[01][ T])?"
@@ -48,16 +50,18 @@ class Mark(NamedTuple):
     counts_frames: bool = False  # whether its times are numbers of frames, not seconds
     # Which look through the recording this is, where a file may have several of one recording.
     observation: str = ""
+    modifiers: str = ""  # of BORIS; those of several sets are joined by |
 
 
-class Coded(NamedTuple):
-    """A stretch of a recording that somebody has looked through, with events in it or not."""
-
-    video: str  # as in `Mark`
-    start: float = 0.0
-    end: float = float("inf")  # of a recording coded to its end
-    observation: str = ""  # as in `Mark`
-    is_complete: bool = False  # whether all that happens in it is marked, whatever the user says
+def with_length(events: Iterable[Event]) -> list[Event]:
+    """Widen point events to `POINT_SECONDS`."""
+    half = POINT_SECONDS / 2
+    return [
+        event
+        if event.end > event.start
+        else event._replace(start=event.start - half, end=event.end + half)
+        for event in events
+    ]
 
 
 class PlacedVideo(NamedTuple):
@@ -84,14 +88,6 @@ def within_videos(
         if round(last - first, 3) > 0 or is_moment_within:
             parts.append((video, round(first - begin, 6), abs(round(last - begin, 6))))
     return parts
-
-
-class Annotations(NamedTuple):
-    """What an annotation file says."""
-
-    marks: list[Mark]
-    coded: list[Coded]  # where `fully_marked` may count the rest as nothing
-    remarks: Sequence[str] = ()  # what was left out or guessed, for the user
 
 
 def parse_seconds(text: str, place: str) -> float:

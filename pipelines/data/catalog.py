@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pipelines.annotations.answers import ANSWERS
+from pipelines.annotations.event_files import ANSWERS
 from pipelines.annotations.track_files import find_track_files
 from pipelines.data import annotations, ava, demo, folder, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.class_subsets import select_classes

@@ -5,25 +5,26 @@ import re
 import time
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from functools import lru_cache
+from functools import lru_cache, reduce
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
-from pipelines.annotations.annotation_table import class_key, one_spelling
-from pipelines.annotations.answers import ANSWERS, Answer, is_answer_table, read_answers
-from pipelines.annotations.event_files import event_reader
+from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.answers import Answer, is_answer_table, read_answers
+from pipelines.annotations.event_files import ANSWERS, event_reader
+from pipelines.annotations.intervals import ALWAYS, Span, merged, shared
+from pipelines.annotations.observation import Annotations, Observation, observed_time, spellings
 from pipelines.annotations.other_programs import UNNAMED, Unread, why_not_read
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.timed_events import NOTHING, Annotations, Event
+from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.annotations.track_files import without_frame_files
 from pipelines.data.annotation_files import (
     Source,
     by_recording,
-    joined_spans,
-    last_look,
     possible_files,
+    remarks_on_repeats,
     what_counts,
 )
 from pipelines.data.copies import backups
@@ -54,6 +55,19 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
     counts_frames: bool = False  # whether all these times are numbers of frames, not seconds
     answers: tuple[Answer, ...] = ()  # to `motion ask`, always in seconds
     tracks: Tracked | None = None  # the subjects of events and answers are called like them
+    # When each subject was watched for all behaviours, as (subject, start, end) in seconds; "" is
+    # the time in which all were. None if all were watched throughout.
+    observed: tuple[tuple[str, float, float | None], ...] | None = None
+
+    def observed_spans(self, subject: str, seconds: float) -> list[Span]:
+        """Return when a subject was watched, in a recording of so many seconds."""
+        if self.observed is None:
+            return [(0.0, seconds)]
+        names = self.tracks.names if self.tracks else {}
+        rows = [row for row in self.observed if names.get(row[0], row[0]) == subject]
+        rows = rows or [row for row in self.observed if not row[0]]
+        spans = merged((start, seconds if end is None else end) for _, start, end in rows)
+        return shared(spans, [(0.0, seconds)])
 
     @property
     def teaches(self) -> bool:
@@ -126,7 +140,7 @@ def _read(
                     return Marked()
                 unread |= {file.path: reading} if reading else {}
                 continue
-            named = {mark.video for mark in reading.marks} | {part.video for part in reading.coded}
+            named = reading.videos
             paths = names.find(named, file.path, root)
         except DatasetError as error:
             if file.path == table:
@@ -138,21 +152,16 @@ def _read(
         else:
             missing |= named - paths.keys()
         remarks += reading.remarks
-        for path, source in by_recording(file.path, file.nanoseconds / 1e9, reading, paths).items():
+        if any(mark.modifiers for mark in reading.marks):
+            remarks.append(f"{file.path}: modifiers are ignored; the model learns the behaviours")
+        observations = reading.observations(paths)
+        for path, source in by_recording(file.path, file.nanoseconds / 1e9, observations).items():
             sources[path].append(source)
     if not sources and (errors or missing):
         raise [*errors, _none_there(root, [file.path for file in files], sorted(missing))][0]
     counted = {path: what_counts(reading, table) for path, reading in sorted(sources.items())}
-    kept = {path: last_look(source) for path, source in counted.items()}
-    repeated = [
-        path for path, source in kept.items() if len(source.marks) < len(counted[path].marks)
-    ]
-    if repeated:
-        remarks.append(
-            f"Of several observations of the same the last counts: {listed(repeated, 3)}. If they "
-            "are of different animals, name these as subjects"
-        )
-    recordings = _recordings(names.paths, kept, options) if kept else []
+    remarks += remarks_on_repeats(counted)
+    recordings = _recordings(names.paths, counted, options) if counted else []
     recordings, on_answers = _with_answers(root, recordings, answer_tables, names)
     recordings, on_tracks = _with_tracks(root, recordings)
     return Marked(
@@ -183,28 +192,57 @@ def _recordings(
     videos: Collection[str], sources: Mapping[str, Source], options: CsvOptions
 ) -> list[Recording]:
     """All videos of a dataset, and those elsewhere that have a source."""
-    spellings = one_spelling(mark.event.label for one in sources.values() for mark in one.marks)
+    labels, _ = spellings([one for source in sources.values() for one in source.observations])
     pattern = re.compile(options.recording) if options.recording else None
     recordings = []
     for path in sorted({*videos, *sources}):
-        marks = sources[path].marks if path in sources else ()
-        events = [mark.event._replace(label=spellings[mark.event.label]) for mark in marks]
+        observations = sources[path].observations if path in sources else []
+        observations = [observation.renamed(labels, {}) for observation in observations]
+        events = [event for observation in observations for event in observation.events]
         nothing = [(event.start, event.end) for event in events if event.label == NOTHING]
-        parts = sources[path].coded if path in sources else ()
-        if coded := [part for part in parts if options.fully_marked or part.is_complete]:
-            nothing = joined_spans([*nothing, *((part.start, part.end) for part in coded)])
-        group = next((mark.group for mark in reversed(marks) if mark.group), "")
+        if complete := [
+            span
+            for observation in observations
+            if (options.fully_marked or observation.is_complete) and not observation.has_gaps
+            for span in observation.intervals
+        ]:
+            nothing = merged([*nothing, *complete])
+        group = next((one.group for one in reversed(observations) if one.group), "")
         match = pattern.search(path) if pattern else None
         recordings.append(
             Recording(
                 path,
                 group or (match[0] if match else path),
                 tuple(sorted({event for event in events if event.label != NOTHING})),
-                tuple((start, None if end == float("inf") else end) for start, end in nothing),
-                any(mark.counts_frames for mark in marks),
+                tuple(map(_open_ended, nothing)),
+                any(observation.counts_frames for observation in observations),
+                observed=_observed(observations),
             )
         )
     return recordings
+
+
+def _open_ended(span: Span) -> tuple[float, float | None]:
+    return span[0], None if span[1] == float("inf") else span[1]
+
+
+def _observed(
+    observations: Sequence[Observation],
+) -> tuple[tuple[str, float, float | None], ...] | None:
+    """Return `Recording.observed`. Elsewhere a missing event does not mean background."""
+    if all(list(observation.intervals) == [ALWAYS] for observation in observations):
+        return None
+    spans: dict[str, list[Span]] = {}
+    for subject, label in {(e.subject, e.label) for one in observations for e in one.events}:
+        watched = observed_time(observations, subject, label)
+        spans[subject] = shared(spans.get(subject, [ALWAYS]), watched)
+    spans[""] = reduce(shared, spans.values(), observed_time(observations, None, None))
+    # If there is no such time, background has to be learned from all observed time.
+    return tuple(
+        (subject, *_open_ended(span))
+        for subject in sorted(spans)
+        for span in spans[subject] or observed_time(observations, subject or None, None)
+    )
 
 
 def _with_answers(
@@ -212,6 +250,7 @@ def _with_answers(
 ) -> tuple[list[Recording], list[str]]:
     """Recordings with the answers about marked classes, and what to tell the user of them."""
     classes = {class_key(event.label): event.label for one in recordings for event in one.events}
+    labels = {event.label for one in recordings for event in one.events}
     answers, remarks = defaultdict(list), []
     for table in tables if recordings else ():
         rows = read_answers(table)
@@ -220,7 +259,8 @@ def _with_answers(
             row for row in rows if row[0] in paths and class_key(row[1].event.label) in classes
         ]
         for video, (event, is_yes) in usable:
-            label = classes[class_key(event.label)]
+            is_exact = event.label in labels
+            label = event.label if is_exact else classes[class_key(event.label)]
             answers[paths[video]].append(Answer(event._replace(label=label), is_yes))
         remark = f"{table} adds {len(usable)} answers, {sum(row[1].is_yes for row in usable)} yes"
         if len(usable) < len(rows):

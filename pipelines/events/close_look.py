@@ -10,13 +10,12 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.timed_events import Event, with_length
 from pipelines.classifiers.motion_similarity import of_every_class
 from pipelines.classifiers.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.classifiers.moving_part import READ_SIZE, moving_part, part_volume, small
 from pipelines.events.cuts import Cut
 from pipelines.events.learning import Marked
-from pipelines.events.measures import with_length
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.features_store import kept_arrays
 from pipelines.io.threads import in_order

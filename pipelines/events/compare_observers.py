@@ -3,26 +3,30 @@
 import logging
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import takewhile
 from operator import eq
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from pipelines.annotations.annotation_table import one_spelling
-from pipelines.annotations.timed_events import NOTHING, Event
+from pipelines.annotations import intervals
+from pipelines.annotations.intervals import Span
+from pipelines.annotations.observation import Observation, observed_time
+from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
 from pipelines.data.annotation_files import Source
 from pipelines.events import measures
-from pipelines.events.measures import Span
 from pipelines.events.observations import (
-    events_of,
+    EVERYTHING,
+    Selection,
     find_videos,
-    observed_spans,
+    on_timeline,
     read_film,
     read_sources,
+    stated_film,
+    with_one_spelling,
 )
 from pipelines.io.csv_rows import composed
-from pipelines.io.errors import DatasetError, listed
+from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.video.video_files import VIDEOS
 
 log = logging.getLogger(__name__)
@@ -37,6 +41,8 @@ class Pair(NamedTuple):
     first: Sequence[Event]
     second: Sequence[Event]
     observed: Sequence[Span]  # by both
+    # The time for classes that both have watched for in only a part of that, or never.
+    narrower: Mapping[str, Sequence[Span]] = {}
 
 
 class Compared(NamedTuple):
@@ -86,10 +92,14 @@ def compare(pairs: Sequence[Pair]) -> list[Compared]:
         places = [place for place, name in enumerate(classes) if label in ("", name)]
         sums = [float(part[places].sum()) for part in total[:6]]
         first_time, second_time, same_time, first, second, matched = sums
+        label_times = times
+        if any(label in pair.narrower for pair in pairs):
+            narrowed = (p._replace(observed=p.narrower.get(label, p.observed)) for p in pairs)
+            label_times = sum(map(confusion, narrowed), Confusion())
         rows.append(
             Compared(
                 label,
-                kappa(times, frozenset([label] if label else classes)),
+                kappa(label_times, frozenset([label] if label else classes)),
                 200 * same_time / (first_time + second_time or math.nan),
                 200 * matched / (first + second or math.nan),
                 *map(round, (matched, first - matched, second - matched)),
@@ -101,7 +111,7 @@ def compare(pairs: Sequence[Pair]) -> list[Compared]:
 def confusion(pair: Pair) -> Confusion:
     """Exact times, without bins; a moment counts as the second around it."""
     observed = [Event(*span, "") for span in pair.observed]
-    sides = (measures.with_length(pair.first), measures.with_length(pair.second), observed)
+    sides = (with_length(pair.first), with_length(pair.second), observed)
     changes = sorted(
         (time, side, event.label, step)
         for side, events in enumerate(sides)
@@ -132,32 +142,46 @@ def kappa(times: Confusion, classes: frozenset[str]) -> float:
     return (agreed - by_chance) / (1 - by_chance) if by_chance < 1 - 1e-12 else math.nan
 
 
-def read_pairs(first: Path, second: Path, videos: Sequence[str], frame_rate: float) -> list[Pair]:
-    """The recordings that both files name; `videos` are searched for their lengths."""
-    sources = [read_sources(path, frame_rate) for path in (first, second)]
-    partners = _partners(sources[0], sources[1], first, second)
-    spelling = one_spelling(
-        mark.event.label for side in sources for one in side.values() for mark in one.marks
+def read_pairs(
+    first: Path,
+    second: Path,
+    videos: Sequence[str],
+    frame_rate: float,
+    selections: tuple[Selection, Selection] = (EVERYTHING, EVERYTHING),
+) -> list[Pair]:
+    """Read the recordings that both files name; `videos` are searched for their lengths."""
+    sources = with_one_spelling(
+        read_sources(first, frame_rate, selections[0]),
+        read_sources(second, frame_rate, selections[1]),
     )
+    partners = _partners(sources[0], sources[1], first, second)
     of_first, of_second = (
         find_videos(first, sources[0], videos),
         find_videos(second, sources[1], videos),
     )
     pairs, without_length = [], []
+    left_out: set[str] = set()
     for names in partners:
         both = [side[name] for side, name in zip(sources, names, strict=True)]
+        _check_are_two(both[0], both[1], names[0])
         video = of_first.get(names[0]) or of_second.get(names[1])
-        film = read_film(video) if video else None
-        events = [events_of(source, film, spelling) for source in both]
-        last = max((event.end for side in events for event in side), default=0.0)
-        seconds = film.seconds if film else last + measures.POINT_SECONDS / 2
-        observed = measures.shared(*(observed_spans(source, seconds) for source in both))
-        if not film and observed and observed[-1][1] == seconds:
+        observations = (*both[0].observations, *both[1].observations)
+        film = read_film(video) if video else stated_film(names[0], observations)
+        sides = [on_timeline(source, film) for source in both]
+        common_time = intervals.shared(*(observed_time(side, None, None) for side in sides))
+        if common_time and common_time[-1][1] == math.inf:
             without_length.append(names[0])
-        pairs += [
-            Pair(*of_subject, observed)
-            for of_subject in _by_subject(events[0], events[1], names[0])
-        ]
+            times = (t for side in sides for one in side for e in one.events for t in e[:2])
+            end = max(filter(math.isfinite, times), default=0.0) + POINT_SECONDS / 2
+            sides = [[one.clipped([(0.0, end)]) for one in side] for side in sides]
+        for subject in _subjects(sides[0], sides[1], names[0]):
+            pair, uncompared = _pair(sides[0], sides[1], subject)
+            pairs.append(pair)
+            left_out |= uncompared
+    if left_out:
+        log.warning(
+            f"Left out where only one side has watched for them: {listed(sorted(left_out))}"
+        )
     if without_length:
         log.warning(
             f"{listed(without_length, 3)}: the video was not found, so it counts up to its last "
@@ -165,7 +189,24 @@ def read_pairs(first: Path, second: Path, videos: Sequence[str], frame_rate: flo
         )
     if not any(pair.observed for pair in pairs):
         raise DatasetError(f"expected time that both {first} and {second} cover, found none")
+    if left_out and not any(pair.first or pair.second for pair in pairs):
+        raise DatasetError(
+            f"expected events of a behaviour and subject that both {first} and {second} cover, "
+            "found none. Check how they are spelt"
+        )
     return pairs
+
+
+def _check_are_two(first: Source, second: Source, recording: str) -> None:
+    """Refuse to compare an observation with itself, also in a copy of its project."""
+    is_copy = bool(first.left_out) and first[2:] == second[2:]
+    names = {one.name for one in first.observations} & {one.name for one in second.observations}
+    if names and (is_copy or first.file.samefile(second.file)):
+        raise ConfigError(
+            f"{first.file}: expected two observations of {recording}, found "
+            f"{listed(sorted(names - {''})) or 'the same'} on both sides. Give two files, or "
+            "choose with --first-observations NAME --second-observations NAME"
+        )
 
 
 def _partners(
@@ -196,27 +237,65 @@ def _partners(
     return partners
 
 
-def _by_subject(
-    first: Sequence[Event], second: Sequence[Event], recording: str
-) -> Iterator[tuple[list[Event], list[Event]]]:
-    """The events of each subject, or all at once where one file names no subjects."""
-    named = [{event.subject.casefold() for event in side} - {""} for side in (first, second)]
+def _subjects(
+    first: Sequence[Observation], second: Sequence[Observation], recording: str
+) -> Sequence[str | None]:
+    """Return the subjects with events; None for all at once, if the sides have none in common."""
+    sides = first, second
+    coded = [set().union(*(one.coded_subjects for one in side)) for side in sides]
+    named = [
+        subjects.union(*(one.subjects or one.scheme.subjects for one in side)) - {""}
+        if subjects != {""}
+        else set()
+        for subjects, side in zip(coded, sides, strict=True)
+    ]
     if all(named) and not named[0] & named[1]:
         log.warning(
             f"{recording}: the files have no subject in common ({listed(sorted(named[0]), 3)} and "
             f"{listed(sorted(named[1]), 3)}), so who does something is not compared"
         )
     if not named[0] & named[1]:
-        yield [*first], [*second]
-        return
-    if in_one_file := sorted(named[0] ^ named[1]):
+        return [None]
+    in_one_file = [
+        subject
+        for subject in sorted((coded[0] ^ coded[1]) - {""})
+        if all(observed_time(side, subject, None) for side in sides)
+    ]
+    if in_one_file:
         log.warning(
             f"{recording}: only one file has events of {listed(in_one_file, 3)}, so these count as "
             "missed by the other. Check how the subjects are spelt"
         )
-    for subject in sorted({event.subject.casefold() for event in (*first, *second)}):
-        yield _of(first, subject), _of(second, subject)
+    return sorted(coded[0] | coded[1]) or [None]
 
 
-def _of(events: Iterable[Event], subject: str) -> list[Event]:
-    return [event for event in events if event.subject.casefold() == subject]
+def _pair(
+    first: Sequence[Observation], second: Sequence[Observation], subject: str | None
+) -> tuple[Pair, set[str]]:
+    """Return what both sides have watched of a subject, and the names of what only one has."""
+
+    def common_time(label: str | None) -> list[Span]:
+        # Events without a subject need no declaration.
+        return intervals.shared(
+            *(observed_time(s, subject or None, label) for s in (first, second))
+        )
+
+    observations = (*first, *second)
+    labels = {event.label for one in observations for event in one.events}
+    labels = labels.union(*(one.scheme.behaviours for one in observations))
+    observed, spans = common_time(None), {label: common_time(label) for label in labels}
+    sides = [
+        [event for one in side for event in one.events if subject in (None, event.subject)]
+        for side in (first, second)
+    ]
+    left_out = {
+        ": ".join(filter(None, [subject, event.label]))
+        for event in (*sides[0], *sides[1])
+        if not spans[event.label]
+    }
+    clipped = [
+        [part for event in side for part in intervals.within([event], spans[event.label], True)]
+        for side in sides
+    ]
+    narrower = {label: spans[label] for label in labels if spans[label] != observed}
+    return Pair(clipped[0], clipped[1], observed, narrower), left_out

@@ -13,13 +13,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations import boris, elan, feral
-from pipelines.annotations.timed_events import NOTHING, seconds_text
+from pipelines.annotations.observation import CodingScheme, Observation
+from pipelines.annotations.observed_file import write_observed
+from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.classifiers.calibration import stated_percent
 from pipelines.classifiers.looks import PictureEncoder
 from pipelines.events.close_look import look_closely
 from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, required_tracks, warn_of_lost
 from pipelines.events.finder import EventFinder, Found, Search
-from pipelines.events.measures import Span
 from pipelines.events.summaries import read_summaries
 from pipelines.events.time_budget import Budget, time_budget
 from pipelines.io.atomic import short_name, write_bytes
@@ -47,7 +48,19 @@ class Searched(NamedTuple):
     fps: float
     events: Sequence[Found]
     subjects: tuple[str, ...] = ("",)  # the animals that were cut out; "" for the whole picture
-    observed: Sequence[Span] | None = None  # These stretches were watched; None means all.
+    # Of events that were read from a file. None if a model has searched the whole video.
+    observations: Sequence[Observation] | None = None
+
+    def observation(self, scheme: CodingScheme) -> Observation:
+        """Describe the search as an observation, with times as the files store them."""
+        events = [_as_stored(event) for event in self.events]
+        subjects = dict.fromkeys([*self.subjects, *(event.subject for event in events)])
+        whole = [(0.0, self.seconds)]
+        return Observation(self.video, events, whole, scheme, (*subjects,), self.seconds, self.fps)
+
+
+def _as_stored(event: Found) -> Event:
+    return event.event._replace(start=round(event.start, 3), end=round(event.end, 3))
 
 
 class Searcher:
@@ -61,6 +74,7 @@ class Searcher:
         videos: Sequence[str],
     ) -> None:
         self._finder, self._cutting = finder, cutting
+        self.point_classes = finder.point_classes
         self._encoder = Dinov2(encoder.weights, encoder.num_heads) if encoder else None
         self.tracks = required_tracks([*map(Path, videos)], cutting)
 
@@ -109,7 +123,8 @@ def find_events(
             searched += finished[video]
         if not searched:
             raise PipelineError(f"none of {len(videos)} recordings can be used")
-        for path in write_events(out, searched, classes) if out else ():
+        points = searcher.point_classes if isinstance(searcher, Searcher) else []
+        for path in write_events(out, searched, classes, points) if out else ():
             sys.stdout.write(f"{path}\n")
     return searched
 
@@ -189,12 +204,17 @@ def event_paths(out: Path, videos: Sequence[Path]) -> list[Path]:
 
 
 def write_events(
-    out: Path, searched: Sequence[Searched], classes: Sequence[str] = ()
+    out: Path, searched: Sequence[Searched], classes: Sequence[str] = (), points: Sequence[str] = ()
 ) -> list[Path]:
     """Write what was found as the ending of the name says; returns the files.
 
-    In those for other programs one can mark events of all `classes`, found or not.
+    The files declare all `classes`, detected or not; `points` are those of point events.
     """
+    events = [event for one in searched for event in one.events]
+    labels = {event.label for event in events}
+    states = {event.label for event in events if event.end > event.start}
+    scheme = CodingScheme(frozenset({*classes, *labels}), frozenset({*points, *labels} - states))
+    observations = [one.observation(scheme) for one in searched]
     if out.suffix == ".csv":
         rows = [
             (one.video, *map(seconds_text, event[:2]), label, f"{probability:.3f}", subject)
@@ -203,10 +223,11 @@ def write_events(
         ]
         columns = COLUMNS if any(any(one.subjects) for one in searched) else COLUMNS[:-1]
         write_csv_rows(out, columns, (dict(zip(COLUMNS, row, strict=True)) for row in rows))
+        write_observed(out, observations)
         return [out]
     date = datetime.now().astimezone().replace(microsecond=0)
     comments = {
-        Path(one.video): {e.event: f"{stated_percent(e.probability)} % sure" for e in one.events}
+        one.video: {_as_stored(e): f"{stated_percent(e.probability)} % sure" for e in one.events}
         for one in searched
     }
     observed = {
@@ -216,19 +237,19 @@ def write_events(
     paths = event_paths(out, [*observed])
     if out.suffix == ".boris":
         naive = date.replace(tzinfo=None).isoformat()
-        write_bytes(out, boris.project_text(out.stem, observed, naive, classes, comments).encode())
+        write_bytes(out, boris.project_text(out.stem, observations, naive, comments).encode())
     elif out.suffix == ".json":
         write_bytes(out, feral.labels_text(observed, classes).encode())
     else:
-        for path, (video, (*_, events)) in zip(paths, observed.items(), strict=True):
-            text = elan.annotation_text(video, events, date.isoformat(), classes, comments[video])
+        for path, observation in zip(paths, observations, strict=True):
+            text = elan.annotation_text(observation, date.isoformat(), comments[observation.video])
             write_bytes(path, text)
     return paths
 
 
 def budget_of(one: Searched, classes: Sequence[str], bin_seconds: float = math.inf) -> list[Budget]:
-    events = [event.event for event in one.events]
-    return [*time_budget(events, one.seconds, classes, one.subjects, bin_seconds, one.observed)]
+    observations = one.observations or [one.observation(CodingScheme())]
+    return [*time_budget(observations, classes, one.subjects, bin_seconds)]
 
 
 def write_budget(

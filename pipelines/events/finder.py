@@ -134,6 +134,12 @@ class EventFinder:
     def sees_looks(self) -> bool:
         return any(scorer.view is LOOKS for scorer in self.scorers)
 
+    @property
+    def point_classes(self) -> list[str]:
+        """The classes that are detected as point events."""
+        tiers = zip(self.tiers, self.smoothings, strict=True)
+        return [self.classes[index] for tier, smoothing in tiers if smoothing.gap for index in tier]
+
     def with_sensitivity(self, factor: float) -> Self:
         """A finder that needs less evidence for an event if the factor is above 1, else more."""
         smoothings = [one._replace(threshold=one.threshold / factor) for one in self.smoothings]

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import msgspec
 import safetensors.numpy
 
+from pipelines.annotations.intervals import ALWAYS, Span, merged, within
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.looks import read_encoder
 from pipelines.data.recordings import Recording, check_testable
@@ -16,7 +17,7 @@ from pipelines.events.finder import ENCODER, USUAL_SURENESS, EventFinder, Found
 from pipelines.events.kept_summaries import KeptSummaries
 from pipelines.events.learning import Marked, fit_sureness, held_out_folds, learn
 from pipelines.events.marked_recordings import cutting_of, read_marked_recordings
-from pipelines.events.measures import Span, Tally, agreement, by_group, tally
+from pipelines.events.measures import Tally, agreement, by_group, tally
 from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
@@ -179,12 +180,19 @@ def _tested(
         watched = {name: cut for name, cut in by_subject.items() if not cut.is_sampled}
         if watched:
             true = [event for cut in watched.values() for event in cut.events]
-            events = [e._replace(subject=name) for name in watched for e in found_by_subject[name]]
+            # Nobody knows whether a detection outside the observed time is right.
+            events = [
+                event._replace(start=part.start, end=part.end, subject=name)
+                for name, cut in watched.items()
+                for event in found_by_subject[name]
+                for part in within([event.event], cut.observed or [ALWAYS])
+            ]
             first, *_ = watched.values()
             seconds = len(first.summary) * STEP_SECONDS
-            yield Tested(
-                recording.path, seconds, first.group, true, first.marked, events, [*watched]
-            )
+            marked = first.marked
+            if recording.observed is not None:
+                marked = merged(span for cut in watched.values() for span in cut.marked)
+            yield Tested(recording.path, seconds, first.group, true, marked, events, [*watched])
 
 
 def learn_and_test(marked: Sequence[Marked], seed: int) -> tuple[EventFinder, list[list[Found]]]:

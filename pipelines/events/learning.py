@@ -14,12 +14,12 @@ from scipy.optimize import nnls
 from sklearn.linear_model import LogisticRegression
 from sklearn.model_selection import GroupKFold
 
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations import intervals
+from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
 from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.motion_similarity import SimilarityClassifier, of_every_class
 from pipelines.events import finder, measures, smoothing
 from pipelines.events.best_path import Run
-from pipelines.events.measures import with_length
 from pipelines.events.motion_windows import STEP_SECONDS, mirrored
 from pipelines.events.regression import Regression, Space
 from pipelines.events.summaries import absent_steps
@@ -56,7 +56,7 @@ class Marked(NamedTuple):
     summary: FloatArray  # see `summaries`
     group: str  # recordings of one group stay on one side when something is tested
     events: Sequence[Event]
-    marked: Sequence[measures.Span]  # stretches in which nothing else happens
+    marked: Sequence[intervals.Span]  # stretches in which nothing else happens
     look: finder.Look | None = None  # takes a closer one, see `close_look`
     looks: Sequence[FloatArray | None] = ()  # those at the events
     denied: Sequence[
@@ -65,6 +65,7 @@ class Marked(NamedTuple):
     # Whether somebody has only answered questions about it. Then it teaches, but can't test.
     is_sampled: bool = False
     path: str = ""  # the same for the animals of one recording
+    observed: Sequence[intervals.Span] | None = None  # when it was watched; None for throughout
 
 
 def learn(recordings: Sequence[Marked], seed: int = 0) -> finder.EventFinder:
@@ -120,7 +121,7 @@ def with_points(recordings: Sequence[Marked]) -> list[Marked]:
 
 
 def with_stretches(recordings: Sequence[Marked]) -> list[Marked]:
-    """Recordings that teach; those with marks but without stretches get one over all.
+    """Recordings that teach; those with marks but without stretches get their observed time.
 
     In these a missing mark says little, but most of the time nothing happens. To leave out what
     looks like an event did not help where two of five marks were missing.
@@ -128,7 +129,11 @@ def with_stretches(recordings: Sequence[Marked]) -> list[Marked]:
     return [
         one
         if one.marked or one.is_sampled
-        else one._replace(marked=[(0.0, len(one.summary) * STEP_SECONDS)])
+        else one._replace(
+            marked=[(0.0, len(one.summary) * STEP_SECONDS)]
+            if one.observed is None
+            else one.observed
+        )
         for one in recordings
         if one.events or one.marked or one.denied
     ]
@@ -389,13 +394,13 @@ def exclusive_tiers(events: Sequence[Sequence[Event]], classes: Sequence[str]) -
     for of_recording in events:
         lasting = with_length(of_recording)
         spans = {
-            name: measures.merged(event for event in lasting if event.label == name)
+            name: intervals.merged(event for event in lasting if event.label == name)
             for name in classes
         }
         for name in classes:
-            total[name] += measures.seconds(spans[name])
+            total[name] += intervals.seconds(spans[name])
         for one, other in combinations(classes, 2):
-            both[one, other] += measures.seconds(measures.shared(spans[one], spans[other]))
+            both[one, other] += intervals.seconds(intervals.shared(spans[one], spans[other]))
 
     def exclude(one: str, other: str) -> bool:
         return (one in points) == (other in points) and both[one, other] <= LEAST_SHARED * min(
@@ -449,7 +454,7 @@ def moment_targets(recording: Marked, classes: Sequence[str], apart: DoubleArray
     for start, end, label, _ in recording.events:
         place = classes.index(label)
         if start == end:
-            reach = min(apart[place], measures.POINT_SECONDS) / 2
+            reach = min(apart[place], POINT_SECONDS) / 2
             near = between(start - reach, start + reach)
             falling = 1 - np.abs(times[near] - start) / reach
             targets[near, place] = np.maximum(targets[near, place], falling)
@@ -515,7 +520,7 @@ def fit_sureness(
         named = [event.event for event in events]
         right = {place for _, place in measures.matches(one.events, named)}
         for place, event in enumerate(events):
-            if place in right or measures.within([event.event], one.marked):
+            if place in right or intervals.within([event.event], one.marked):
                 examples.append(
                     (finder.USUAL_SURENESS.score(event.probability), place in right, 1.0)
                 )

@@ -6,13 +6,13 @@ from functools import partial
 from itertools import accumulate
 from pathlib import Path
 
+from pipelines.annotations.intervals import merged, shared, within
 from pipelines.annotations.timed_events import Event
 from pipelines.data.recordings import Recording, in_seconds
 from pipelines.events.close_look import look_once
 from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, warn_of_lost
 from pipelines.events.kept_summaries import KeptSummaries, kept_folder
 from pipelines.events.learning import Marked
-from pipelines.events.measures import merged, within
 from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import UnreadableVideoError
@@ -84,16 +84,21 @@ def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | N
     # An animal counts as watched if it has marks, or if the whole recording is marked as empty.
     # Answers to `motion ask` don't count.
     is_watched = bool(events or (recording.marked and not recording.events))
-    stretches = recording.marked if is_watched else ()
+    stretches = [(start, seconds if end is None else end) for start, end in recording.marked]
+    subject = cut.subject if cut and cutting_of(recording) == "each" else ""
+    observed = None if recording.observed is None else recording.observed_spans(subject, seconds)
+    if observed is not None:
+        stretches = shared(merged(stretches), observed)
     return Marked(
         summary,
         recording.group,
         with_confirmed(events, [answer.event for answer in answers if answer.is_yes]),
-        [(start, seconds if end is None else end) for start, end in stretches],
+        stretches if is_watched else [],
         partial(look_once, kept_folder(video, [cut] if cut else []), video, cut=cut),
         denied=[answer.event for answer in answers if not answer.is_yes],
         is_sampled=not is_watched,
         path=recording.path,
+        observed=observed,
     )
 
 

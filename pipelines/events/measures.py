@@ -11,16 +11,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.intervals import Span, merged, seconds, shared, within
+from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
 from pipelines.evaluation.metrics import NORMAL_QUANTILE, student_quantile, wilson_interval
 from pipelines.io.arrays import DoubleArray
 
 # A found event is a true one if they share so much of the time that either of them covers.
 LEAST_OVERLAP = 0.5
-# An event without length, a moment, counts as one of this length, with it in its middle.
-POINT_SECONDS = 1.0
-
-Span = tuple[float, float]
 
 
 class Tally(NamedTuple):
@@ -149,56 +146,6 @@ def overlap(one: Event, other: Event) -> float:
         return float(max(one.start, other.start) <= min(one.end, other.end))
     both = min(one.end, other.end) - max(one.start, other.start)
     return max(0.0, both) / (max(one.end, other.end) - min(one.start, other.start))
-
-
-def with_length(events: Iterable[Event]) -> list[Event]:
-    """Events, with moments as long as they count."""
-    half = POINT_SECONDS / 2
-    return [
-        event
-        if event.end > event.start
-        else event._replace(start=event.start - half, end=event.end + half)
-        for event in events
-    ]
-
-
-def merged(events: Iterable[Event]) -> list[Span]:
-    """The time that events cover, in order and without overlaps."""
-    joined: list[Span] = []
-    for start, end, *_ in sorted(events):
-        if joined and start <= joined[-1][1]:
-            joined[-1] = joined[-1][0], max(end, joined[-1][1])
-        else:
-            joined.append((start, end))
-    return joined
-
-
-def shared(one: Sequence[Span], other: Sequence[Span]) -> list[Span]:
-    """The time that both cover; each is in order and without overlaps."""
-    common, place = [], 0
-    for start, end in one:
-        while place < len(other) and other[place][1] <= start:
-            place += 1
-        for other_start, other_end in other[place:]:
-            if other_start >= end:
-                break
-            common.append((max(start, other_start), min(end, other_end)))
-    return common
-
-
-def seconds(spans: Iterable[Span]) -> float:
-    """Their length together."""
-    return float(sum(end - start for start, end in spans))
-
-
-def within(events: Sequence[Event], marked: Sequence[Span]) -> list[Event]:
-    """Parts of events that lie in marked stretches; events without length stay so."""
-    return [
-        event._replace(start=max(event.start, start), end=min(event.end, end))
-        for event in events
-        for start, end in marked
-        if (event.start < end and event.end > start) or start <= event.start == event.end < end
-    ]
 
 
 def _counts(events: Iterable[Event], classes: Sequence[str]) -> DoubleArray:

@@ -3,24 +3,28 @@
 import logging
 import os
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
+from fnmatch import fnmatchcase
+from itertools import combinations
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.annotation_table import one_spelling
+from pipelines.annotations.annotation_table import joined_names
+from pipelines.annotations.boris import SUBJECTS_VARIABLE
 from pipelines.annotations.event_files import is_event_file, read_annotations
-from pipelines.annotations.timed_events import NOTHING, Event
+from pipelines.annotations.intervals import shared
+from pipelines.annotations.observation import Observation, behaviour_of, companions, spellings
+from pipelines.annotations.other_programs import why_not_read
+from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.annotation_files import (
     USUAL_TABLE,
     Source,
     by_recording,
-    joined_spans,
-    last_look,
+    remarks_on_repeats,
     what_counts,
 )
 from pipelines.data.recordings import Recording, in_seconds
-from pipelines.events.measures import Span
 from pipelines.io.errors import ConfigError, DatasetError, did_you_mean, listed
 from pipelines.video.container import VideoContainer
 from pipelines.video.video_files import VIDEOS, files_below
@@ -35,16 +39,28 @@ class Film(NamedTuple):
     fps: float
 
 
-class Observation(NamedTuple):
-    """It holds a recording's video, its events, and the stretches that were watched."""
+class Selection(NamedTuple):
+    """What to read from a file of events."""
 
-    film: Film
-    events: list[Event]
-    observed: list[Span]
+    patterns: Sequence[str] = ()  # names of observations, with * and ?; none for all
+    splits_modifiers: bool = False  # whether each modifier of a behaviour is a class of its own
+
+    def includes(self, name: str) -> bool:
+        return not self.patterns or any(_fits(name, pattern) for pattern in self.patterns)
 
 
-def read_sources(path: Path, frame_rate: float) -> dict[str, Source]:
-    """Read a file or a folder of files, and return the marks by the name of their recording.
+EVERYTHING = Selection()
+
+
+def _fits(name: str, pattern: str) -> bool:
+    # Brackets are common in names, so they are taken literally.
+    return fnmatchcase(name, pattern.replace("[", "[[]"))
+
+
+def read_sources(
+    path: Path, frame_rate: float, selection: Selection = EVERYTHING
+) -> dict[str, Source]:
+    """Read a file or a folder of files, and return the observations by the name of their recording.
 
     If several files describe one recording, one of them counts, as in a training.
     """
@@ -52,34 +68,91 @@ def read_sources(path: Path, frame_rate: float) -> dict[str, Source]:
         raise ConfigError(
             f"{path}: expected a file with events, found a video. `motion find` writes its events"
         )
-    files = [*filter(is_event_file, sorted(files_below(path)))] if path.is_dir() else [path]
+    files = [*_event_files(path)] if path.is_dir() else [path]
     if not files or not path.exists():
         raise ConfigError(f"{path}: expected a file with events, or a folder of them, found none")
+    by_file = {file: _read_file(file, frame_rate, selection) for file in files}
+    names = sorted({one.name for observations in by_file.values() for one in observations} - {""})
+    for pattern in selection.patterns:
+        if not any(_fits(name, pattern) for name in names):
+            raise ConfigError(
+                f"{path}: expected an observation {pattern}, found {listed(names) or 'no names'}"
+                f"{did_you_mean(pattern, names)}"
+            )
     candidates = defaultdict(list)
-    for file in files:
-        for name, source in _read_file(file, frame_rate).items():
+    for file, observations in by_file.items():
+        selected = (one for one in observations if selection.includes(one.name))
+        for name, source in by_recording(file, file.stat().st_mtime, selected).items():
             # Each folder may have a day1.mp4.
             beside = file.parent / name
             is_beside = path.is_dir() and beside.is_file()
             candidates[os.path.normpath(beside) if is_beside else name].append(source)
     sources = {name: what_counts(ones, path / USUAL_TABLE) for name, ones in candidates.items()}
     for name, source in sources.items():
-        if len(candidates[name]) > 1:
-            log.warning(f"Several files have events of {name}; {source.file} counts")
-    return sources
+        if unused := [str(one.file) for one in candidates[name] if one is not source]:
+            log.warning(
+                f"Several files have events of {name}; {source.file} counts. Left out: "
+                f"{listed(unused)}"
+            )
+        _warn_of_continued(source, name)
+    for remark in remarks_on_repeats(sources):
+        log.warning("%s. To count others, choose them by name (see --help)", remark)
+    return dict(sorted(sources.items()))
 
 
-def _read_file(path: Path, frame_rate: float) -> dict[str, Source]:
+def _warn_of_continued(source: Source, recording: str) -> None:
+    for first, second in combinations(source.observations, 2):
+        if (
+            first.coded_subjects & second.coded_subjects
+            and first.coded_behaviours & second.coded_behaviours
+            and shared(first.intervals, second.intervals)
+        ):
+            log.warning(
+                f"{source.file}: the observations {first.name} and {second.name} have events in "
+                f"different parts of {recording}, so both count. If they are of two observers, "
+                "choose one by its name"
+            )
+
+
+def _event_files(folder: Path) -> Iterator[Path]:
+    for file in sorted(files_below(folder)):
+        if is_event_file(file):
+            yield file
+        elif unread := why_not_read(file):
+            log.warning(f"Not read: {file} ({unread.kind}); {unread.remedy}")
+
+
+def _read_file(path: Path, frame_rate: float, selection: Selection) -> list[Observation]:
     annotations = read_annotations(path, frame_rate)
     for remark in annotations.remarks:
         log.warning("%s", remark)
-    names = {one.video for one in annotations.marks} | {one.video for one in annotations.coded}
-    paths = {name: name.replace("\\", "/") for name in sorted(names)}
-    sources = by_recording(path, path.stat().st_mtime, annotations, paths)
-    kept = {name: last_look(source) for name, source in sources.items()}
-    if repeated := [name for name in kept if len(kept[name].marks) < len(sources[name].marks)]:
-        log.warning(f"{path} has several observations of {listed(repeated, 3)}; the last counts")
-    return kept
+    marks = (mark for mark in annotations.marks if selection.includes(mark.observation))
+    modified = sorted({mark.event.label for mark in marks if mark.modifiers})
+    if modified and not selection.splits_modifiers:
+        log.warning(
+            f"{path}: the modifiers of {listed(modified, 5)} are ignored. Add --modifiers to count "
+            "each as a class of its own"
+        )
+    paths = {name: name.replace("\\", "/") for name in annotations.videos}
+    return annotations.observations(paths, selection.splits_modifiers)
+
+
+def with_one_spelling(*sides: Mapping[str, Source]) -> list[dict[str, Source]]:
+    """Join the names of behaviours and of subjects that differ only in case or spaces."""
+    labels, subjects = spellings(
+        [one for sources in sides for source in sources.values() for one in source.observations]
+    )
+    for remark in (*joined_names(labels), *joined_names(subjects)):
+        log.warning("%s", remark)
+    return [
+        {
+            name: source._replace(
+                observations=[one.renamed(labels, subjects) for one in source.observations]
+            )
+            for name, source in sources.items()
+        }
+        for sources in sides
+    ]
 
 
 def find_videos(
@@ -110,54 +183,116 @@ def read_film(video: Path) -> Film:
         return Film(video, file.seconds, file.fps)
 
 
-def events_of(source: Source, film: Film | None, spelling: Mapping[str, str]) -> list[Event]:
-    """Return the events in seconds, with one spelling for each class."""
-    marks = [mark for mark in source.marks if mark.event.label.casefold() != NOTHING]
-    events = tuple(mark.event._replace(label=spelling[mark.event.label]) for mark in marks)
-    counts_frames = any(mark.counts_frames for mark in marks)
-    if film:
-        recording = Recording(str(film.path), "", events, (), counts_frames)
-        return [
-            event._replace(end=min(event.end, max(event.start, film.seconds)))
+def stated_film(name: str, observations: Iterable[Observation]) -> Film | None:
+    """Describe a missing video by the length that a file of events states, if one does."""
+    seconds = max(observation.seconds for observation in observations)
+    return Film(Path(name), seconds, 0.0) if seconds else None
+
+
+def on_timeline(source: Source, film: Film | None) -> list[Observation]:
+    """Convert observations to seconds, clip them to their video, and drop background rows."""
+    observations = []
+    for observation in source.observations:
+        if observation.counts_frames and not (film and film.fps):
+            raise DatasetError(
+                f"{source.file} counts frames of {observation.video}, which was not found; add "
+                "--videos with its folder"
+            )
+        events = tuple(event for event in observation.events if event.label.casefold() != NOTHING)
+        if not film:
+            observations.append(observation._replace(events=events))
+            continue
+        recording = Recording(str(film.path), "", events, (), observation.counts_frames)
+        # Times are rounded, so an event may start just after the end.
+        timed = [
+            event._replace(start=min(event.start, film.seconds), end=min(event.end, film.seconds))
             for event in in_seconds(recording, film.seconds, film.fps).events
         ]
-    if counts_frames:
-        raise DatasetError(
-            f"{source.file} counts frames of {marks[0].video}, which was not found; add --videos "
-            "with its folder"
+        observation = observation._replace(
+            video=str(film.path),
+            events=timed,
+            seconds=film.seconds,
+            fps=film.fps,
+            counts_frames=False,
         )
-    return [*events]
-
-
-def observed_spans(source: Source, seconds: float) -> list[Span]:
-    spans = joined_spans((part.start, part.end) for part in source.coded) or [(0.0, seconds)]
-    return [(start, min(end, seconds)) for start, end in spans if start < seconds]
+        observations.append(observation.clipped([(0.0, film.seconds)]))
+    return observations
 
 
 def read_observations(
-    path: Path, videos: Sequence[str], frame_rate: float
-) -> Iterator[Observation]:
-    """Read each recording of a file or folder, with one spelling for each class and subject."""
-    sources = read_sources(path, frame_rate)
+    path: Path, videos: Sequence[str], frame_rate: float, selection: Selection = EVERYTHING
+) -> list[list[Observation]]:
+    """Read the observations of each recording for a time budget, each with its subjects."""
+    (sources,) = with_one_spelling(read_sources(path, frame_rate, selection))
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
     by_name = find_videos(path, sources, videos)
-    if missing := [name for name in sources if name not in by_name]:
+    films = {
+        name: film
+        for name, source in sources.items()
+        if (
+            film := read_film(by_name[name])
+            if name in by_name
+            else stated_film(name, source.observations)
+        )
+    }
+    if missing := [name for name in sources if name not in films]:
         hint = did_you_mean(Path(missing[0]).name, (Path(video).name for video in videos))
-        raise DatasetError(
+        problem = (
             f"{path}: a time budget needs the length of each video, and {listed(missing, 5)} "
             f"could not be found{hint}. Correct the names, or give all their folders after --videos"
         )
+        if not films:
+            raise DatasetError(problem)
+        log.warning("Left out: %s", problem)
+    if stated := [name for name in films if name not in by_name]:
+        log.warning(f"{listed(stated, 5)}: the video was not found; its length is from {path}")
     named = {video.resolve() for video in by_name.values()}
     if unnamed := [video for video in videos if Path(video).resolve() not in named]:
         log.warning(
             f"Left out, since {path} does not name them: {listed(unnamed, 5)}. If nothing happens "
             f"there, give each a row with label {NOTHING}"
         )
-    marked = [mark.event for source in sources.values() for mark in source.marks]
-    classes = one_spelling(event.label for event in marked)
-    subjects = one_spelling(event.subject for event in marked)
-    for name, source in sources.items():
-        film = read_film(by_name[name])
-        events = [e._replace(subject=subjects[e.subject]) for e in events_of(source, film, classes)]
-        yield Observation(film, sorted(events), observed_spans(source, film.seconds))
+    return _with_subjects([on_timeline(sources[name], film) for name, film in films.items()])
+
+
+def _with_subjects(recordings: Sequence[Sequence[Observation]]) -> list[list[Observation]]:
+    """Decide who was watched where a file does not say so for each observation.
+
+    In BORIS these are all subjects of the project, as in its own budgets. Otherwise they are those
+    with events in the recording, and those that share another recording with one of them.
+    """
+    coded = [set().union(*(one.coded_subjects for one in recording)) for recording in recordings]
+    together = companions(coded)
+    groups = {frozenset(group) for group in together.values()}
+    completed, assumed = [], []
+    for recording, subjects in zip(recordings, coded, strict=True):
+        usual = set().union(*(together[subject] for subject in subjects - {""}), subjects)
+        usual = usual or (set(*groups) if len(groups) == 1 else {""})
+        observations = []
+        for observation in recording:
+            if not observation.subjects:
+                watched = tuple(sorted(observation.scheme.subjects or usual))
+                observation = observation._replace(subjects=watched)
+                name = Path(observation.video).name
+                assumed += [f"{one} in {name}" for one in watched if one and one not in subjects]
+            observations.append(observation)
+        completed.append(observations)
+    if assumed:
+        log.warning(
+            f"Counted as watched, without any event: {listed([*dict.fromkeys(assumed)], 5)}. If an "
+            f"animal was absent, name those that were there: in BORIS in the independent variable "
+            f"'{SUBJECTS_VARIABLE}', in a table in rows with label {NOTHING}"
+        )
+    return completed
+
+
+def budget_classes(observations: Sequence[Observation]) -> list[str]:
+    """Return the classes that have events anywhere, or that were searched for."""
+    labels = {event.label for observation in observations for event in observation.events}
+    coded = {*map(behaviour_of, labels)}
+    schemes = {observation.scheme for observation in observations}
+    labels |= {label for scheme in schemes for label in scheme.behaviours - scheme.unused - coded}
+    if unused := sorted({label for scheme in schemes for label in scheme.unused} - labels - coded):
+        log.warning(f"No rows for behaviours that no observation uses: {listed(unused)}")
+    return sorted(labels)

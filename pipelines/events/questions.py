@@ -13,8 +13,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy.ndimage import uniform_filter1d
 
-from pipelines.annotations.timed_events import Event
-from pipelines.events import measures
+from pipelines.annotations.timed_events import POINT_SECONDS, Event
 from pipelines.events.finder import EventFinder, peaks, weighted
 from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.events.smoothing import steps_in
@@ -59,7 +58,7 @@ class Questions:
         by_view = self._finder.view_scores(summary, steps)[..., self._place]
         width = max(1, round(self._seconds / STEP_SECONDS))
         scores = uniform_filter1d(weighted(by_view, self._shares), width, mode="constant")
-        reach = max(self._seconds, measures.POINT_SECONDS) / 2
+        reach = max(self._seconds, POINT_SECONDS) / 2
         around = [(event.start - reach, event.end + reach) for event in settled]
         scores[steps_in(around, len(steps)) | absent_steps(summary)] = -np.inf
         best = _apart(scores, round(2 * reach / STEP_SECONDS))

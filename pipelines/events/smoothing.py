@@ -13,7 +13,8 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations import intervals
+from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events import measures
 from pipelines.events.best_path import Path, best_paths
 from pipelines.events.finder import Smoothing, peaks, with_any
@@ -37,10 +38,10 @@ class Truth(NamedTuple):
     """What is marked in a held-out recording."""
 
     events: Sequence[Event]
-    marked: Sequence[measures.Span]
+    marked: Sequence[intervals.Span]
 
 
-def steps_in(spans: Iterable[measures.Span | Event], num_steps: int) -> NDArray[np.bool_]:
+def steps_in(spans: Iterable[intervals.Span | Event], num_steps: int) -> NDArray[np.bool_]:
     """Whether the middle of each step lies in one of some spans of seconds."""
     times = (np.arange(num_steps) + 0.5) * STEP_SECONDS
     is_inside = np.zeros(num_steps, bool)
@@ -56,7 +57,7 @@ def count_agreement(
 
     `gap` is that of `Smoothing`. Where events are named afterwards, any name of the tier is right.
     """
-    true = measures.within([event for event in truth.events if event.label in names], truth.marked)
+    true = intervals.within([event for event in truth.events if event.label in names], truth.marked)
     if gap:
         return _count_moments(
             with_any(scores), names, gap, Truth(true, truth.marked), ignores_names
@@ -74,7 +75,7 @@ def count_agreement(
     counts = np.zeros((len(paths), NUM_COUNTS))
     counts[:, 0], counts[:, 3] = (true_path >= 0).sum(), len(true)
     # Time that has a class of another tier is no time of nothing.
-    is_nothing = is_judged & ~steps_in(measures.with_length(truth.events), len(scores))
+    is_nothing = is_judged & ~steps_in(with_length(truth.events), len(scores))
     counts[:, 6] = is_nothing.sum()
     _count_paths(paths, true_path, is_nothing, spans, ignores_names, counts)
     return counts

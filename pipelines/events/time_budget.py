@@ -1,15 +1,17 @@
 """How often and how long each animal does what: the time budget of a recording."""
 
 import math
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import product
 from statistics import fmean, stdev
 from typing import NamedTuple
 
+from pipelines.annotations.intervals import Span, merged, shared, within, without
+from pipelines.annotations.intervals import seconds as length_of
+from pipelines.annotations.observation import Observation, observed_time
 from pipelines.annotations.timed_events import Event
-from pipelines.events.measures import Span, merged, shared
-from pipelines.events.measures import seconds as length_of
 
 
 class Budget(NamedTuple):
@@ -29,33 +31,33 @@ class Budget(NamedTuple):
     percent: float  # of the observed time
     mean_duration: float | None
     sd_duration: float | None
-    mean_gap: float | None  # from the end of one event to the start of the next
+    mean_gap: float | None  # from the end of one event to the start of the next, if observed
     sd_gap: float | None
-    latency: float | None  # from the start of the bin to its first event
+    latency: float | None  # the bin's observed time before its first event
 
 
 def time_budget(
-    events: Sequence[Event],
-    seconds: float,
+    observations: Sequence[Observation],
     classes: Sequence[str],
     subjects: Sequence[str] = ("",),
     bin_seconds: float = math.inf,
-    observed: Sequence[Span] | None = None,
 ) -> Iterator[Budget]:
-    """Rows for a whole recording of some seconds, and for its bins if it has several.
+    """Yield rows for the observations of one video as a whole, and for its bins if it has several.
 
-    Classes that never happen have their rows too: a count of 0 is a result. Bins outside the
-    `observed` stretches have none.
+    What was watched for has rows even without events: a count of 0 is a result. Bins, subjects and
+    classes that were not observed have none.
     """
+    seconds = observations[0].seconds
     by_kind = defaultdict(list)
-    for event in sorted(events):
+    for event in sorted(event for observation in observations for event in observation.events):
         by_kind[event.subject, event.label].append(event)
     # A recording of ten minutes and a frame has one bin.
     lengths = [None, bin_seconds] if seconds > bin_seconds + 1 else [None]
-    spans = [(0.0, math.inf)] if observed is None else observed
     for subject, label in product(subjects, classes):
-        for length in lengths:
-            yield from _binned(by_kind[subject, label], subject, label, seconds, length, spans)
+        spans = observed_time(observations, subject, label)
+        events = sorted(within(by_kind[subject, label], spans, is_closed=True))
+        for length in lengths if spans else ():
+            yield from _binned(events, subject, label, seconds, length, spans)
 
 
 def _binned(
@@ -71,18 +73,24 @@ def _binned(
     borders = [number * length for number in range(num_bins)] + [max(seconds, 1e-3)]
 
     def bin_of(time: float) -> int:
-        return min(int(time // length), num_bins - 1)
+        return min(bisect_right(borders, time), num_bins) - 1
+
+    def observed_between(start: float, end: float) -> float:
+        return length_of(shared([(start, end)], spans))
 
     started, gaps, totals = defaultdict(list), defaultdict(list), [0.0] * num_bins
-    for place, event in enumerate(events):
-        started[bin_of(event.start)].append(event)
-        if place:
-            gaps[bin_of(event.start)].append(max(0.0, event.start - events[place - 1].end))
+    for event, previous in zip(events, [None, *events], strict=False):
+        number = bin_of(event.start)
+        # A point event at the very end of the observed time belongs to the last observed bin.
+        number -= number > 0 and not observed_between(borders[number], borders[number + 1])
+        started[number].append(event)
+        if previous and not without([(min(previous.end, event.start), event.start)], spans):
+            gaps[number].append(max(0.0, event.start - previous.end))
     for start, end in merged(events):
         for number in range(bin_of(start), bin_of(end) + 1):
             totals[number] += max(0.0, min(end, borders[number + 1]) - max(start, borders[number]))
     for number, total in enumerate(totals):
-        observed = length_of(shared([(borders[number], borders[number + 1])], spans))
+        observed = observed_between(borders[number], borders[number + 1])
         if not observed:
             continue
         durations = [event.end - event.start for event in started[number]]
@@ -97,7 +105,7 @@ def _binned(
             100 * total / observed,
             *_mean_and_sd(durations),
             *_mean_and_sd(gaps[number]),
-            started[number][0].start - borders[number] if durations else None,
+            observed_between(borders[number], started[number][0].start) if durations else None,
         )
 
 

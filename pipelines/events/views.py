@@ -18,8 +18,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from pipelines.annotations.intervals import Span
 from pipelines.events import summaries
-from pipelines.events.measures import Span
 from pipelines.events.motion_windows import (
     BLOCK_STEPS,
     CONTEXT,

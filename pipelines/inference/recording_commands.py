@@ -61,7 +61,14 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
     compare.add_argument(
         "first", type=Path, help="events of one observer: .boris, .eaf, .csv ..., or a folder"
     )
-    compare.add_argument("second", type=Path, help="those of another one, or of `motion find`")
+    compare.add_argument(
+        "second",
+        type=Path,
+        nargs="?",
+        help="those of another one, or of `motion find` (default: the first file)",
+    )
+    _add_observations(compare, "--first-observations")
+    _add_observations(compare, "--second-observations")
     _add_reading(compare)
     compare.add_argument("-o", "--out", type=output_file(".csv"), help="table to write, .csv")
 
@@ -69,6 +76,7 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
     budget.set_defaults(command=_budget)
     budget.add_argument("events", type=Path, help=".boris, .eaf, .csv ..., or a folder of them")
     _add_bin(budget)
+    _add_observations(budget, "--observations")
     _add_reading(budget)
     budget.add_argument(
         "-o",
@@ -88,7 +96,22 @@ def _add_bin(parser: argparse.ArgumentParser) -> None:
     )
 
 
+def _add_observations(parser: argparse.ArgumentParser, option: str) -> None:
+    parser.add_argument(
+        option,
+        nargs="+",
+        default=(),
+        metavar="NAME",
+        help="the observations to read, by their names in BORIS; * stands for any text",
+    )
+
+
 def _add_reading(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--modifiers",
+        action="store_true",
+        help="count each modifier of a behaviour in BORIS as a class of its own",
+    )
     parser.add_argument(
         "--videos",
         dest="video_folders",
@@ -158,30 +181,36 @@ def _find(args: argparse.Namespace) -> None:
 def _budget(args: argparse.Namespace) -> None:
     from pipelines.events.find_events import Searched
     from pipelines.events.finder import Found
-    from pipelines.events.observations import read_observations
+    from pipelines.events.observations import Selection, budget_classes, read_observations
 
     out = args.out or _budget_beside(args.events if args.events.name else args.events.resolve())
     _check_has_no_events(out)
     videos = video_paths(args.video_folders) if args.video_folders else []
+    selection = Selection(args.observations, args.modifiers)
+    recordings = read_observations(args.events, videos, args.frame_rate, selection)
     searched = [
         Searched(
-            str(film.path),
-            film.seconds,
-            film.fps,
-            [Found(start, end, label, 1.0, subject) for start, end, label, subject in events],
-            tuple(sorted({event.subject for event in events})) or ("",),
-            observed,
+            observations[0].video,
+            observations[0].seconds,
+            observations[0].fps,
+            [
+                Found(e.start, e.end, e.label, 1.0, e.subject)
+                for one in observations
+                for e in one.events
+            ],
+            tuple(dict.fromkeys(subject for one in observations for subject in one.subjects)),
+            observations,
         )
-        for film, events, observed in read_observations(args.events, videos, args.frame_rate)
+        for observations in recordings
     ]
-    classes = sorted({event.label for one in searched for event in one.events})
+    classes = budget_classes([one for observations in recordings for one in observations])
     _write_budget(out, searched, classes, args.bin, str(args.events))
 
 
 def _check_has_no_events(out: Path) -> None:
-    from pipelines.annotations.event_files import is_event_file
+    from pipelines.annotations.event_files import has_answers, is_event_file
 
-    if out.is_file() and is_event_file(out):
+    if out.is_file() and (has_answers(out) or is_event_file(out)):
         raise ConfigError(f"{out} has events, which would be lost. Name another file after -o")
 
 
@@ -226,14 +255,19 @@ def _ask(args: argparse.Namespace) -> None:
 
 
 def _compare(args: argparse.Namespace) -> None:
+    from pipelines.annotations.intervals import seconds as length
     from pipelines.events.compare_observers import Compared, compare, read_pairs
-    from pipelines.events.measures import seconds as length
+    from pipelines.events.observations import Selection
     from pipelines.io.csv_rows import write_csv_rows
 
     if args.out:
         _check_has_no_events(args.out)
     videos = video_paths(args.video_folders) if args.video_folders else []
-    pairs = read_pairs(args.first, args.second, videos, args.frame_rate)
+    selections = (
+        Selection(args.first_observations, args.modifiers),
+        Selection(args.second_observations, args.modifiers),
+    )
+    pairs = read_pairs(args.first, args.second or args.first, videos, args.frame_rate, selections)
     rows = [
         (
             row.label or "all classes",

@@ -215,9 +215,14 @@ def _nearest(
     return (max(fits)[2], False) if fits else (_all(by_folders), True)
 
 
+def is_rounded(name: str) -> bool:
+    """Return whether a spreadsheet has turned a name into a number such as 2.02504E+13."""
+    return bool(_ROUNDED.fullmatch(_stem(name)))
+
+
 def _ambiguous(name: str, paths: Sequence[str], file: Path, root: Path) -> DatasetError:
     remedy = "Write its path from there"
-    if _ROUNDED.fullmatch(_stem(name)):
+    if is_rounded(name):
         remedy = "A spreadsheet has rounded the name: format its column as text, and write it again"
     return DatasetError(
         f"{file}: expected one video {name} below {root}, found several: "

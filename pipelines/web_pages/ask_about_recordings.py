@@ -18,7 +18,8 @@ from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.answers import ANSWERS, read_answers, write_answer
+from pipelines.annotations.answers import read_answers, write_answer
+from pipelines.annotations.event_files import ANSWERS
 from pipelines.annotations.timed_events import Event
 from pipelines.data.annotation_files import USUAL_TABLE
 from pipelines.data.annotations import marked_recordings

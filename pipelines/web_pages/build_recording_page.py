@@ -6,8 +6,9 @@ from typing import Any
 
 import numpy as np
 
-from pipelines.annotations.answers import ANSWERS
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations import intervals
+from pipelines.annotations.event_files import ANSWERS
+from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events import measures
 from pipelines.events.learn_events import Tested, classes_of, read_tested, tallies_of
 from pipelines.io.atomic import write_text
@@ -96,7 +97,7 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
     """How often and how long each class happens, as marked and as found, in the marked time."""
     tallies, rows = tallies_of(tested), []
     time_f1, event_f1 = measures.f1_by_class(tallies)
-    total = sum(measures.seconds(one.judged) * len(one.subjects) for one in tested)
+    total = sum(intervals.seconds(one.judged) * len(one.subjects) for one in tested)
     for place, name in enumerate(classes):
         row: dict[str, Any] = {"name": name}
         for kind in ("true", "found"):
@@ -132,10 +133,10 @@ def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
             for place, event in enumerate(true):
                 if place not in matched_true:
                     missed.append((one.path, event, _instead(event, detected)))
-            busy = measures.merged(measures.with_length(true))
+            busy = intervals.merged(with_length(true))
             for place, event in enumerate(detected):
-                is_judged = measures.within([event], one.marked)
-                if place not in matched_found and is_judged and not measures.within([event], busy):
+                is_judged = intervals.within([event], one.marked)
+                if place not in matched_found and is_judged and not intervals.within([event], busy):
                     invented.append((one.path, event, f"found {event.label}, nothing is marked"))
     shown = [
         mistake
@@ -149,8 +150,8 @@ def _instead(event: Event, detected: Sequence[Event]) -> str:
     """What was found in the time of an event that was missed."""
 
     def shared_seconds(other: Event) -> float:
-        spans = ([one[:2]] for one in measures.with_length([event, other]))
-        return measures.seconds(measures.shared(*spans))
+        spans = ([one[:2]] for one in with_length([event, other]))
+        return intervals.seconds(intervals.shared(*spans))
 
     most = max(detected, key=shared_seconds, default=None)
     if most is None or not shared_seconds(most):

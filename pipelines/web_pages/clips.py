@@ -164,7 +164,10 @@ def rendered(template: str, content: Mapping[str, object]) -> str:
     A class or a file may be called "<b>": all that is filled in becomes text.
     """
     shared = "head.html", "report.css", "film.css", "ask.js"
-    texts = {name: Path(__file__).with_name(name).read_text() for name in (template, *shared)}
+    texts = {
+        name: Path(__file__).with_name(name).read_text(encoding="utf-8")
+        for name in (template, *shared)
+    }
     environment = jinja2.Environment(
         autoescape=True, undefined=jinja2.StrictUndefined, loader=jinja2.DictLoader(texts)
     )

@@ -17,7 +17,8 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations import intervals
+from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
 from pipelines.events import measures
 from pipelines.events.finder import EventFinder
 from pipelines.events.learning import Marked, held_out_folds, learn
@@ -40,11 +41,11 @@ def answered(
     for number, one in enumerate(recordings):
         questions.add(str(number), "", one.summary, one.events if number < len(marked) else ())
     answers = defaultdict(list)
-    for _ in range(int(seconds / (max(length, measures.POINT_SECONDS) + KEY_SECONDS))):
+    for _ in range(int(seconds / (max(length, POINT_SECONDS) + KEY_SECONDS))):
         for question in questions.likeliest(1):
-            true = measures.merged(measures.with_length(recordings[int(question.video)].events))
-            (asked,) = measures.merged(measures.with_length([question.event]))
-            is_yes = 2 * measures.seconds(measures.shared([asked], true)) >= asked[1] - asked[0]
+            true = intervals.merged(with_length(recordings[int(question.video)].events))
+            (asked,) = intervals.merged(with_length([question.event]))
+            is_yes = 2 * intervals.seconds(intervals.shared([asked], true)) >= asked[1] - asked[0]
             questions.answers[question] = is_yes
             answers[int(question.video), is_yes].append(question.event)
     unmarked = [one._replace(events=[], marked=[], is_sampled=True) for one in film]
@@ -68,9 +69,9 @@ def marked_at_random(
         if seconds > 0:
             watched[number].append(Event(start, min(end, start + seconds), ""))
         seconds -= end - start
-    spans = {number: measures.merged(parts) for number, parts in watched.items()}
+    spans = {number: intervals.merged(parts) for number, parts in watched.items()}
     return [
-        film[number]._replace(events=measures.within(film[number].events, marked), marked=marked)
+        film[number]._replace(events=intervals.within(film[number].events, marked), marked=marked)
         for number, marked in spans.items()
     ]
 

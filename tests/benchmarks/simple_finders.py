@@ -13,10 +13,9 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 from sklearn.svm import SVC
 
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events.best_path import runs
 from pipelines.events.learning import Marked, exclusive_tiers
-from pipelines.events.measures import with_length
 from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.events.summaries import LOOKS, PLACES
 

@@ -116,7 +116,7 @@ Time|Media file path|Total length|FPS|Subject|Behavior|Comment|Status
 def test_tables_without_lengths_take_those_of_files_beside_them(tmp_path):
     found = read_table(tmp_path, BORIS_7)
     assert times(found) == [("part1.avi", 1.5, 1.5)]
-    assert found.coded == []
+    assert [part.has_gaps for part in found.coded] == [True]
     assert "part1.avi" in found.remarks[0]
 
     write_film(tmp_path / "part1.avi", greys(30), fps=10)
@@ -154,5 +154,5 @@ player #1:day1.mp4|0.0||groom|START|2.0
 player #1:day1.mp4|0.0||groom|STOP|3.0"""
     found = read_table(tmp_path, text)
     assert times(found) == [("day1.mp4", 2, 3)]
-    assert found.coded == []
+    assert [part.has_gaps for part in found.coded] == [True]
     assert len(found.remarks) == 1

@@ -1,5 +1,6 @@
 from pipelines.annotations.elan import annotation_text
 from pipelines.annotations.event_files import read_annotations
+from pipelines.annotations.observation import Observation
 
 SOUND = '<MEDIA_DESCRIPTOR MEDIA_URL="file:///x/a.wav" MIME_TYPE="audio/x-wav" TIME_ORIGIN="9"/>'
 
@@ -90,6 +91,6 @@ def test_a_file_without_a_film_is_about_the_one_called_alike(tmp_path):
 
 def test_elan_finds_a_film_with_blanks_and_umlauts(tmp_path):
     film = tmp_path / "Käfig 1.mp4"
-    written = annotation_text(film, [], "")
+    written = annotation_text(Observation(str(film)), "", {})
     # ELAN takes what stands behind the colon as it is.
     assert f'MEDIA_URL="file://{film}"' in written.decode()

@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 
 from pipelines.annotations import elan, feral
 from pipelines.annotations.event_files import is_event_file, read_annotations
-from pipelines.annotations.timed_events import Coded, Event
+from pipelines.annotations.observation import Coded, Observation
+from pipelines.annotations.timed_events import Event
 
 FPS = 25
 STATES = ("groom", "Schläge")
@@ -42,10 +43,12 @@ def sessions(draw, max_videos=3):
         moments = st.sets(st.integers(0, length - 1), max_size=4)
         for label in STATES:
             for subject in ("", "hen 1"):
-                # Nobody does the same twice at once.
+                # Nobody does the same twice at once. In ELAN a millisecond is a point event.
                 times = sorted(draw(moments))
                 pairs = zip(times[::2], times[1::2], strict=False)
-                events += [(video, start, end, label, subject) for start, end in pairs]
+                events += [
+                    (video, start, end, label, subject) for start, end in pairs if end > start + 1
+                ]
         events += [(video, time, time, "peck", "") for time in draw(moments)]
     # From shortly before the first video to a time of day.
     return Session(lengths, draw(st.integers(-5000, 86_400_000)), draw(st.permutations(events)))
@@ -104,7 +107,9 @@ def write_boris_table(path, session):
 def write_elan(path, session):
     """Its clock shows annotations earlier than the film by the offset of the film."""
     events = [Event(start / 1000, end / 1000, *names) for _, start, end, *names in session.events]
-    document = ElementTree.fromstring(elan.annotation_text(Path(session.videos[0]), events, ""))
+    document = ElementTree.fromstring(
+        elan.annotation_text(Observation(session.videos[0], events), "", {})
+    )
     film = document.find("HEADER/MEDIA_DESCRIPTOR")
     film.attrib |= {"TIME_ORIGIN": str(-session.offset), "RELATIVE_MEDIA_URL": session.videos[0]}
     for slot in document.iterfind("TIME_ORDER/TIME_SLOT"):

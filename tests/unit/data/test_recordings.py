@@ -214,12 +214,12 @@ def test_of_several_files_about_a_recording_the_newest_counts(root):
 @pytest.mark.parametrize(
     ("subjects", "second", "labels"),
     [
-        (("", ""), 2.5, {"b"}),  # two people, or one who has looked again
+        (("", ""), 2.5, {"a", "b"}),  # a pass for each behaviour
         (("hen1", "hen2"), 2.5, {"a", "b"}),  # each hen is watched on its own
         (("", ""), 7, {"a", "b"}),  # another part of the recording
     ],
 )
-def test_observations_count_once(root, subjects, second, labels):
+def test_observations_that_complement_each_other_all_count(root, subjects, second, labels):
     rows = [
         f"{label},player #1:day1.mp4,{subject},{label},{start},{start + 2}"
         for label, subject, start in zip("ab", subjects, (2, second), strict=True)

@@ -2,6 +2,7 @@ import csv
 
 import pytest
 
+from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.events.compare_observers import compare, read_pairs
 from pipelines.events.find_events import Searched, write_events
@@ -50,7 +51,8 @@ def test_a_folder_of_files_counts_as_one_file(tmp_path):
 
 
 def test_shares_refer_to_the_time_that_was_observed():
-    rows = time_budget([Event(12, 14, "a")], 30, ["a"], bin_seconds=10, observed=[(10, 24)])
+    observation = Observation("", [Event(12, 14, "a")], [(10, 24)], seconds=30)
+    rows = time_budget([observation], ["a"], bin_seconds=10)
 
     assert [(row.bin, row.observed, round(row.percent)) for row in rows] == [
         (0, 14, 14),

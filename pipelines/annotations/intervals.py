@@ -1,0 +1,68 @@
+"""Set operations on time intervals, in seconds.
+
+Except for `merged`, the functions expect intervals that are sorted and disjoint.
+"""
+
+import math
+from bisect import bisect_left
+from collections.abc import Iterable, Sequence
+from itertools import chain
+
+from pipelines.annotations.timed_events import Event
+
+Span = tuple[float, float]
+ALWAYS: Span = (0.0, math.inf)
+
+
+def merged(spans: Iterable[Span | Event]) -> list[Span]:
+    """Return the union of intervals or events, sorted and disjoint.
+
+    >>> merged([(5.0, 6.0), (0.0, 2.0), (1.0, 5.0)])
+    [(0.0, 6.0)]
+    """
+    union: list[Span] = []
+    for start, end in sorted(span[:2] for span in spans):
+        if union and start <= union[-1][1]:
+            union[-1] = union[-1][0], max(end, union[-1][1])
+        else:
+            union.append((start, end))
+    return union
+
+
+def shared(first: Sequence[Span], second: Sequence[Span]) -> list[Span]:
+    """Return the intersection."""
+    common = []
+    for start, end in first:
+        index = bisect_left(second, start, key=lambda span: span[1])
+        while index < len(second) and second[index][0] < end:
+            if second[index][1] > start:
+                common.append((max(start, second[index][0]), min(end, second[index][1])))
+            index += 1
+    return common
+
+
+def without(spans: Sequence[Span], removed: Sequence[Span]) -> list[Span]:
+    """Return the difference.
+
+    >>> without([(0, 10)], [(0, 2), (5, 6)])
+    [(2, 5), (6, 10)]
+    """
+    borders = [-math.inf, *chain(*removed), math.inf]
+    return shared(spans, [*zip(borders[::2], borders[1::2], strict=True)])
+
+
+def seconds(spans: Iterable[Span]) -> float:
+    """Return the total length."""
+    return float(sum(end - start for start, end in spans))
+
+
+def within(events: Iterable[Event], spans: Sequence[Span], is_closed: bool = False) -> list[Event]:
+    """Clip events to intervals. A point event at an interval's end is kept if that `is_closed`."""
+    return [
+        event._replace(start=max(event.start, start), end=min(event.end, end))
+        for event in events
+        for start, end in spans
+        if (event.start < end and event.end > start)
+        or event.start == event.end == start
+        or (is_closed and event.start == event.end == end)
+    ]

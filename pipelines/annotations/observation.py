@@ -1,0 +1,245 @@
+"""The model of an observation: who was watched, when, for which behaviours, and what was seen.
+
+Readers return `Annotations`, the records of a file, which are grouped into `Observation`s. Time
+budgets, agreement, training and the writers work on these.
+"""
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from pipelines.annotations.annotation_table import class_key, one_spelling
+from pipelines.annotations.intervals import ALWAYS, Span, merged, shared, within
+from pipelines.annotations.timed_events import NOTHING, Event, Mark
+
+# Joins a behaviour and its modifiers, as in groom|self. BORIS allows it in neither.
+MODIFIER_SEPARATOR = "|"
+
+
+class CodingScheme(NamedTuple):
+    """The behaviours and subjects that a file declares. Their names are case-sensitive."""
+
+    behaviours: frozenset[str] = frozenset()
+    points: frozenset[str] = frozenset()  # the behaviours that are point events, not states
+    subjects: frozenset[str] = frozenset()  # "" stands for events without a subject
+    is_closed: bool = False  # whether no other behaviours could be coded
+    unused: frozenset[str] = frozenset()  # behaviours of an ethogram that the file never uses
+    exclusions: frozenset[tuple[str, str]] = frozenset()  # mutually exclusive states, both orders
+
+    @classmethod
+    def closed(
+        cls, behaviours: Iterable[str], points: Iterable[str], events: Iterable[Event]
+    ) -> "CodingScheme":
+        """Declare behaviours, and those that somebody has added by typing them into events."""
+        by_key = {class_key(label): label for label in sorted({event.label for event in events})}
+        declared = {*behaviours}
+        added = {by_key[key] for key in by_key.keys() - {NOTHING, *map(class_key, declared)}}
+        return cls(frozenset(declared | added), frozenset(points), is_closed=True)
+
+
+class Observation(NamedTuple):
+    """One coding of one video, by a person or a model."""
+
+    video: str
+    events: Sequence[Event] = ()
+    intervals: Sequence[Span] = (ALWAYS,)  # the observed time, sorted and disjoint
+    scheme: CodingScheme = CodingScheme()
+    subjects: tuple[str, ...] = ()  # those that were watched; empty if the file does not say
+    seconds: float = 0.0  # the video's length; 0 if unknown
+    fps: float = 0.0
+    name: str = ""  # tells apart several observations of one video
+    # What is left to other observations of the video, see `repeated_observations`.
+    skipped_subjects: frozenset[str] = frozenset()
+    skipped_behaviours: frozenset[str] = frozenset()
+    group: str = ""  # see `Recording`
+    counts_frames: bool = False  # whether the events' times are frame numbers
+    # These three are as in `Coded`.
+    is_complete: bool = False
+    has_gaps: bool = False
+    replaces_earlier: bool = False
+
+    @property
+    def coded_subjects(self) -> set[str]:
+        return {event.subject for event in self.events if event.label != NOTHING}
+
+    @property
+    def coded_behaviours(self) -> set[str]:
+        return {behaviour_of(event.label) for event in self.events} - {NOTHING}
+
+    def watches_subject(self, subject: str) -> bool:
+        declared = self.subjects or self.scheme.subjects
+        return subject not in self.skipped_subjects and (not declared or subject in declared)
+
+    def watches_behaviour(self, label: str) -> bool:
+        is_declared = not self.scheme.behaviours.isdisjoint([label, behaviour_of(label)])
+        is_skipped = behaviour_of(label) in self.skipped_behaviours
+        return not is_skipped and (is_declared or not self.scheme.is_closed)
+
+    def clipped(self, spans: Sequence[Span]) -> "Observation":
+        """Restrict the observed time and the events to some intervals."""
+        intervals = shared(self.intervals, spans)
+        return self._replace(intervals=intervals, events=within(self.events, intervals, True))
+
+    def renamed(self, labels: Mapping[str, str], subjects: Mapping[str, str]) -> "Observation":
+        """Replace the names of behaviours and subjects, in the events and the declarations."""
+
+        def mapped(names: Iterable[str], new: Mapping[str, str]) -> frozenset[str]:
+            return frozenset(new.get(name, name) for name in names)
+
+        events = [
+            Event(start, end, labels.get(label, label), subjects.get(subject, subject))
+            for start, end, label, subject in self.events
+        ]
+        scheme = self.scheme._replace(
+            behaviours=mapped(self.scheme.behaviours, labels),
+            points=mapped(self.scheme.points, labels),
+            unused=mapped(self.scheme.unused, labels),
+            subjects=mapped(self.scheme.subjects, subjects),
+        )
+        return self._replace(
+            events=events,
+            scheme=scheme,
+            subjects=tuple(dict.fromkeys(subjects.get(name, name) for name in self.subjects)),
+            skipped_subjects=mapped(self.skipped_subjects, subjects),
+            skipped_behaviours=mapped(self.skipped_behaviours, labels),
+        )
+
+
+class Coded(NamedTuple):
+    """A file's record that an interval of a video was observed, with or without events."""
+
+    video: str  # as in `Mark`
+    start: float = 0.0
+    end: float = math.inf  # of a video that is coded to its end
+    observation: str = ""  # as in `Mark`
+    is_complete: bool = False  # whether it is fully annotated, whatever the settings say
+    has_gaps: bool = False  # whether some of its events could not be read
+    replaces_earlier: bool = False  # whether the format has one valid observation per video
+    # The rest is as in `Observation`.
+    scheme: CodingScheme = CodingScheme()
+    subjects: tuple[str, ...] = ()
+    seconds: float = 0.0
+
+
+class Annotations(NamedTuple):
+    """The records of an annotation file."""
+
+    marks: list[Mark]
+    coded: list[Coded]
+    remarks: Sequence[str] = ()  # what was left out or guessed, for the user
+
+    @property
+    def videos(self) -> set[str]:
+        return {mark.video for mark in self.marks} | {part.video for part in self.coded}
+
+    def observations(
+        self, paths: Mapping[str, str], splits_modifiers: bool = False
+    ) -> list[Observation]:
+        """Group the records into observations, in the file's order.
+
+        `paths` maps the file's names of videos to the caller's; other videos are dropped.
+        """
+        records: defaultdict[tuple[str, str], tuple[list[Coded], list[Mark]]]
+        records = defaultdict(lambda: ([], []))
+        for part in self.coded:
+            if part.video in paths:
+                records[paths[part.video], part.observation][0].append(part)
+        for mark in self.marks:
+            if mark.video in paths:
+                records[paths[mark.video], mark.observation][1].append(mark)
+        return [
+            _observation(video, name, coded or [Coded(video)], marks, splits_modifiers)
+            for (video, name), (coded, marks) in records.items()
+        ]
+
+
+def _observation(
+    video: str, name: str, coded: Sequence[Coded], marks: Sequence[Mark], splits_modifiers: bool
+) -> Observation:
+    events = [
+        mark.event._replace(label=f"{mark.event.label}{MODIFIER_SEPARATOR}{mark.modifiers}")
+        if splits_modifiers and mark.modifiers
+        else mark.event
+        for mark in marks
+    ]
+    first = coded[0]
+    observation = Observation(
+        video,
+        events,
+        scheme=first.scheme,
+        seconds=first.seconds,
+        name=name,
+        group=next((mark.group for mark in reversed(marks) if mark.group), ""),
+        counts_frames=any(mark.counts_frames for mark in marks),
+        is_complete=first.is_complete,
+        has_gaps=any(part.has_gaps for part in coded),
+        replaces_earlier=first.replaces_earlier,
+    )
+    # Whatever has an event was watched, also if it is not declared.
+    if first.subjects:
+        subjects = dict.fromkeys([*first.subjects, *sorted(observation.coded_subjects)])
+        observation = observation._replace(subjects=tuple(subjects))
+    return observation.clipped(merged((part.start, part.end) for part in coded))
+
+
+def behaviour_of(label: str) -> str:
+    """Return a label without its modifiers."""
+    return label.partition(MODIFIER_SEPARATOR)[0]
+
+
+def observed_time(
+    observations: Iterable[Observation], subject: str | None, label: str | None
+) -> list[Span]:
+    """Return when a subject was watched for a behaviour; None stands for any."""
+    return merged(
+        span
+        for observation in observations
+        if subject is None or observation.watches_subject(subject)
+        if label is None or observation.watches_behaviour(label)
+        for span in observation.intervals
+    )
+
+
+def spellings(observations: Sequence[Observation]) -> tuple[dict[str, str], dict[str, str]]:
+    """Map the behaviours, and the subjects, to one spelling each.
+
+    Names that one file declares side by side, such as the codes A and a, stay apart.
+    """
+    events = [event for observation in observations for event in observation.events]
+    schemes = {observation.scheme for observation in observations}
+    listed_subjects = {frozenset(observation.subjects) for observation in observations}
+    labels = {event.label for event in events}
+    behaviours = _spellings(
+        [behaviour_of(event.label) for event in events], {scheme.behaviours for scheme in schemes}
+    )
+    for label in labels - behaviours.keys():
+        behaviour = behaviour_of(label)
+        behaviours[label] = behaviours[behaviour] + label.removeprefix(behaviour)
+    return behaviours, _spellings(
+        [event.subject for event in events],
+        {scheme.subjects for scheme in schemes} | listed_subjects,
+    )
+
+
+def _spellings(used: Sequence[str], declarations: set[frozenset[str]]) -> dict[str, str]:
+    ambiguous = {
+        key
+        for names in declarations
+        for key, count in Counter(map(class_key, names)).items()
+        if count > 1
+    }
+    usual = {class_key(name): spelling for name, spelling in one_spelling(used).items()}
+    return {
+        name: name if class_key(name) in ambiguous else usual.setdefault(class_key(name), name)
+        for name in sorted({*used}.union(*declarations))
+    }
+
+
+def companions(groups: Iterable[set[str]]) -> dict[str, set[str]]:
+    """Map each subject to all that are in a group with it, itself included."""
+    together: defaultdict[str, set[str]] = defaultdict(set)
+    for group in groups:
+        for subject in group:
+            together[subject] |= group
+    return together

@@ -1,0 +1,129 @@
+"""Combines several observations of one video, so that no time is counted twice.
+
+| two observations have | they are | what counts |
+|---|---|---|
+| different subjects | focal samples | each, for its subjects |
+| different behaviours | passes | each, for its behaviours |
+| events in different parts of the video | continued | both |
+| a subject and a behaviour in common, at one time | repeated | the later one, for that subject |
+"""
+
+from collections.abc import Sequence
+from itertools import product
+
+from pipelines.annotations.intervals import Span, merged, shared, within, without
+from pipelines.annotations.observation import Observation, behaviour_of, companions
+from pipelines.annotations.timed_events import Event, with_length
+from pipelines.io.errors import listed
+
+
+def combined(observations: Sequence[Observation]) -> tuple[list[Observation], list[str]]:
+    """Return what counts of one video's observations, and a description of each part left out."""
+    if len(observations) == 1:
+        return [*observations], []
+    if observations[-1].replaces_earlier:
+        return [observations[-1]], [earlier.name for earlier in observations[:-1]]
+    counted: list[Observation] = []
+    left_out: list[str] = []
+    for observation in reversed(_with_focal_subjects(observations)):
+        is_blank = not observation.events and not observation.subjects
+        if is_blank and any(other.events and _meet(observation, other) for other in observations):
+            left_out.append(f"{observation.name} (no events)")
+            continue
+        parts, dropped = _not_repeated(observation, counted)
+        counted += parts
+        if dropped:
+            names = {": ".join(filter(None, [event.subject, event.label])) for event in dropped}
+            left_out.append(f"{observation.name} ({listed(sorted(names), 5)})")
+    return _with_passes(counted[::-1]), left_out[::-1]
+
+
+def _meet(first: Observation, second: Observation) -> bool:
+    return bool(shared(first.intervals, second.intervals))
+
+
+def _with_focal_subjects(observations: Sequence[Observation]) -> list[Observation]:
+    """Leave a subject to the observations that have events of it, or of its companions."""
+    together = companions(observation.coded_subjects for observation in observations)
+    return [
+        observation._replace(
+            skipped_subjects=frozenset(together).difference(
+                *(together[subject] for subject in observation.coded_subjects)
+            )
+        )
+        if observation.events and not observation.subjects
+        else observation
+        for observation in observations
+    ]
+
+
+def _not_repeated(
+    observation: Observation, later: Sequence[Observation]
+) -> tuple[list[Observation], list[Event]]:
+    """Split an observation into the parts that no later one repeats, and the dropped events."""
+    parts, dropped = [], []
+    for subject in sorted(observation.coded_subjects):
+        repeats = [other for other in later if _repeats(observation, other, subject)]
+        if not repeats:
+            continue
+        repeated = merged(span for other in repeats for span in other.intervals)
+        events = _events_of(observation, subject)
+        dropped += within(events, repeated, is_closed=True)
+        if rest := without(observation.intervals, repeated):
+            # A point event on the border belongs to the later observation.
+            events = [e for e in events if e.start < e.end or not within([e], repeated, True)]
+            parts.append(observation._replace(events=events, subjects=(subject,)).clipped(rest))
+        observation = observation._replace(
+            events=[event for event in observation.events if event.subject != subject],
+            skipped_subjects=observation.skipped_subjects | {subject},
+        )
+    return ([observation, *parts] if observation.events or not dropped else parts), dropped
+
+
+def _repeats(first: Observation, second: Observation, subject: str) -> bool:
+    """Return whether both code one subject's behaviour in the same part of the video."""
+    common_time = shared(first.intervals, second.intervals)
+    sides = [_events_of(observation, subject) for observation in (first, second)]
+    coded = [within(events, common_time) for events in sides]
+    if not all(coded) or not shared(*map(_extent, coded)):
+        return False
+    behaviours = [{behaviour_of(event.label) for event in events} for events in sides]
+    if behaviours[0] & behaviours[1]:
+        return True
+
+    def time_of(events: Sequence[Event], behaviour: str) -> list[Span]:
+        return merged(event for event in events if behaviour_of(event.label) == behaviour)
+
+    # Two observers may disagree throughout: one has rest where the other has walk.
+    return any(
+        shared(time_of(coded[0], one), time_of(coded[1], other))
+        for one, other in product(*behaviours)
+        if (one, other) in first.scheme.exclusions
+    )
+
+
+def _events_of(observation: Observation, subject: str) -> list[Event]:
+    return [event for event in observation.events if event.subject == subject]
+
+
+def _extent(events: Sequence[Event]) -> list[Span]:
+    spans = merged(with_length(events))
+    return [(spans[0][0], spans[-1][1])]
+
+
+def _with_passes(observations: Sequence[Observation]) -> list[Observation]:
+    """Leave a behaviour to the pass that codes it: passes may cover different intervals."""
+    behaviours = [observation.coded_behaviours for observation in observations]
+    return [
+        observation._replace(
+            skipped_behaviours=frozenset(
+                behaviour
+                for other, of_other in zip(observations, behaviours, strict=True)
+                if of_this.isdisjoint(of_other)
+                and observation.coded_subjects & other.coded_subjects
+                and _meet(observation, other)
+                for behaviour in of_other
+            )
+        )
+        for observation, of_this in zip(observations, behaviours, strict=True)
+    ]

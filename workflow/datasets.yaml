@@ -52,6 +52,9 @@ datasets:
     labels: none
     root: data/kinetics400/val
     num_shards: 40
+  kinetics400_part: # the first training archives, from `motion download kinetics400_part`
+    adapter: kinetics
+    root: data/kinetics400_part
   kinetics600: # a larger pool that holds most of Kinetics-400: LA + IDT's 370k videos
     adapter: kinetics
     root: data/kinetics600

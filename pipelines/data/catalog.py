@@ -14,6 +14,7 @@ from pipelines.annotations.event_files import ANSWERS
 from pipelines.annotations.track_files import find_track_files
 from pipelines.data import annotations, ava, demo, folder, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.class_subsets import select_classes
+from pipelines.data.download_sources import STATE, UNFINISHED, download_command, unfinished_command
 from pipelines.data.listing import ActionBox, Adapter, Listing
 from pipelines.data.manifest import Video
 from pipelines.io.errors import ConfigError, DatasetError, check_one_of
@@ -131,15 +132,23 @@ def check_dataset(name: str, stanza: Mapping[str, Any]) -> None:
     videos are made later.
     """
     adapter, options = options_of(name, stanza)
+    root = Path(options.root)
+    if command := unfinished_command(root):
+        raise DatasetError(
+            f"the download of dataset {name} is not finished; to use it as it is, delete "
+            f"{root / STATE / UNFINISHED}. To continue, run: {command}"
+        )
     missing = [] if adapter.is_generated else _missing(adapter, options)
     if not missing:
         return
     layout = adapter.layout.format(root=options.root)
     indented = "\n".join(f"  {line}" for line in layout.splitlines())
+    command = download_command(name, str(stanza["adapter"]), root)
     raise DatasetError(
         f"dataset {name} is not there: looked for {', '.join(missing)} and found nothing "
         f"(in {Path.cwd()}).\nExpected layout:\n{indented}\n{adapter.origin}\n"
         f"Another place is named by datasets.{name}.root."
+        + (f"\nTo download it, run: {command}" if command else "")
     )
 
 

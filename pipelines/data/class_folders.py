@@ -26,6 +26,7 @@ from pipelines.data.listing import one_per_id
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, listed
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.frame_folders import MIN_FRAMES
 from pipelines.video.video_files import IMAGES, find_video_files, is_shown, path_cell, told_left_out
 
 # Folders of classes are looked for so deep.
@@ -113,8 +114,9 @@ def why_no_clips(root: Path, files: Collection[str], folder: FolderClips) -> str
     left_out = told_left_out(root)
     if any(find_video_files(root, IMAGES)):
         left_out += (
-            ". A model learns from videos, not from single pictures. Join the frames of each clip "
-            "into a film, for example by: ffmpeg -i frame%04d.jpg clip.mp4"
+            ". A model learns from videos, not from single pictures. Give each clip a folder of at "
+            f"least {MIN_FRAMES} numbered JPEG frames, such as wave/clip1/0001.jpg, or join its "
+            "frames: ffmpeg -i frame%04d.png clip.mp4"
         )
     return f"expected clips in {root}, found no video{left_out and f': {left_out}'}"
 

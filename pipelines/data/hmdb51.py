@@ -21,12 +21,13 @@ from pipelines.settings.datasets import Hmdb51Options
 from pipelines.video.video_files import choose_in_class_folder, paths_by_name
 
 SPLITS = ("split1", "split2", "split3")
-LISTS = "testTrainMulti_7030_splits"
+LISTS = ("testTrainMulti_7030_splits", "annotations")  # the official folder, and mmaction2's
 
 LAYOUT = """\
 {root}/
-  testTrainMulti_7030_splits/brush_hair_test_split1.txt ...
-  brush_hair/April_09_brush_hair_u_nm_np1_ba_goo_0.avi ..."""
+  testTrainMulti_7030_splits/brush_hair_test_split1.txt ...   (or in annotations/)
+  brush_hair/April_09_brush_hair_u_nm_np1_ba_goo_0.avi ...   (anywhere below {root})
+    or frames: rawframes/brush_hair/April_09_brush_hair_u_nm_np1_ba_goo_0/img_00001.jpg ..."""
 ORIGIN = (
     "The videos (hmdb51_org, one archive per class) and the split files "
     "(test_train_splits) are had from the HMDB page of the Serre Lab, Brown University."
@@ -37,10 +38,11 @@ _TAIL = re.compile(r"_[fhlu]_[cn]m_np\d+_(ba|fr|le|ri)_(bad|med|goo)_\d+$")
 
 def required_paths(root: Path, options: Hmdb51Options) -> list[Path]:
     """The split files that are there; one pattern for each split that has none."""
-    paths = []
+    with_lists = (root / name for name in LISTS if any((root / name).glob("*_test_split?.txt")))
+    folder, paths = next(with_lists, root / LISTS[0]), []
     for split in SPLITS:
         pattern = f"*_test_{split}.txt"
-        paths += sorted((root / LISTS).glob(pattern)) or [root / LISTS / pattern]
+        paths += sorted(folder.glob(pattern)) or [folder / pattern]
     return paths
 
 
@@ -57,7 +59,8 @@ def list_videos(root: Path, options: Hmdb51Options) -> listing.Listing:
             name = " ".join(words)
             if code not in role_of_code or not name:
                 raise DatasetError(f"{place}: expected '<file> <0, 1 or 2>', found {name} {code}")
-            file, fault = choose_in_class_folder(paths[name], label, classes)
+            candidates = paths[name] or paths[name.removesuffix(".avi")]  # a folder of frames
+            file, fault = choose_in_class_folder(candidates, label, classes)
             listed, role = f"{label}/{name}", role_of_code[code]
             roles = {split: role} if role else {}
             tail = _TAIL.search(Path(name).stem)

@@ -8,6 +8,9 @@ come from there and the files, anywhere below `root`, are called
 Kinetics-400, 600 and 700 have the same columns and differ in what the files are called: CVDF's
 of Kinetics-600 are train.txt and val.txt, DeepMind's validation part is validate.csv.
 
+mmaction2 has kinetics_train.csv, and the folders videos_train or rawframes_train. Its copy without
+class folders has the labels in `kinetics400_train_list_videos.txt`: a file and a number per line.
+
 Reference: Kay et al., "The Kinetics Human Action Video Dataset", arXiv 1705.06950.
 """
 
@@ -26,21 +29,25 @@ SPLIT = "split1"
 ROLE_OF_PART = {"train": "train", "val": "test"}
 # First what is asked for where there is none.
 FILES_OF_PART = {
-    "train": ("train.csv", "train.txt"),
-    "val": ("val.csv", "val.txt", "validate.csv"),
+    "train": ("train.csv", "train.txt", "kinetics_train.csv"),
+    "val": ("val.csv", "val.txt", "validate.csv", "kinetics_val.csv"),
+}
+PART_OF_FOLDER = {
+    f"{prefix}{part}": part for prefix in ("", "videos_", "rawframes_") for part in ROLE_OF_PART
 }
 COLUMNS = ("label", "youtube_id", "time_start", "time_end")
 
 LAYOUT = """\
 {root}/
   train/abseiling/0347ZoDXyP0_000095_000105.mp4 ...
-  val/abseiling/3E7Jib8Yq5M_000118_000128.mp4 ...
+  val/abseiling/3E7Jib8Yq5M_000118_000128.mp4 ...   (or videos_train/, rawframes_train/ ...)
 or, with annotations/train.csv and annotations/val.csv (for Kinetics-600 .txt; val or validate;
 columns label, youtube_id, time_start, time_end), the videos anywhere below {root}"""
 ORIGIN = (
     "Kinetics-400, 600 and 700 are had from the mirror of the Common Visual Data Foundation "
     "(CVDF); the annotations also from the Kinetics page of DeepMind. Without Kinetics, name "
     "another source in config.yaml, for example UCF101 itself: targets.<target>.source: [ucf101]"
+    ", or [kinetics400_part] for a small part of Kinetics-400"
 )
 
 # A clip's file name is the 11 characters of its source on YouTube and two times in seconds.
@@ -51,7 +58,8 @@ def required_paths(root: Path, options: KineticsOptions) -> list[Path]:
     """The annotation files, or the folder of training videos where there are none."""
     tables = _annotation_files(root)
     if not any(path.is_file() for path in tables.values()):
-        return [root / "train"]
+        folders = [root / name for name, part in PART_OF_FOLDER.items() if part == "train"]
+        return [next(filter(Path.is_dir, folders), folders[0])]
     return [path for part, path in tables.items() if part == "train" or path.is_file()]
 
 
@@ -70,7 +78,10 @@ def list_videos(root: Path, options: KineticsOptions) -> listing.Listing:
     annotations = {part: path for part, path in _annotation_files(root).items() if path.is_file()}
     files, problems = listing.nameable_files(root, are_list=not annotations)
     if not annotations:
-        entries = [_in_folder(path) for path in files if path.split("/", 1)[0] in ROLE_OF_PART]
+        numbers = _class_numbers(root)
+        # mmaction2's folders count only without train/, of which they may be resized copies.
+        folders = ROLE_OF_PART if (root / "train").is_dir() else PART_OF_FOLDER
+        entries = [_in_folder(path, numbers) for path in files if path.split("/", 1)[0] in folders]
         return listing.merge_entries(entries, problems, files)
     paths = paths_by_name(files, has_extension=False)
     tables = {part: read_table(path, COLUMNS) for part, path in annotations.items()}
@@ -106,11 +117,20 @@ def _of_row(
     return listing.Entry(video_id, file, label or None, youtube_id, roles, f"{clip}.mp4", fault)
 
 
-def _in_folder(path: str) -> listing.Entry:
-    part, *folders, name = path.split("/")
-    parsed = _CLIP_NAME.match(name)
-    fault = None if len(folders) == 1 else f"expected {part}/<class>/<file>, found {path}"
-    label = folders[0] if folders else None
+def _class_numbers(root: Path) -> dict[str, str]:
+    """Read mmaction2's lists of videos: the class number by file name."""
+    return {
+        " ".join(words[:-1]): words[-1]
+        for path in sorted(root.glob("kinetics*_list_videos.txt"))
+        for _, words in listing.read_lines(path)
+    }
+
+
+def _in_folder(path: str, class_numbers: Mapping[str, str]) -> listing.Entry:
+    top, *folders, name = path.split("/")
+    part, parsed = PART_OF_FOLDER[top], _CLIP_NAME.match(name)
+    label = folders[0] if folders else class_numbers.get(name)
+    fault = None if label and len(folders) < 2 else f"expected {top}/<class>/<file>, found {path}"
     group = parsed["youtube_id"] if parsed is not None else None
     return listing.Entry(
         video_id_of(path), path, label, group, {SPLIT: ROLE_OF_PART[part]}, path, fault

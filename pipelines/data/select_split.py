@@ -5,6 +5,7 @@ another split trains nothing anew.
 """
 
 import os
+import stat
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -17,6 +18,7 @@ from pipelines.data.build_manifest import JoinArguments, join_files
 from pipelines.data.manifest import Video, shard_of, write_manifest
 from pipelines.io.command import log, run
 from pipelines.io.provenance import sampled_digest
+from pipelines.video.frame_folders import fingerprint
 from pipelines.video.probed_files import ListedFile, read_list
 
 # Lists that planning hands to jobs: the files of a shard, the videos of a split.
@@ -47,10 +49,7 @@ def shard_files(
     """
     # The system follows paths faster from an open folder.
     folder = None if root is None else os.open(root, os.O_RDONLY)
-    files = [
-        ListedFile(v.video_id, v.path, None if folder is None else _size(v.path, folder))
-        for v in videos
-    ]
+    files = [_listed_file(video, root, folder) for video in videos]
     if folder is not None:
         os.close(folder)
     alike = Counter(file.size_bytes for file in files)
@@ -77,11 +76,15 @@ def encode_list(rows: Sequence[ListedFile] | Sequence[ListedVideo]) -> str:
     return msgspec.json.encode(rows).decode()
 
 
-def _size(path: str, folder: int) -> int | None:
-    try:
-        return os.stat(path, dir_fd=folder).st_size
-    except OSError:
-        return None
+def _listed_file(video: Video, root: str | None, folder: int | None) -> ListedFile:
+    if root is not None:
+        with suppress(OSError):
+            status = os.stat(video.path, dir_fd=folder)
+            if stat.S_ISDIR(status.st_mode):
+                digest = fingerprint(Path(root, video.path))
+                return ListedFile(video.video_id, video.path, None, digest)
+            return ListedFile(video.video_id, video.path, status.st_size)
+    return ListedFile(video.video_id, video.path, None)
 
 
 class SelectSplit(JoinArguments):

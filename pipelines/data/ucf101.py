@@ -18,12 +18,13 @@ from pipelines.settings.datasets import Ucf101Options
 from pipelines.video.video_files import choose_in_class_folder, folded, paths_by_name
 
 SPLITS = ("split1", "split2", "split3")
-LISTS = "ucfTrainTestlist"
+LISTS = ("ucfTrainTestlist", "annotations")  # the official folder, and mmaction2's
 
 LAYOUT = """\
 {root}/
-  ucfTrainTestlist/classInd.txt, trainlist01.txt .. testlist03.txt
-  UCF-101/ApplyEyeMakeup/v_ApplyEyeMakeup_g01_c01.avi ...   (or videos/, or flat)"""
+  ucfTrainTestlist/classInd.txt, trainlist01.txt .. testlist03.txt   (or in annotations/)
+  UCF-101/ApplyEyeMakeup/v_ApplyEyeMakeup_g01_c01.avi ...   (or videos/, or flat)
+    or frames: rawframes/ApplyEyeMakeup/v_ApplyEyeMakeup_g01_c01/img_00001.jpg ..."""
 ORIGIN = (
     "The videos and the split files are had from the UCF101 page of the Center for Research in "
     "Computer Vision (CRCV) of the University of Central Florida."
@@ -35,13 +36,20 @@ _FILE_NAME = re.compile(r"v_(?P<name>[^_]+)_(?P<group>g\d+)_c\d+")
 def required_paths(root: Path, options: Ucf101Options) -> list[Path]:
     """The class list and the six split lists."""
     lists = [f"{role}list0{number}.txt" for role in ("train", "test") for number in (1, 2, 3)]
-    return [root / LISTS / name for name in ("classInd.txt", *lists)]
+    return [_lists_folder(root) / name for name in ("classInd.txt", *lists)]
+
+
+def _lists_folder(root: Path) -> Path:
+    return listing.first_present(*(root / folder / "classInd.txt" for folder in LISTS)).parent
 
 
 def list_videos(root: Path, options: Ucf101Options) -> listing.Listing:
     files, problems = listing.nameable_files(root)
-    paths, classes = paths_by_name(files), {}
-    for place, words in listing.read_lines(root / LISTS / "classInd.txt"):
+    paths, classes, lists = dict(paths_by_name(files)), {}, _lists_folder(root)
+    # Frames have no extension, and the THUMOS archive spells v_HandStandPushups in another case.
+    for stem, same_stem in paths_by_name(files, has_extension=False).items():
+        paths.setdefault(f"{stem}.avi".casefold(), same_stem)
+    for place, words in listing.read_lines(lists / "classInd.txt"):
         if len(words) != 2:
             raise DatasetError(f"{place}: expected 'number class', found {' '.join(words)!r}")
         classes[words[0]] = words[1]
@@ -49,7 +57,7 @@ def list_videos(root: Path, options: Ucf101Options) -> listing.Listing:
         _entry(place, words, {split: role}, paths, classes)
         for number, split in enumerate(SPLITS, start=1)
         for role in ("train", "test")
-        for place, words in listing.read_lines(root / LISTS / f"{role}list0{number}.txt")
+        for place, words in listing.read_lines(lists / f"{role}list0{number}.txt")
     ]
     return listing.merge_entries(entries, problems, files)
 
@@ -69,7 +77,8 @@ def _entry(
     label, name = listed.split("/")
     claimed = [classes.get(number, number) for number in numbers]
     parsed = _FILE_NAME.match(name)
-    path, fault = choose_in_class_folder(paths[name], label, classes.values())
+    candidates = paths.get(name) or paths.get(name.casefold(), [])
+    path, fault = choose_in_class_folder(candidates, label, classes.values())
     if claimed not in ([], [label]):
         fault = f"listed as {label} but with the class number of {claimed[0]}"
     # HandstandPushups has files called v_HandStandPushups: names are compared without case.

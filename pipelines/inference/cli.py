@@ -12,6 +12,7 @@ motion search results/clips_model query.mp4 --in clips.parquet
 motion label clips/ --unlabelled others/                  label clips in the browser
 motion label mine_labels.csv --into clips                 take labels from a table
 motion export results/network_model --format onnx         for networks only, not the default model
+motion download ucf101                                    a dataset of the papers
 motion make results/demo.html                             any other result of the workflow
 """
 
@@ -28,7 +29,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
 from pipelines import __version__
-from pipelines.inference import own_clips, recording_commands, workflow
+from pipelines.inference import download_command, own_clips, recording_commands, workflow
 from pipelines.inference.command_line import output_file, print_line, seconds, video_paths
 from pipelines.io.atomic import explained_full_disk
 from pipelines.io.errors import ConfigError, PipelineError
@@ -137,6 +138,7 @@ def build_parser() -> argparse.ArgumentParser:
         "--new", action="store_true", help="accept new classes even if they look misspelt"
     )
     label.add_argument("--table", type=Path, help="their annotation table, where it lies elsewhere")
+    download_command.add_command(commands)
     workflow.add_command(commands)
     return parser
 

@@ -40,6 +40,7 @@ def output_file(endings: str = "") -> Callable[[str], Path]:
 def video_paths(paths: Sequence[str]) -> list[str]:
     """Files as given, and the videos in folders."""
     from pipelines.annotations.track_files import find_track_files
+    from pipelines.video.frame_folders import frames_in
     from pipelines.video.video_files import find_video_files, told_left_out
 
     videos: list[str] = []
@@ -47,6 +48,9 @@ def video_paths(paths: Sequence[str]) -> list[str]:
     for path in paths:
         if Path(path).is_dir():
             in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]
+            if not in_folder and frames_in(Path(path)):
+                videos.append(path)
+                continue
             videos += map(str, in_folder)
             # Tables of labels and files of tracks belong beside the videos.
             expected = [*Path(path).glob("*.csv"), *find_track_files(in_folder).values()]

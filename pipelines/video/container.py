@@ -69,6 +69,9 @@ class VideoContainer:
         self.pixel_aspect = float(self._stream.sample_aspect_ratio or 1)
         # MP4 counts the first fragment alone, and also what its edit list hides.
         self.num_listed = 0 if "mp4" in self._container.format.name else self._stream.frames
+        if self._file.frames:
+            self.num_listed = self._file.frames.num_frames
+        self.size_bytes = self._file.size_bytes
 
     def close(self) -> None:
         self._container.close()
@@ -77,7 +80,8 @@ class VideoContainer:
     def checksum(self) -> str:
         """SHA-256 of the file, 64 hexadecimal digits."""
         self._file.seek(0)
-        digest = hashlib.sha256()
+        # Features are cached by the checksum, and depend on the frame rate.
+        digest = hashlib.sha256(str(self.fps).encode() if self._file.frames else b"")
         while block := self._file.read(2**18):
             digest.update(block)
         return digest.hexdigest()
@@ -155,6 +159,8 @@ class VideoContainer:
     @property
     def seconds(self) -> float:
         """Length with its pauses. Where the file does not say it for certain, its frames do."""
+        if self._file.frames:
+            return self.num_listed / self.fps
         if self._has_jumps:
             # Cameras' parts may have been joined by `cat`, and the file declares one of them.
             status = self._path.stat()
@@ -208,6 +214,8 @@ class VideoContainer:
         return stream
 
     def _frame_rate(self) -> float:
+        if self._file.frames:
+            return self._file.frames.fps
         stream, codec = self._stream, self._stream.codec_context
         rate = stream.average_rate or stream.guessed_rate
         if not rate:
@@ -311,6 +319,8 @@ class VideoContainer:
 
     def _declared(self) -> tuple[float, float]:
         """When the file begins by its own clock, where its length may include that; the length."""
+        if self._file.frames:
+            return 0.0, self.num_listed / self.fps
         if self._stream.duration and self._stream.time_base:
             return 0.0, float(self._stream.duration * self._stream.time_base)
         start, length = self._container.start_time or 0, self._container.duration or 0

@@ -22,6 +22,7 @@ from av.container import InputContainer
 from av.stream import Disposition
 
 from pipelines.io.errors import PipelineError, UnreadableVideoError, raise_machine_error
+from pipelines.video.frame_folders import JoinedFrames
 
 # Far above any clip. Without them a file of a few kB can take all memory.
 MAX_FRAME_PIXELS = 2**26  # twice 8K
@@ -50,6 +51,8 @@ def films(container: InputContainer) -> list[av.VideoStream]:
 class MediaFile:
     """A file as FFmpeg is given it: without its name, so that it is known by its content alone.
 
+    A folder of JPEG frames is read as one file; `frames` is None for all others.
+
     Raises:
         UnreadableVideoError: Kind "missing" or "empty"; `open` also "unreadable" and "too-large".
         MachineError: If the machine cannot read the file now.
@@ -57,13 +60,17 @@ class MediaFile:
 
     def __init__(self, path: Path) -> None:
         self._path = path
+        self.frames: JoinedFrames | None = None
         try:
             status = path.stat()
-            if not stat.S_ISREG(status.st_mode):
+            if stat.S_ISDIR(status.st_mode):
+                self.frames = JoinedFrames(path)
+            elif not stat.S_ISREG(status.st_mode):
                 raise UnreadableVideoError("missing", f"{path} is not a file")
-            if not status.st_size:
+            self.size_bytes = self.frames.size_bytes if self.frames else status.st_size
+            if not self.size_bytes:
                 raise UnreadableVideoError("empty", f"{path} has no bytes")
-            self._handle = path.open("rb", buffering=0)
+            self._handle = self.frames or path.open("rb", buffering=0)
         except OSError as error:
             raise_machine_error(error, path)
             raise UnreadableVideoError("missing", f"no file {path}") from error
@@ -80,15 +87,18 @@ class MediaFile:
         source.seek(0)
         # FFmpeg's guess by content refuses photos for a flaw that no viewer shows.
         is_photo = suffix in {".jpg", ".jpeg"} and start[:2] == _JPEG
+        options = {"protocol_whitelist": "none"}
+        if self.frames:
+            options["framerate"] = str(self.frames.fps)
         try:
             with _limited_memory(self._path):
                 return av.open(
                     source,
                     "r",
-                    format="jpeg_pipe" if is_photo else None,
+                    format="mjpeg" if self.frames else "jpeg_pipe" if is_photo else None,
                     metadata_errors="replace",
                     options={"max_pixels": str(MAX_FRAME_PIXELS)},
-                    container_options={"protocol_whitelist": "none"},
+                    container_options=options,
                 )
         except av.FFmpegError as error:
             raise UnreadableVideoError("unreadable", f"{self._path}: {error.strerror}") from error

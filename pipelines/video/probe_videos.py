@@ -60,7 +60,7 @@ def probe_file(path: Path, min_frames: int = 2) -> ProbedFile:
         video.check_complete(num_frames)
         if num_frames < min_frames:
             raise UnreadableVideoError("one-frame", f"{path} has one frame")
-        size = height, width, num_frames, path.stat().st_size
+        size = height, width, num_frames, video.size_bytes
         seconds, fps = video.seconds_read, video.fps
         return ProbedFile(path.stem, path.name, 0, seconds, fps, *size, video.checksum())
 

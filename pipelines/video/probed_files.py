@@ -33,8 +33,8 @@ Row = TypeVar("Row")
 class ListedFile(NamedTuple):
     """The file of one video.
 
-    It has no size where it is missing or out of reach, which the probe reports, and where a rule
-    makes it.
+    It has no size where it is missing or out of reach, which the probe reports, where a rule makes
+    it, and where it is a folder of frames.
     """
 
     video_id: str

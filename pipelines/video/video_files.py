@@ -10,9 +10,10 @@ from typing import NamedTuple
 
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import DatasetError, listed
+from pipelines.video.frame_folders import RATE_FILE, frame_names
 
 # Plain text for the paths: objects for 240,000 files take longer than the disk.
-# ruff: noqa: PTH100, PTH109, PTH110, PTH111, PTH112, PTH113, PTH116, PTH118, PTH122, PTH208
+# ruff: noqa: PTH100, PTH109, PTH110, PTH111, PTH112, PTH113, PTH116, PTH118, PTH120, PTH122, PTH208
 
 
 class Medium(NamedTuple):
@@ -85,13 +86,24 @@ def find_video_files(root: Path, medium: Medium = VIDEOS) -> Iterator[VideoFile]
     video by a usual extension, or if FFmpeg finds a film in it: whether it can be used is for the
     probe. A folder that may not be read is an error: its videos are not known, so none can be
     skipped.
+
+    If there is no video file at all, the folders of numbered JPEG frames below `root` are videos.
     """
-    above = f"{root}/"
-    for file, is_video in _files(root, medium):
-        if is_video:
-            is_there = file.is_file(follow_symlinks=False) or os.path.isfile(file)
-            if is_there or (file.is_symlink() and not os.path.exists(file)):
-                yield VideoFile(file.path.removeprefix(above), is_there)
+    above, has_files = f"{root}/", False
+    frame_folders = []
+    for files in _files_by_folder(root, medium):
+        for file, is_video in files:
+            if is_video:
+                is_there = file.is_file(follow_symlinks=False) or os.path.isfile(file)
+                if is_there or (file.is_symlink() and not os.path.exists(file)):
+                    has_files = True
+                    yield VideoFile(file.path.removeprefix(above), is_there)
+        if not has_files and medium is VIDEOS and frame_names(file.name for file, _ in files):
+            frame_folders.append(os.path.dirname(files[0][0].path))
+    if not has_files:
+        yield from (
+            VideoFile(path.removeprefix(above)) for path in frame_folders if path != str(root)
+        )
 
 
 def files_below(root: Path) -> Iterator[Path]:
@@ -103,9 +115,16 @@ def files_below(root: Path) -> Iterator[Path]:
 def told_left_out(root: Path, medium: Medium = VIDEOS, expected: Collection[Path] = ()) -> str:
     """A sentence on the files below a folder that are no videos, nor known; "" for none."""
     ignored = {os.path.abspath(path) for path in expected}
+    files = [file for in_folder in _files_by_folder(root, medium) for file in in_folder]
+    if not any(is_video for _, is_video in files):
+        folders = {os.path.join(root, video.path) for video in find_video_files(root, medium)}
+        files = [
+            (file, os.path.dirname(file) in folders or (bool(folders) and file.name == RATE_FILE))
+            for file, _ in files
+        ]
     left_out = [
         file.path
-        for file, is_video in _files(root, medium)
+        for file, is_video in files
         if not is_video and os.path.abspath(file) not in ignored and os.path.isfile(file)
     ]
     if not left_out:
@@ -118,13 +137,14 @@ def told_left_out(root: Path, medium: Medium = VIDEOS, expected: Collection[Path
     return f"left out what is no {medium.name}: {counts}; first {first}{todo}"
 
 
-def _files(root: Path, medium: Medium) -> Iterator[tuple[os.DirEntry[str], bool]]:
-    """The files below a folder, and whether each is a video."""
+def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEntry[str], bool]]]:
+    """Yield the files of each folder below `root`, and whether each is a video."""
     num_without = Counter[str]()
     for files in _walk(str(root), set()):
         parts = [os.path.splitext(file.name) for file in files]
         usual = {stem for stem, ending in parts if ending.lower() in USUAL}
         lower = {stem.lower() for stem, _ in parts}
+        in_folder = []
         for file, (stem, ending) in zip(files, parts, strict=True):
             kind = ending.lower()
             is_video = kind in medium.extensions
@@ -134,7 +154,8 @@ def _files(root: Path, medium: Medium) -> Iterator[tuple[os.DirEntry[str], bool]
                 is_video = not is_other and not _is_preview(stem.lower(), lower)
                 if is_video and kind not in medium.extensions:
                     is_video = _has_film(Path(file), kind, num_without)
-            yield file, is_video
+            in_folder.append((file, is_video))
+        yield in_folder
 
 
 def _is_preview(stem: str, beside: Collection[str]) -> bool:

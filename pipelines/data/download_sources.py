@@ -1,0 +1,128 @@
+"""Where the public datasets are published, and the command that downloads each.
+
+UCF101: URLs, sizes and SHA-256 from TensorFlow Datasets (url_checksums/ucf101.txt). Its videos are
+the ZIP archive of the THUMOS challenge, so they need no RAR program.
+HMDB51: URLs and the MD5 of the splits from torchvision.datasets.HMDB51, which has none for the
+videos.
+Kinetics: URLs from github.com/cvdfoundation/kinetics-dataset, which publishes no checksums.
+"""
+
+import os
+import shlex
+from pathlib import Path
+from typing import NamedTuple
+
+# Below a dataset's folder: partial downloads, and a record of each unpacked archive.
+STATE = ".downloads"
+# In STATE while a download is under way; it holds the command that continues it.
+UNFINISHED = "unfinished"
+
+
+class RemoteFile(NamedTuple):
+    url: str
+    folder: str = ""  # where it is unpacked or saved, relative to the dataset's root
+    checksum: str = ""  # "sha256:..." or "md5:..."; "" if none is published
+    size_bytes: int | None = None
+
+
+class Source(NamedTuple):
+    """One name that `motion download` takes, which is also the name of a built-in dataset."""
+
+    adapter: str
+    root: str
+    page: str  # of the publisher, with the terms of use
+    files: tuple[RemoteFile, ...] = ()
+    archive_lists: tuple[RemoteFile, ...] = ()  # text files with the URL of an archive on each line
+    is_part: bool = False  # whether only the first archives are downloaded
+
+
+_SERRE_LAB = "https://serre-lab.clps.brown.edu"
+_CVDF = "https://s3.amazonaws.com/kinetics"
+_CVDF_PAGE = "https://github.com/cvdfoundation/kinetics-dataset"
+
+
+def _archives(size: int, part: str, folder: str) -> RemoteFile:
+    return RemoteFile(f"{_CVDF}/{size}/{part}/k{size}_{part}_path.txt", folder)
+
+
+def _annotations(size: int, *names: str) -> tuple[RemoteFile, ...]:
+    return tuple(RemoteFile(f"{_CVDF}/{size}/annotations/{name}", "annotations") for name in names)
+
+
+SOURCES = {
+    "ucf101": Source(
+        "ucf101",
+        "data/ucf101",
+        "https://www.crcv.ucf.edu/data/UCF101.php",
+        (
+            RemoteFile(
+                "https://www.crcv.ucf.edu/data/UCF101/UCF101TrainTestSplits-RecognitionTask.zip",
+                checksum="sha256:5c0d1a53b8ed364a2ac830a73f405e51bece7d98ce1254fd19ed4a36b224bd27",
+                size_bytes=113943,
+            ),
+            RemoteFile(
+                "https://storage.googleapis.com/thumos14_files/UCF101_videos.zip",
+                checksum="sha256:dabf56f573cd19c79e096563529fec8126a2a34e18e10c72eb621dd687532b0d",
+                size_bytes=6960400115,
+            ),
+        ),
+    ),
+    "hmdb51": Source(
+        "hmdb51",
+        "data/hmdb51",
+        f"{_SERRE_LAB}/resource/hmdb-a-large-human-motion-database/",
+        (
+            RemoteFile(
+                f"{_SERRE_LAB}/wp-content/uploads/2013/10/test_train_splits.rar",
+                checksum="md5:15e67781e70dcfbdce2d7dbb9b3344b5",
+            ),
+            RemoteFile(f"{_SERRE_LAB}/wp-content/uploads/2013/10/hmdb51_org.rar", "videos"),
+        ),
+    ),
+    "kinetics400": Source(
+        "kinetics",
+        "data/kinetics400",
+        _CVDF_PAGE,
+        (
+            *_annotations(400, "train.csv", "val.csv"),
+            RemoteFile(f"{_CVDF}/400/replacement_for_corrupted_k400.tgz", "replacement"),
+        ),
+        (_archives(400, "train", "train"), _archives(400, "val", "val")),
+    ),
+    "kinetics400_val": Source(
+        "folder", "data/kinetics400/val", _CVDF_PAGE, archive_lists=(_archives(400, "val", ""),)
+    ),
+    "kinetics400_part": Source(
+        "kinetics",
+        "data/kinetics400_part",
+        _CVDF_PAGE,
+        # The part's own annotations/train.csv is cut from this.
+        (_annotations(400, "train.csv")[0]._replace(folder="annotations/complete"),),
+        (_archives(400, "train", "train"),),
+        is_part=True,
+    ),
+    "kinetics600": Source(
+        "kinetics",
+        "data/kinetics600",
+        _CVDF_PAGE,
+        _annotations(600, "train.txt", "val.txt"),
+        (_archives(600, "train", "train"), _archives(600, "val", "val")),
+    ),
+}
+
+
+def download_command(dataset: str, adapter: str, root: Path) -> str:
+    """Return the command that downloads a dataset of the configuration; "" if there is none."""
+    # These two adapters read only one dataset, whatever the configuration calls it.
+    name = adapter if adapter in ("ucf101", "hmdb51") else dataset
+    if name not in SOURCES or SOURCES[name].adapter != adapter:
+        return ""
+    is_default = root.absolute() == Path(SOURCES[name].root).absolute()
+    return shlex.join(["motion", "download", name, *([] if is_default else ["--root", str(root)])])
+
+
+def unfinished_command(root: Path) -> str:
+    """Return the command that continues an interrupted download into `root`, or ""."""
+    marker = root / STATE / UNFINISHED
+    # Path.is_file raises where a folder may not be entered, which the caller explains.
+    return marker.read_text("utf-8") if os.path.isfile(marker) else ""  # noqa: PTH113

@@ -1,0 +1,114 @@
+"""Folders of numbered JPEG frames as videos, such as mmaction2's `rawframes`."""
+
+import bisect
+import hashlib
+import io
+import itertools
+import math
+import os
+import re
+from collections import defaultdict
+from collections.abc import Iterable
+from pathlib import Path
+
+from pipelines.io.atomic import decoded
+from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
+
+# Fewer numbered images are taken for photos.
+MIN_FRAMES = 8
+# JPEG files have no frame rate. This file gives it for the folders up to three levels below it.
+RATE_FILE, RATE_LEVELS = "fps.txt", 3
+DEFAULT_FPS = 25.0
+
+_FRAME = re.compile(r"(?P<prefix>(?:[^.].*?)??)(?P<number>\d{1,18})\.jpe?g", re.IGNORECASE)
+# denseflow and mmaction2 write optical flow beside the frames.
+_FLOW = re.compile(r"flow.*|[xy]_", re.IGNORECASE)
+
+
+def frame_names(names: Iterable[str]) -> list[str]:
+    """Return the longest sequence of numbered JPEG files, in order; [] if it is too short.
+
+    >>> frame_names(f"{kind}{n}.jpg" for kind in ("flow_x_", "img_") for n in range(3, 11))[-2:]
+    ['img_9.jpg', 'img_10.jpg']
+    """
+    sequences: dict[str, list[tuple[int, str]]] = defaultdict(list)
+    for name in names:
+        if (match := _FRAME.fullmatch(name)) and not _FLOW.fullmatch(match["prefix"]):
+            sequences[match["prefix"]].append((int(match["number"]), name))
+    longest = max((sequences[prefix] for prefix in sorted(sequences)), key=len, default=[])
+    return [name for _, name in sorted(longest)] if len(longest) >= MIN_FRAMES else []
+
+
+def frames_in(folder: Path) -> list[Path]:
+    return [folder / name for name in frame_names(os.listdir(folder))]  # noqa: PTH208 - faster
+
+
+def frame_rate(folder: Path) -> float:
+    """Return the frames per second that the nearest `fps.txt` states, or the default."""
+    absolute = folder.absolute()
+    for parent in (absolute, *absolute.parents[:RATE_LEVELS]):
+        if (path := parent / RATE_FILE).is_file():
+            text = decoded(path, path.read_bytes(), DatasetError)[0].strip()
+            try:
+                fps = float(text.replace(",", "."))
+            except ValueError:
+                fps = math.nan
+            if not 0.01 <= fps <= 1000:
+                raise DatasetError(
+                    f"{path}: expected frames per second between 0.01 and 1000, such as 29.97, "
+                    f"found {text[:20]!r}"
+                )
+            return fps
+    return DEFAULT_FPS
+
+
+def fingerprint(folder: Path) -> str:
+    """Digest the frame rate, the number of frames, and the first, middle and last frame.
+
+    Planning can't look at millions of files.
+    """
+    frames = frames_in(folder)
+    digest = hashlib.sha256(f"{frame_rate(folder)} {len(frames)}".encode())
+    for index in (0, len(frames) // 2, -1) if frames else ():
+        digest.update(frames[index].read_bytes())
+    return digest.hexdigest()[:16]
+
+
+class JoinedFrames(io.RawIOBase):
+    """The files of a folder's frames as one seekable file: a raw Motion JPEG stream."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._frames = folder, frames_in(folder)
+        if not self._frames:
+            raise UnreadableVideoError(
+                "missing", f"{folder} is neither a file nor a folder of numbered JPEG frames"
+            )
+        self.fps, self.num_frames = frame_rate(folder), len(self._frames)
+        self._starts = [0, *itertools.accumulate(frame.stat().st_size for frame in self._frames)]
+        self.size_bytes = self._starts[-1]
+        self._position = 0
+
+    def read(self, size: int = -1) -> bytes:
+        """Read up to `size` bytes, but not beyond the end of one frame."""
+        index = bisect.bisect_right(self._starts, self._position) - 1
+        if index >= self.num_frames:
+            return b""
+        try:
+            with self._frames[index].open("rb") as file:
+                file.seek(self._position - self._starts[index])
+                content = file.read(size)
+        except OSError as error:
+            raise_machine_error(error, self._frames[index])
+            raise UnreadableVideoError("unreadable", f"{self._folder}: {error}") from error
+        self._position += len(content)
+        return content
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        position = offset + (0, self._position, self.size_bytes)[whence]
+        if position < 0:
+            raise OSError("position before the first frame")
+        self._position = position
+        return position
+
+    def tell(self) -> int:
+        return self._position

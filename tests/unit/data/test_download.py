@@ -1,0 +1,342 @@
+"""Downloads from a server that the tests start on this machine."""
+
+import hashlib
+import io
+import random
+import shutil
+import ssl
+import struct
+import subprocess
+import tarfile
+import threading
+import urllib.parse
+import zipfile
+import zlib
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+
+from pipelines.data import catalog
+from pipelines.data.download_sources import SOURCES
+from pipelines.inference import cli
+from pipelines.io import archives, fetching
+from pipelines.io.errors import ConfigError, DatasetError, MachineError, PipelineError
+
+CONTENT = random.Random(0).randbytes(5000)
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_HEAD(self):
+        self.answer()
+
+    def do_GET(self):
+        self.server.requests.append((self.path, self.headers["Range"]))
+        body = self.answer()
+        limit = self.server.cuts.pop(0) if self.server.cuts else None
+        if body:
+            self.wfile.write(body[:limit])
+
+    def answer(self):
+        content = self.server.files.get(urllib.parse.unquote(self.path))
+        if content is None:
+            self.send_error(404)
+            return b""
+        asked = self.server.has_ranges and self.headers["Range"]
+        start = int(asked[6:-1]) if asked else 0
+        if start >= len(content):
+            self.send_error(416)
+            return b""
+        self.send_response(206 if asked else 200)
+        if asked:
+            self.send_header("Content-Range", f"bytes {start}-{len(content) - 1}/{len(content)}")
+        if content.startswith(b"<html"):
+            self.send_header("Content-Type", "text/html")
+        self.send_header("Content-Length", str(len(content) - start))
+        self.end_headers()
+        return content[start:]
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def server(monkeypatch, tmp_path):
+    """A local server, to which all URLs of all sources lead."""
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server.files, server.requests, server.cuts, server.has_ranges = {}, [], [], True
+    server.url = f"http://127.0.0.1:{server.server_port}"
+
+    def local(files):
+        return tuple(
+            file._replace(url=server.url + urllib.parse.urlsplit(file.url).path) for file in files
+        )
+
+    for name, source in SOURCES.items():
+        moved = source._replace(
+            files=local(source.files), archive_lists=local(source.archive_lists)
+        )
+        monkeypatch.setitem(SOURCES, name, moved)
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    monkeypatch.setattr(fetching, "RETRY_SECONDS", (0, 0))
+    monkeypatch.chdir(tmp_path)
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+    yield server
+    server.shutdown()
+    server.server_close()
+
+
+def publish(server, name, *contents):
+    """Serve the files of a source, whose checksums become those of these contents."""
+    files = []
+    for file, content in zip(SOURCES[name].files, contents, strict=True):
+        server.files[urllib.parse.urlsplit(file.url).path] = content
+        kind = file.checksum.partition(":")[0]
+        checksum = kind and f"{kind}:{hashlib.new(kind, content).hexdigest()}"
+        files.append(file._replace(checksum=checksum, size_bytes=None))
+    SOURCES[name] = SOURCES[name]._replace(files=tuple(files))
+
+
+def motion(*arguments):
+    cli.main(cli.build_parser().parse_args(["download", *arguments]))
+
+
+def listing(name):
+    source = SOURCES[name]
+    return catalog.list_videos(name, {"adapter": source.adapter, "root": source.root})
+
+
+def zipped(files):
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
+        for name, content in files.items():
+            archive.writestr(name, content)
+    return buffer.getvalue()
+
+
+def tarred(files, mode="w:gz"):
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode=mode) as archive:
+        for name, content in files.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(content)
+            archive.addfile(member, io.BytesIO(content))
+    return buffer.getvalue()
+
+
+def rarred(files):
+    """A RAR 4 archive without compression."""
+
+    def block(kind, flags, fields):
+        body = struct.pack("<BHH", kind, flags, 7 + len(fields)) + fields
+        return struct.pack("<H", zlib.crc32(body) & 0xFFFF) + body
+
+    archive = b"Rar!\x1a\x07\x00" + block(0x73, 0, bytes(6))
+    for name, content in files.items():
+        name, size = name.replace("/", "\\").encode(), len(content)
+        fields = size, size, 2, zlib.crc32(content), 0x40210000, 20, 0x30, len(name), 0x20
+        archive += block(0x74, 0x8000, struct.pack("<IIBIIBBHI", *fields) + name) + content
+    return archive + block(0x7B, 0x4000, b"")
+
+
+@pytest.fixture
+def ucf101(server):
+    clip = "HandstandPushups/v_HandStandPushups_g0{}_c01.avi"
+    lists = {"classInd.txt": "1 HandstandPushups\r\n"}
+    for split in "123":
+        lists[f"trainlist0{split}.txt"] = f"{clip.format(8)} 1\r\n"
+        lists[f"testlist0{split}.txt"] = f"{clip.format(1)}\r\n"
+    # The archive is flat, and spells this class otherwise than the lists.
+    videos = {f"UCF101/v_HandstandPushups_g0{group}_c01.avi": CONTENT for group in (1, 8)}
+    lists = {f"ucfTrainTestlist/{name}": text for name, text in lists.items()}
+    publish(server, "ucf101", zipped(lists), zipped(videos))
+    return server
+
+
+@pytest.fixture
+def kinetics(server):
+    tables = []
+    for part, letters in (("train", "abc"), ("val", "v")):
+        folder = f"/kinetics/400/{part}"
+        urls, rows = [], ["label,youtube_id,time_start,time_end,split,is_cc"]
+        for letter in letters:
+            video = {f"./{letter * 11}_000001_000011.mp4": CONTENT}
+            server.files[f"{folder}/part {letter}.tar.gz"] = tarred(
+                video, "w" if letter == "b" else "w:gz"
+            )
+            urls.append(f"{server.url}{folder}/part {letter}.tar.gz")
+            rows.append(f"abseiling,{letter * 11},1,11,{part},0")
+        server.files[f"{folder}/k400_{part}_path.txt"] = "\n".join(urls).encode()
+        tables.append("\n".join(rows).encode())
+    publish(server, "kinetics400", *tables, tarred({f"x/{'a' * 11}_000001_000011.mp4": b"new"}))
+    return server
+
+
+def test_the_message_about_missing_data_names_a_command_that_provides_them(ucf101):
+    stanza = {"adapter": "ucf101", "root": "elsewhere"}
+    with pytest.raises(DatasetError, match=r"motion download ucf101 --root elsewhere$"):
+        catalog.check_dataset("mine", stanza)
+    motion("ucf101", "--root", "elsewhere", "--dry-run")
+    assert not ucf101.requests
+    assert not Path("elsewhere").exists()
+
+    motion("ucf101", "--root", "elsewhere")
+    motion("ucf101", "--root", "elsewhere")
+
+    videos = catalog.list_videos("mine", stanza)
+    assert (len(videos.videos), videos.problems) == (2, [])
+    assert len(ucf101.requests) == 2
+    assert not list(Path("elsewhere").rglob("*.zip"))
+
+
+def test_an_interrupted_download_blocks_the_dataset_and_resumes(ucf101):
+    ucf101.cuts = [None, 3000, 1, 1]
+    with pytest.raises(fetching.DownloadError):
+        motion("ucf101")
+    with pytest.raises(DatasetError, match=r"motion download ucf101$"):
+        listing("ucf101")
+
+    motion("ucf101")
+
+    assert ucf101.requests[-1][1] == "bytes=2999-"
+    assert [path.read_bytes() for path in Path().rglob("*.avi")] == [CONTENT] * 2
+
+
+@pytest.mark.parametrize("has_ranges", [True, False])
+@pytest.mark.parametrize("partial", [b"", CONTENT[:99], CONTENT, CONTENT * 2], ids=len)
+def test_any_partial_file_is_completed(server, has_ranges, partial):
+    server.files["/a"], server.has_ranges, server.cuts = CONTENT, has_ranges, [700]
+    Path("a.part").write_bytes(partial)
+
+    fetching.fetch(f"{server.url}/a", Path("a"))
+
+    assert Path("a").read_bytes() == CONTENT
+
+
+@pytest.mark.parametrize("content", [zipped({"a.avi": b"other"}), b"<html>moved", None])
+def test_a_wrong_file_is_not_unpacked_and_a_saved_one_takes_its_place(ucf101, content):
+    path = "/thumos14_files/UCF101_videos.zip"
+    right, ucf101.files[path] = ucf101.files[path], content
+    with pytest.raises(fetching.DownloadError, match=r"data.ucf101.UCF101_videos\.zip"):
+        motion("ucf101")
+    assert not list(Path().rglob("*.avi"))
+
+    Path("data/ucf101/UCF101_videos.zip").write_bytes(right)
+    motion("ucf101")
+
+    assert len(listing("ucf101").videos) == 2
+    assert Path("data/ucf101/UCF101_videos.zip").is_file()
+
+
+def test_a_disk_that_is_too_small_is_found_before_the_download(ucf101, monkeypatch):
+    usage = shutil.disk_usage(".")._replace(free=15000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+
+    with pytest.raises(MachineError):
+        motion("ucf101")
+    assert not ucf101.requests
+
+
+def test_kinetics_shares_its_validation_videos_and_prefers_replacements(kinetics):
+    motion("kinetics400_val")
+    assert len(listing("kinetics400_val").videos) == 1
+
+    motion("kinetics400")
+
+    folders = [video.path.split("/")[0] for video in listing("kinetics400").videos]
+    assert folders == ["replacement", "train", "train", "val"]
+    assert sum("part%20v" in path for path, _ in kinetics.requests) == 1
+
+
+def test_a_part_of_kinetics_lacks_no_video_and_can_grow(kinetics):
+    for options, count in (((), 1), (("--archives", "2"), 2)):
+        motion("kinetics400_part", *options)
+
+        part = listing("kinetics400_part")
+        assert ([video.label for video in part.videos], part.problems) == (
+            ["abseiling"] * count,
+            [],
+        )
+
+
+def test_a_changed_bit_is_found_without_a_published_checksum(kinetics):
+    path = "/kinetics/400/train/part a.tar.gz"
+    right = kinetics.files[path]
+    kinetics.files[path] = right[:2000] + bytes([right[2000] ^ 1]) + right[2001:]
+    with pytest.raises(PipelineError, match="CRC"):
+        motion("kinetics400_part")
+    assert not list(Path().rglob("*.mp4"))
+
+    kinetics.files[path] = right
+    motion("kinetics400_part")
+
+    assert len(listing("kinetics400_part").videos) == 1
+
+
+def test_a_list_may_name_only_archives_on_its_server(kinetics, tmp_path):
+    (tmp_path / "a.tar.gz").write_bytes(tarred({"a.mp4": b"a"}))
+    kinetics.files["/kinetics/400/val/k400_val_path.txt"] = (
+        (tmp_path / "a.tar.gz").as_uri().encode()
+    )
+
+    with pytest.raises(fetching.DownloadError):
+        motion("kinetics400_val")
+
+
+@pytest.mark.parametrize(("name", "pack"), [("a.zip", zipped), ("a.tgz", tarred)])
+def test_no_file_is_unpacked_outside_the_folder(tmp_path, name, pack):
+    (tmp_path / name).write_bytes(pack({"../outside": b"a"}))
+
+    with pytest.raises(archives.DamagedArchiveError):
+        archives.unpack(tmp_path / name, tmp_path / "folder")
+    assert not (tmp_path / "outside").exists()
+
+
+def test_without_a_rar_program_nothing_is_downloaded(server, monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", str(tmp_path))
+
+    with pytest.raises(ConfigError, match="RAR"):
+        motion("hmdb51")
+    assert not server.requests
+
+
+@pytest.mark.parametrize("program", archives.rar_programs() or [None])
+def test_hmdb51_is_unpacked_from_archives_in_an_archive(server, monkeypatch, program):
+    if program is None:
+        pytest.skip("no program that unpacks RAR is installed")
+    monkeypatch.setattr(archives, "rar_programs", lambda: [program])
+    lists = {
+        f"testTrainMulti_7030_splits/{label}_test_split{split}.txt": f"{label}.avi 1 \n".encode()
+        for label in ("run", "wave")
+        for split in "123"
+    }
+    classes = {f"{name}.rar": rarred({f"{name}/{name}.avi": CONTENT}) for name in ("run", "wave")}
+    publish(server, "hmdb51", rarred(lists), rarred(classes))
+
+    motion("hmdb51")
+
+    paths = [video.path for video in listing("hmdb51").videos]
+    assert paths == ["videos/run/run.avi", "videos/wave/wave.avi"]
+    assert not list(Path().rglob("*.rar"))
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="openssl makes the certificate")
+def test_only_a_sha256_makes_up_for_an_unverifiable_certificate(server):
+    options = "-x509 -newkey rsa:2048 -nodes -subj /CN=localhost -keyout key.pem -out cert.pem"
+    subprocess.run(["openssl", "req", *options.split()], check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain("cert.pem", "key.pem")
+    accept = server.get_request
+
+    def accept_tls():
+        connection, address = accept()
+        return context.wrap_socket(connection, server_side=True), address
+
+    server.get_request, server.files["/a"] = accept_tls, CONTENT
+    url = f"{server.url.replace('http', 'https')}/a"
+
+    with pytest.raises(fetching.DownloadError, match="CERTIFICATE"):
+        fetching.fetch(url, Path("a"), f"md5:{hashlib.md5(CONTENT).hexdigest()}")
+    fetching.fetch(url, Path("a"), f"sha256:{hashlib.sha256(CONTENT).hexdigest()}")
+
+    assert Path("a").read_bytes() == CONTENT

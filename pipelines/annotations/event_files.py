@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pipelines.annotations import boris, boris_tables, elan, feral, label_studio, recording_table
 from pipelines.annotations.columns import EVENT_COLUMNS, event_columns
-from pipelines.annotations.event_table import end_column, read_event_table, table_marks
+from pipelines.annotations.event_table import end_column, on_merged, read_event_table, table_marks
 from pipelines.annotations.observation import Annotations, Coded
 from pipelines.annotations.observed_file import observed_path, with_observed
 from pipelines.annotations.timed_events import NOTHING, Mark
@@ -80,7 +80,7 @@ def event_reader(path: Path) -> Reader | None:
         return lambda _: elan.read_annotation_file(path)
     if ending == ".json" and _JSON.match(beginning_of(path)):
         if feral.has_labels(path.read_bytes()):
-            return lambda _: feral.read_labels(path)
+            return lambda _: with_observed(path, feral.read_labels(path))
         if label_studio.has_events(path):
             return partial(label_studio.read_export, path)
     return _table_reader(path) if ending in TABLE_ENDINGS and not has_answers(path) else None
@@ -135,7 +135,7 @@ def _read_titled(
 ) -> Annotations:
     notes = [next(filter(None, values.values())) for values in table.form.below]
     remarks = [f"{path}: not read are the notes below the table: {listed(notes, 3)}"]
-    annotations = _of_table(marks_of(path, table), remarks * bool(notes))
+    annotations = _of_table(marks_of(path, table), remarks * bool(notes) + on_merged(path, table))
     return with_observed(path, annotations) if _is_detected(path, table) else annotations
 
 

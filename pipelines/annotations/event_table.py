@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection, Mapping, Sequence
+from itertools import pairwise
 from pathlib import Path
 
 from pipelines.annotations.cells import UNCLEAR, is_missing, merged
@@ -44,6 +45,28 @@ def read_event_table(
     table = Table(table.columns, rows, table.form._replace(titles=titles, below=notes))
     in_seconds = [name for name, unit in time_units(table).items() if unit == "seconds"]
     return table._replace(rows=without_days(rows, in_seconds))
+
+
+def on_merged(path: Path, table: Table) -> list[str]:
+    """Return remarks on optional columns that look like merged cells; they may be meant empty."""
+    videos = [row.values.get("video") for row in table.rows]
+    remarks = []
+    for column in ("subject", "group"):
+        cells = [row.values.get(column, "") for row in table.rows]
+        # One row gives a recording its group, and a recording may be without subjects.
+        named = {video for video, cell in zip(videos, cells, strict=True) if cell}
+        lines = [
+            row.line
+            for row, video, cell in zip(table.rows, videos, cells, strict=True)
+            if not cell and (video in named) == (column == "subject")
+        ]
+        has_repeats = any(cell and cell == after for cell, after in pairwise(cells))
+        if lines and cells[0] and not has_repeats:
+            remarks.append(
+                f"{path} line {lines[0]}: {len(lines)} rows have no {column}. If its cells were "
+                "merged, write it into every row"
+            )
+    return remarks
 
 
 def _units_below_header(values: Values) -> Values:

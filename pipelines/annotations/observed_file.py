@@ -1,9 +1,10 @@
-"""NAME_observed.json: what `motion find` searched for when it wrote the table NAME.csv.
+"""FILE.observed.json: what `motion find` knew, and a CSV or FERAL file cannot hold.
 
-A table of events cannot name a recording, subject or class that has no event. This file does, so
-that the table's time budget has their zeros.
+A table cannot name a recording, subject or class that has no event. FERAL's labels have neither
+subjects nor point events. With this file, their time budget is that of `motion find`.
 """
 
+import hashlib
 import json
 from collections.abc import Sequence
 from pathlib import Path
@@ -11,52 +12,73 @@ from pathlib import Path
 import msgspec
 
 from pipelines.annotations.observation import Annotations, Coded, CodingScheme, Observation
-from pipelines.io.atomic import short_name, write_bytes
+from pipelines.annotations.timed_events import Event, Mark
+from pipelines.io.atomic import short_name, write_text
 from pipelines.io.errors import listed
 
 
-class _Searched(msgspec.Struct):
+class _Recording(msgspec.Struct, omit_defaults=True):
     subjects: tuple[str, ...]
     seconds: float
+    events: Sequence[Event] = ()
 
 
-class _Observed(msgspec.Struct):
+class _Observed(msgspec.Struct, omit_defaults=True):
     states: list[str]
     points: list[str]
-    recordings: dict[str, _Searched]
+    recordings: dict[str, _Recording]
+    # Of a file that cannot hold the events. They are kept here, and valid until it is edited.
+    sha256: str = ""
 
 
-def observed_path(table: Path) -> Path:
-    return table.with_name(short_name(f"{table.stem}_observed.json"))
+def observed_path(path: Path) -> Path:
+    return path.with_name(short_name(f"{path.name}.observed.json"))
 
 
-def write_observed(table: Path, observations: Sequence[Observation]) -> None:
-    """Write the file for observations that share a coding scheme."""
+def write_observed(path: Path, observations: Sequence[Observation], keeps_events: bool) -> None:
+    """Write it beside the finished file of observations that share a coding scheme."""
     scheme = observations[0].scheme
     content = _Observed(
         sorted(scheme.behaviours - scheme.points),
         sorted(scheme.points),
-        {one.video: _Searched(one.subjects, one.seconds) for one in observations},
+        {
+            one.video: _Recording(one.subjects, one.seconds, one.events if keeps_events else ())
+            for one in observations
+        },
+        _digest(path) if keeps_events else "",
     )
-    write_bytes(observed_path(table), json.dumps(msgspec.to_builtins(content), indent=1).encode())
+    write_text(observed_path(path), json.dumps(msgspec.to_builtins(content)) + "\n")
 
 
-def with_observed(table: Path, annotations: Annotations) -> Annotations:
-    """Add to a table's records what the file beside it says, if that fits the table."""
-    path = observed_path(table)
-    try:
-        content = msgspec.convert(json.loads(path.read_bytes()), _Observed)
-        unknown = sorted(annotations.videos - content.recordings.keys())
-        problem = f"it does not name {listed(unknown, 3)}" if unknown else ""
-    except ValueError as error:
-        problem = str(error)
-    if problem:
-        remark = f"{path} is not used, so recordings without events are left out: {problem}"
+def with_observed(path: Path, annotations: Annotations) -> Annotations:
+    """Complete a file's records by the file beside it, if there is one and it still fits."""
+    if not observed_path(path).is_file():
+        return annotations
+
+    def unused(reason: object) -> Annotations:
+        remark = f"{observed_path(path)} is not used, so rows of zeros may be missing: {reason}"
         return annotations._replace(remarks=[*annotations.remarks, remark])
-    declared = {*content.states, *content.points}
-    scheme = CodingScheme.closed(declared, content.points, (m.event for m in annotations.marks))
+
+    try:
+        content = msgspec.convert(json.loads(observed_path(path).read_bytes()), _Observed)
+    except ValueError as error:
+        return unused(error)
+    recordings, marks = content.recordings, annotations.marks
+    if content.sha256:
+        if content.sha256 != _digest(path):
+            return unused(f"{path.name} was edited")
+        marks = [Mark(video, event) for video in recordings for event in recordings[video].events]
+    elif unknown := sorted(annotations.videos - recordings.keys()):
+        return unused(f"it does not name {listed(unknown, 3)}")
+    events = (mark.event for mark in marks)
+    scheme = CodingScheme.closed([*content.states, *content.points], content.points, events)
+    about = Coded("", is_complete=any(one.is_complete for one in annotations.coded), scheme=scheme)
     coded = [
-        Coded(video, scheme=scheme, subjects=searched.subjects, seconds=searched.seconds)
-        for video, searched in content.recordings.items()
+        about._replace(video=video, subjects=recording.subjects, seconds=recording.seconds)
+        for video, recording in recordings.items()
     ]
-    return annotations._replace(coded=coded)
+    return Annotations(marks, coded, annotations.remarks)
+
+
+def _digest(path: Path) -> str:
+    return hashlib.sha256(path.read_bytes()).hexdigest()

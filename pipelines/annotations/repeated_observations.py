@@ -112,18 +112,24 @@ def _extent(events: Sequence[Event]) -> list[Span]:
 
 
 def _with_passes(observations: Sequence[Observation]) -> list[Observation]:
-    """Leave a behaviour to the pass that codes it: passes may cover different intervals."""
-    behaviours = [observation.coded_behaviours for observation in observations]
+    """Leave a behaviour to the pass that codes it: passes may cover different intervals.
+
+    Mutually exclusive states are coded in one pass, so their shares refer to the same time.
+    """
+    passes = []
+    for observation in observations:
+        coded = observation.coded_behaviours
+        passes.append(coded | {b for a, b in observation.scheme.exclusions if a in coded})
     return [
         observation._replace(
             skipped_behaviours=frozenset(
                 behaviour
-                for other, of_other in zip(observations, behaviours, strict=True)
-                if of_this.isdisjoint(of_other)
+                for other, other_pass in zip(observations, passes, strict=True)
+                if this_pass.isdisjoint(other_pass)
                 and observation.coded_subjects & other.coded_subjects
                 and _meet(observation, other)
-                for behaviour in of_other
+                for behaviour in other_pass
             )
         )
-        for observation, of_this in zip(observations, behaviours, strict=True)
+        for observation, this_pass in zip(observations, passes, strict=True)
     ]

@@ -223,7 +223,7 @@ def write_events(
         ]
         columns = COLUMNS if any(any(one.subjects) for one in searched) else COLUMNS[:-1]
         write_csv_rows(out, columns, (dict(zip(COLUMNS, row, strict=True)) for row in rows))
-        write_observed(out, observations)
+        write_observed(out, observations, keeps_events=False)
         return [out]
     date = datetime.now().astimezone().replace(microsecond=0)
     comments = {
@@ -240,6 +240,7 @@ def write_events(
         write_bytes(out, boris.project_text(out.stem, observations, naive, comments).encode())
     elif out.suffix == ".json":
         write_bytes(out, feral.labels_text(observed, classes).encode())
+        write_observed(out, observations, keeps_events=True)
     else:
         for path, observation in zip(paths, observations, strict=True):
             text = elan.annotation_text(observation, date.isoformat(), comments[observation.video])

@@ -82,8 +82,11 @@ def as_cell(text: str) -> str:
 
     >>> as_cell("=1+1"), as_cell("wave")
     ("'=1+1", 'wave')
+    >>> as_cell("-0.091")
+    '-0.091'
     """
-    return f"'{text}" if _FORMULA.match(text) else text
+    is_number = re.fullmatch(r"-[0-9]+\.[0-9]+", text)
+    return f"'{text}" if _FORMULA.match(text) and not is_number else text
 
 
 def check_columns(path: Path, header: Sequence[str], columns: Sequence[str]) -> None:

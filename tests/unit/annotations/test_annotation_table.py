@@ -202,3 +202,11 @@ def test_other_columns_are_no_times(root, text):
 
     assert len(read_annotations(root, root / "annotations.csv").rows) == 1
     assert not marked_recordings(CsvOptions(root="clips"))
+
+
+def test_names_that_a_spreadsheet_has_rounded_are_not_taken_for_one_clip(tmp_path):
+    for number in (1, 2):
+        (tmp_path / f"2025040301010{number}.mp4").touch()
+    (tmp_path / "annotations.csv").write_text("video,label\n2.02504E+13,a\n2.02504E+13,b\n")
+    with pytest.raises(DatasetError, match="spreadsheet"):
+        read_annotations(tmp_path, tmp_path / "annotations.csv")

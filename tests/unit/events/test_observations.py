@@ -105,3 +105,13 @@ def test_an_end_far_past_the_video_is_warned_of(tmp_path, caplog):
     budget(table(tmp_path / "mine.csv", "day.avi,1,216,wave,"))
 
     assert "216 s" in caplog.text
+
+
+def test_the_page_needs_neither_utf8_as_default_nor_the_video(tmp_path, monkeypatch):
+    for name, value in {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}.items():
+        monkeypatch.setenv(name, value)
+    searched = Searched(str(tmp_path / "away.avi"), 5, 10, [Found(1, 2, "Schläge", 0.9)])
+
+    budget(*write_events(tmp_path / "found.boris", [searched]))
+
+    assert "Schläge" in (tmp_path / "found_budget.html").read_text(encoding="utf-8")

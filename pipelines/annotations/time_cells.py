@@ -1,12 +1,17 @@
-"""Times in the columns of a table, as spreadsheets save them: with thousands, or parts of a day."""
+"""Times and numbers in tables, as spreadsheets save them: with thousands, or as parts of a day."""
 
 import re
 import unicodedata
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
+import numpy as np
+
+from pipelines.annotations.cells import UNCLEAR, is_missing
 from pipelines.annotations.timed_events import SECONDS_IN, parse_seconds, seconds_text
-from pipelines.io.csv_rows import CsvRow
+from pipelines.io.arrays import DoubleArray
+from pipelines.io.csv_rows import CsvRow, cell_text
 from pipelines.io.errors import DatasetError
 
 # An event is longer than a frame of a fast camera.
@@ -39,16 +44,46 @@ def time_reader(
             )
 
     def read(row: CsvRow, name: str) -> float:
-        text = unicodedata.normalize("NFKC", row.values[name])
-        if match := _THOUSANDS.fullmatch(text):
-            is_whole = units[name] in ("frames", "milliseconds")
-            is_other_mark = decimal_marks and match[1] not in decimal_marks
-            if is_whole or is_other_mark or not _UNCLEAR.fullmatch(text):
-                text = text.replace(match[1], "")
+        is_whole = units[name] in ("frames", "milliseconds")
+        text = _without_thousands(row.values[name], decimal_marks, is_whole)
         seconds = parse_seconds(text, f"{path} line {row.line}")
         return round(_number(text) * factors[name], 6) if _NUMBER.fullmatch(text) else seconds
 
     return read
+
+
+def parse_numbers(
+    cells: Sequence[str], path: Path, lines: Sequence[int], column: str, is_count: bool = False
+) -> DoubleArray:
+    """Parse a column with decimal points or commas; missing values become NaN.
+
+    In a column of counts without any decimals, 1.234 is more than a thousand.
+    """
+    with suppress(ValueError, OverflowError):
+        return np.array([*map(int, cells)] if is_count else [c or "nan" for c in cells], np.float64)
+    texts = [*map(cell_text, cells)]
+    decimal_marks = {*filter(None, map(decimal_mark, texts))}
+    numbers = np.full(len(texts), np.nan)
+    for row, text in enumerate(texts):
+        plain = _without_thousands(text, decimal_marks, is_count and not decimal_marks)
+        try:
+            numbers[row] = _number(plain.replace("\u2212", "-"))
+        except ValueError:
+            if not is_missing(text) and text.casefold() not in (*UNCLEAR, "none"):
+                raise DatasetError(
+                    f"{path} line {lines[row]}: expected a number in column {column}, found "
+                    f"{text!r}"
+                ) from None
+    return numbers
+
+
+def _without_thousands(text: str, decimal_marks: Collection[str], is_whole: bool) -> str:
+    text = unicodedata.normalize("NFKC", text)
+    if match := _THOUSANDS.fullmatch(text):
+        is_other_mark = decimal_marks and match[1] not in decimal_marks
+        if is_whole or is_other_mark or not _UNCLEAR.fullmatch(text):
+            return text.replace(match[1], "")
+    return text
 
 
 def decimal_mark(text: str) -> str:

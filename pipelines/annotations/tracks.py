@@ -4,21 +4,39 @@ A animals, F frames, N rows of a file, P points of a body.
 """
 
 import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import ArrayLike
 
-from pipelines.io.arrays import FloatArray
+from pipelines.io.arrays import BoolArray, FloatArray
 from pipelines.io.errors import DatasetError
 
 MAX_SUBJECTS = 100
 # Of all animals together: 20 animals for a day at 30 frames a second.
 MAX_BOXES = 52_000_000
-# DeepLabCut also writes points that it has not seen. Those that are less likely are left out.
-LEAST_LIKELIHOOD = 0.3
+# DeepLabCut also writes keypoints that it has not seen. Those that are less likely are left out.
+MIN_LIKELIHOOD = 0.3
+# SLEAP and object detectors apply thresholds of their own, by default at least this one.
+MIN_SCORE = 0.1
+
+
+class Alignment(NamedTuple):
+    """Maps tracks to their video: x in px = offset_x + scale * x. None means not stated."""
+
+    offset_x: float = 0.0
+    offset_y: float = 0.0
+    scale: float | None = None
+    stride: int | None = None  # frames of the video for each tracked one
+
+
+class TrackHeader(NamedTuple):
+    """What is known of a file of tracks before its positions are read."""
+
+    videos: tuple[str, ...] = ()  # the paths that the tracker recorded
+    is_in_pixels: bool = True  # False for 3D and physical units
 
 
 class Tracks(NamedTuple):
@@ -27,6 +45,34 @@ class Tracks(NamedTuple):
     boxes: FloatArray
     is_relative: bool = False  # whether they are shares of the picture's width and height instead
     is_fixed: bool = False  # whether F is 1 and these are parts of the picture, such as cages
+    unit: str = ""  # of the coordinates, if the file states another than px
+    frame_size: tuple[int, int] | None = None  # width and height that the tracker saw
+    videos: tuple[str, ...] = ()  # through which the frames are counted, if the file says
+    converted_from: str = ""  # name of the tracker's own file
+    alignment: Alignment = Alignment()
+    remarks: tuple[str, ...] = ()  # warnings for the user
+
+
+def has_low_score(scores: np.ndarray) -> BoolArray:
+    """Flag detections below `MIN_SCORE`; points that a person placed have 0 or NaN."""
+    return np.asarray((scores > 0) & (scores < MIN_SCORE))
+
+
+def with_idtracker_attributes(tracks: Tracks, attributes: Mapping[str, Any]) -> Tracks:
+    """Add names, body length, frame size and videos to the centroids of idtracker.ai."""
+    if not attributes:
+        return tracks
+    subjects = tuple(map(str, attributes.get("identities_labels", ()))) or tracks.subjects
+    if len(subjects) != len(tracks.subjects):
+        raise ValueError(f"{len(subjects)} labels for {len(tracks.subjects)} animals")
+    width, height = (int(attributes.get(side) or 0) for side in ("width", "height"))
+    body_length = float(np.nan_to_num(attributes.get("body_length") or 0.0))
+    return tracks._replace(
+        subjects=subjects,
+        boxes=boxes_at(tracks.boxes[..., :2], body_length),
+        frame_size=(width, height) if width > 0 < height else None,
+        videos=tuple(map(str, attributes.get("video_paths", ()))),
+    )
 
 
 def boxes_around(points: ArrayLike) -> FloatArray:
@@ -49,10 +95,12 @@ def by_frame(path: Path, subjects: Sequence[str], frames: ArrayLike, boxes: Floa
 
 
 def by_row(path: Path, subjects: Sequence[str], frames: ArrayLike, boxes: FloatArray) -> Tracks:
-    """Tracks of rows, each with a subject, a frame and a box."""
+    """Build tracks from rows; boxes of one subject in one frame are merged."""
     places = {name: place for place, name in enumerate(dict.fromkeys(subjects))}
     tracks, numbers = _empty(path, [*places], frames)
-    tracks.boxes[[places[name] for name in subjects], numbers] = boxes
+    cells = np.array([places[name] for name in subjects]), numbers
+    np.fmin.at(tracks.boxes[..., :2], cells, boxes[:, :2])
+    np.fmax.at(tracks.boxes[..., 2:], cells, boxes[:, 2:])
     return tracks
 
 
@@ -77,6 +125,12 @@ def _empty(path: Path, subjects: Sequence[str], frames: ArrayLike) -> tuple[Trac
     return Tracks(tuple(subjects), boxes), numbers.astype(np.int64)
 
 
+def deeplabcut_header(columns: Sequence[Sequence[str]]) -> TrackHeader | None:
+    """Return None for tables in DeepLabCut's layout that hold no positions, as `_skeleton.h5`."""
+    coordinates = {column[-1] for column in columns}
+    return TrackHeader(is_in_pixels="z" not in coordinates) if "x" in coordinates else None
+
+
 def deeplabcut_boxes(
     columns: Sequence[Sequence[str]], values: np.ndarray
 ) -> tuple[list[str], FloatArray]:
@@ -86,18 +140,22 @@ def deeplabcut_boxes(
     where there may be several. The individual `single` stands for parts of the arena.
     """
     places: dict[str, dict[str, dict[str, int]]] = {}
+    # Users often drop the level of the scorer.
+    has_individuals = len(columns[0]) > 3 or len({tuple(column[:-2]) for column in columns}) > 1
     for place, (*owner, part, coordinate) in enumerate(columns):
-        subject = owner[1] if len(owner) > 1 else ""
+        subject = owner[-1] if has_individuals else ""
         places.setdefault(subject, {}).setdefault(part, {})[coordinate] = place
     if len(places) > 1:
         places.pop("single", None)
     boxes = []
-    for parts in places.values():
+    for named in places.values():
+        # Users add columns of their own, such as speeds.
+        parts = {part: axes for part, axes in named.items() if "x" in axes}
         points = values[:, [[part["x"], part["y"]] for part in parts.values()]].astype(np.float32)
         for number, axes in enumerate(parts.values()):
             if "z" in axes:
                 raise ValueError("points in space; use the file of this camera")
             if "likelihood" in axes:
-                points[values[:, axes["likelihood"]] < LEAST_LIKELIHOOD, number] = np.nan
+                points[values[:, axes["likelihood"]] < MIN_LIKELIHOOD, number] = np.nan
         boxes.append(boxes_around(points))
     return [*places], np.stack(boxes)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.track_files import files_of, find_track_files, read_tracks
+from pipelines.annotations.tracks import Alignment
 from pipelines.io.errors import DatasetError, did_you_mean, listed
 from pipelines.io.provenance import sampled_digest
 
@@ -15,7 +16,7 @@ class Tracked(NamedTuple):
     """The tracks of a marked recording."""
 
     path: str  # relative to the root, or absolute
-    digest: str  # of their content
+    digest: str  # of their content and alignment
     # The track of each subject of the marks; empty where one cut shows all animals.
     names: Mapping[str, str]
     subjects: tuple[str, ...]  # the tracks that are learned from, each in a cut of its own
@@ -38,9 +39,10 @@ def match_tracks(
     if untracked := sorted(subjects.keys() - files.keys()):
         return {}, [f"Tracks are not used, since there are none for {listed(untracked, 3)}"]
     try:
-        tracks = {path: read_tracks(file, root / path, 1).subjects for path, file in files.items()}
+        headers = {path: read_tracks(file, root / path, 1) for path, file in files.items()}
     except DatasetError as error:
         return {}, [f"Tracks are not used: {error}"]
+    tracks = {path: header.subjects for path, header in headers.items()}
     names, remark = _names(subjects, tracks)
     matched = {}
     for path, file in files.items():
@@ -48,6 +50,8 @@ def match_tracks(
         marked = sorted({*names.get(path, {}).values()}) or tracks[path]
         name = file.relative_to(root) if file.is_relative_to(root) else file
         digest = _digest(files_of(file, root / path))
+        if headers[path].alignment != Alignment():
+            digest += str(tuple(headers[path].alignment))
         matched[path] = Tracked(str(name), digest, names.get(path, {}), (*marked,) if names else ())
     return matched, [f"{remark}, by {listed(sorted({one.path for one in matched.values()}), 3)}"]
 

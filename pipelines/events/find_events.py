@@ -19,7 +19,7 @@ from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.classifiers.calibration import stated_percent
 from pipelines.classifiers.looks import PictureEncoder
 from pipelines.events.close_look import look_closely
-from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, required_tracks, warn_of_lost
+from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, required_tracks
 from pipelines.events.finder import EventFinder, Found, Search
 from pipelines.events.summaries import read_summaries
 from pipelines.events.time_budget import Budget, time_budget
@@ -134,7 +134,6 @@ def _search(searcher: Searcher | Judge, video: str, is_printing: bool) -> Search
     with contextlib.closing(VideoContainer(path)) as file:
         seconds, fps = file.seconds, file.fps
     cuts = searcher.cuts(path) if isinstance(searcher, Searcher) else []
-    warn_of_lost(path, seconds, cuts)
     # If events are printed, the progress bar is shown only on a terminal, not in a file or pipe.
     is_shown = not is_printing or (sys.stdout.isatty() and sys.stderr.isatty())
     with Progress(path.name, round(seconds), "seconds", is_shown=is_shown) as bar:

@@ -10,7 +10,7 @@ from pipelines.annotations.intervals import merged, shared, within
 from pipelines.annotations.timed_events import Event
 from pipelines.data.recordings import Recording, in_seconds
 from pipelines.events.close_look import look_once
-from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, warn_of_lost
+from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts
 from pipelines.events.kept_summaries import KeptSummaries, kept_folder
 from pipelines.events.learning import Marked
 from pipelines.events.motion_windows import STEP_SECONDS
@@ -38,7 +38,7 @@ def read_marked_recordings(
     checked before the first is read, which may take hours.
     """
     recordings = [in_seconds(one, *timing[one.path]) for one in recordings]
-    cuts = [_cuts(root, one, timing[one.path][0]) for one in recordings]
+    cuts = [_cuts(root, one) for one in recordings]
     read, lengths = [], [timing[one.path][0] for one in recordings]
     with Progress("read recordings", round(sum(lengths)), "seconds") as bar:
 
@@ -63,13 +63,11 @@ def read_marked_recordings(
     return read
 
 
-def _cuts(root: Path, recording: Recording, seconds: float) -> list[Cut]:
+def _cuts(root: Path, recording: Recording) -> list[Cut]:
     if not recording.tracks:
         return []
     video, subjects = root / recording.path, recording.tracks.subjects or None
-    cuts = read_cuts(root / recording.tracks.path, video, cutting_of(recording), subjects)
-    warn_of_lost(video, seconds, cuts)
-    return cuts
+    return read_cuts(root / recording.tracks.path, video, cutting_of(recording), subjects)
 
 
 def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | None) -> Marked:

@@ -4,6 +4,7 @@ import argparse
 import logging
 import re
 import sys
+from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -41,10 +42,11 @@ def video_paths(paths: Sequence[str]) -> list[str]:
     """Files as given, and the videos in folders."""
     from pipelines.annotations.track_files import find_track_files
     from pipelines.video.frame_folders import frames_in
-    from pipelines.video.video_files import find_video_files, told_left_out
+    from pipelines.video.video_files import find_video_files, is_overlay, told_left_out
 
     videos: list[str] = []
     remarks = []
+    stems = Counter(Path(path).stem.lower() for path in paths)  # as a shell expands *.mp4
     for path in paths:
         if Path(path).is_dir():
             in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]
@@ -55,6 +57,8 @@ def video_paths(paths: Sequence[str]) -> list[str]:
             # Tables of labels and files of tracks belong beside the videos.
             expected = [*Path(path).glob("*.csv"), *find_track_files(in_folder).values()]
             remarks.append(told_left_out(Path(path), expected=expected))
+        elif Path(path).exists() and len(paths) > 1 and is_overlay(path, stems):
+            remarks.append(f"left out {path}, a tracker's rendering of another video")
         elif Path(path).exists():
             videos.append(path)
         else:

@@ -215,6 +215,15 @@ _MARKS = {
 }
 
 
+def encoding_of(beginning: bytes) -> str:
+    """Tell the encoding of a text file from its first four bytes."""
+    encoding = next((name for mark, name in _MARKS.items() if beginning.startswith(mark)), "utf-8")
+    if encoding == "utf-8" and b"\0" in beginning[:2]:
+        # UTF-16 without its mark: every other byte of Latin letters is 0.
+        return "utf-16-be" if beginning[:1] == b"\0" else "utf-16-le"
+    return encoding
+
+
 def decoded(
     path: Path, content: bytes, error: type[PipelineError] = PipelineError
 ) -> tuple[str, str]:
@@ -222,10 +231,7 @@ def decoded(
 
     An `error` is raised if the file has another encoding. Which one can't be known.
     """
-    encoding = next((name for mark, name in _MARKS.items() if content.startswith(mark)), "utf-8")
-    if encoding == "utf-8" and b"\0" in content[:2]:
-        # UTF-16 without its mark: every other byte of Latin letters is 0.
-        encoding = "utf-16-be" if content[:1] == b"\0" else "utf-16-le"
+    encoding = encoding_of(content)
     try:
         return content.decode(encoding), encoding
     except UnicodeDecodeError as failure:

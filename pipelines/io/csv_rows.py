@@ -7,12 +7,13 @@ import csv
 import io
 import re
 import unicodedata
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
+from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.io.atomic import decoded, digest_of, write_bytes
+from pipelines.io.atomic import decoded, digest_of, encoding_of, write_bytes
 from pipelines.io.errors import DatasetError, did_you_mean
 
 TABLE_ENDINGS = frozenset({".csv", ".tsv", ".txt"})
@@ -110,16 +111,12 @@ def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> T
     It must have the `needed` columns. What its header calls them `names` translates.
     """
     content = path.read_bytes()
-    if content.startswith(_WORKBOOKS):
-        raise DatasetError(
-            f"{path}: expected a CSV file, found a workbook; save it in the spreadsheet as 'CSV "
-            "UTF-8'"
-        )
+    _check_no_workbook(path, content)
     text, encoding = decoded(path, content, DatasetError)
     lines = [*io.StringIO(text, newline="")]
     header = _find_header(lines, needed, names)
     try:
-        cells = [*_read_cells(path, lines, header, needed, names)]
+        cells = [*_read_cells(path, lines, header, needed, names, cell_text)]
     except csv.Error as error:
         raise DatasetError(f"{path}: expected a CSV file, found {error}") from error
     titles = cells[0][1] if cells else []
@@ -143,6 +140,43 @@ def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> T
     if len(kept) < len(columns):
         rows = [CsvRow(line, {name: values[name] for name in kept}) for line, values in rows]
     return Table(kept, rows, form)
+
+
+def stream_rows(
+    path: Path, needed: Sequence[str], names: Names = list
+) -> Generator[tuple[int, list[str]]]:
+    """Yield the line and the cells of each row of a table that is too large for `read_table`.
+
+    The header comes first, and the caller checks it. Other rows have its length, and their cells
+    still need `cell_text`.
+    """
+    with path.open("rb") as binary:
+        beginning = binary.read(4)
+    _check_no_workbook(path, beginning)
+    try:
+        with path.open(encoding=encoding_of(beginning), newline="") as file:
+            head = [*islice(file, MAX_ABOVE)]
+            header = _find_header(head, needed, names)
+            rows = _read_cells(path, chain(head, file), header, needed, names, str)
+            line, titles = next(rows, (1, []))
+            yield line, [*map(cell_text, titles)]
+            for line, cells in rows:
+                if any(map(cell_text, cells)) and cells[0] != "```":
+                    _check_width(path, line, len(titles), cells)
+                    yield line, cells[: len(titles)] + [""] * (len(titles) - len(cells))
+    except UnicodeDecodeError:
+        decoded(path, path.read_bytes(), DatasetError)  # raises, with the line
+        raise
+    except csv.Error as error:
+        raise DatasetError(f"{path}: expected a CSV file, found {error}") from error
+
+
+def _check_no_workbook(path: Path, beginning: bytes) -> None:
+    if beginning.startswith(_WORKBOOKS):
+        raise DatasetError(
+            f"{path}: expected a CSV file, found a workbook; save it in the spreadsheet as 'CSV "
+            "UTF-8'"
+        )
 
 
 def has_columns(beginning: str, needed: Sequence[str], names: Names = list) -> bool:
@@ -218,17 +252,22 @@ def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _
 
 def _split(line: str, separator: str) -> list[str]:
     """The cells of one line, whatever quotes are in it."""
-    return [_text(cell) for cell in next(csv.reader([line], delimiter=separator), [])]
+    return [cell_text(cell) for cell in next(csv.reader([line], delimiter=separator), [])]
 
 
 def _read_cells(
-    path: Path, lines: Sequence[str], header: _Header, needed: Sequence[str], names: Names
+    path: Path,
+    lines: Iterable[str],
+    header: _Header,
+    needed: Sequence[str],
+    names: Names,
+    clean: Callable[[str], str],
 ) -> Iterator[tuple[int, list[str]]]:
     """Line and cells of every row, the header first."""
-    lines = lines[header.line :]
+    lines = islice(lines, header.line, None)
     reader = csv.reader(lines, strict=True, delimiter=header.outer or header.separator)
     if not header.outer:
-        yield from ((header.line + reader.line_num, [*map(_text, cells)]) for cells in reader)
+        yield from ((header.line + reader.line_num, [*map(clean, cells)]) for cells in reader)
         return
     titles = _split(next(reader)[0], header.separator)
     yield header.line + reader.line_num, titles
@@ -237,7 +276,7 @@ def _read_cells(
     for first, *beside in reader:
         line = header.line + reader.line_num
         cells = [*_split(first, header.separator), *[""] * len(titles)][: len(titles)]
-        typed = [*filter(None, map(_text, beside))]
+        typed = [*filter(None, map(cell_text, beside))]
         if {*typed, *filter(None, [cells[place]])} - {*typed[:1]} and typed:
             raise DatasetError(
                 f"{path} line {line}: found {cells[place] or typed[1]!r} and {typed[0]!r} for "
@@ -247,7 +286,7 @@ def _read_cells(
         yield line, cells
 
 
-def _text(cell: str) -> str:
+def cell_text(cell: str) -> str:
     """What a cell says, without blanks around it and the mark of `as_cell`."""
     text = cell.strip(_INVISIBLE)
     return text[1:] if text[:1] == "'" and _FORMULA.match(text) else text
@@ -266,12 +305,16 @@ def _named(path: Path, names: Sequence[str], needed: Sequence[str]) -> list[str]
     ]
 
 
-def _row(path: Path, line: int, columns: Sequence[str], cells: Sequence[str]) -> CsvRow:
-    if any(cells[len(columns) :]):
+def _check_width(path: Path, line: int, num_columns: int, cells: Sequence[str]) -> None:
+    if any(map(cell_text, cells[num_columns:])):
         raise DatasetError(
             f"{path} line {line}: more cells than the header has columns; a comma inside a cell "
             "needs quotes around the cell"
         )
+
+
+def _row(path: Path, line: int, columns: Sequence[str], cells: Sequence[str]) -> CsvRow:
+    _check_width(path, line, len(columns), cells)
     texts = dict.fromkeys(columns, "")
     for name, cell in zip(columns, cells, strict=False):
         # A path has to stay as it is on the disk.

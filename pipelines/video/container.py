@@ -100,6 +100,13 @@ class VideoContainer:
             self._check_limits(num_packets, num_packets * self.height * self.width)
         return self._shown.count
 
+    def frame_seconds(self) -> list[float]:
+        """Return the time of each frame as `clock` tells it, without decoding."""
+        num_frames = self.count_frames()
+        if self._is_avi:
+            return [number / self.fps for number in range(num_frames)]
+        return self._shown.frame_seconds()
+
     def frames(self) -> Iterator[av.VideoFrame]:
         """Decode frame by frame; frames whose data cannot be decoded are left out."""
         num_frames = num_pixels = 0

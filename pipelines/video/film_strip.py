@@ -2,7 +2,7 @@
 
 import io
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Sequence
 from contextlib import suppress
 from itertools import takewhile
 from pathlib import Path
@@ -48,7 +48,7 @@ def first_frames(
 
 def frames_from(
     path: Path, short_side_px: int, start: float, fps: float | None = None
-) -> Iterator[TimedFrame]:
+) -> Generator[TimedFrame]:
     """Frames from a little before a time on; where the file is damaged, those before."""
     with suppress(UnreadableVideoError), VideoReader(path, short_side_px, fps) as reader:
         if start:

@@ -1,7 +1,7 @@
 """When a video's frames are shown, how many are, and which are kept at a lower frame rate."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import av
 
@@ -77,6 +77,7 @@ class ShownFrames:
         self._has_jumps, self._has_fields = has_jumps, has_fields
         self._has_key = False
         self._stamps: list[int | None] = []
+        self._presentation_stamps: list[int | None] = []
         self._num_repeats = self._last_duration = self.num_lost = 0
 
     def add(self, packet: "av.Packet[av.VideoStream]", num_repeats: int) -> None:
@@ -84,23 +85,36 @@ class ShownFrames:
         if not self._has_key and packet.is_keyframe:
             self._has_key = True
             self._stamps.clear()
+            self._presentation_stamps.clear()
             self._num_repeats = self.num_lost = 0
         if not packet.is_discard:
             self._stamps.append(packet.dts)
+            self._presentation_stamps.append(packet.pts)
             self._num_repeats += num_repeats
             self._last_duration = packet.duration or 0
 
     @property
     def count(self) -> int:
-        num_seconds = 0
+        num_frames = len(self._stamps)
         if self._has_fields:
-            # The second field of a frame comes half a frame after the first.
-            last = -math.inf
-            for now in self._times():
-                is_second = now - last < 0.75 / self._fps
-                num_seconds += is_second
-                last = -math.inf if is_second else now
-        return len(self._stamps) + self._num_repeats - num_seconds
+            num_frames = sum(1 for _ in self._first_fields(self._times(self._stamps)))
+        return num_frames + self._num_repeats
+
+    def frame_seconds(self) -> list[float]:
+        """Return when each frame is shown, in the order in which a decoder yields them."""
+        stamps = [stamp for stamp in self._presentation_stamps if stamp is not None]
+        if len(stamps) < len(self._stamps):
+            return [*self._first_fields(self._times(self._stamps))]
+        # Packets are in decoding order. Each part of a joined recording is sorted by itself.
+        parts: list[list[int]] = []
+        for stamp in stamps:
+            step = (stamp - parts[-1][-1]) * self._unit if parts else 0
+            if not parts or (self._has_jumps and step * self._fps < -MOST_REORDERED):
+                parts.append([])
+            # The leading frames of a cut stream refer to a picture that is gone.
+            if len(parts) > 1 or stamp >= stamps[0]:
+                parts[-1].append(stamp)
+        return [*self._first_fields(self._times(stamp for part in parts for stamp in sorted(part)))]
 
     @property
     def seconds(self) -> float:
@@ -111,14 +125,23 @@ class ShownFrames:
             return evenly
         length = (last - first + self._last_duration) * self._unit
         if abs(length - evenly) * self._fps > 2:
-            *_, length = self._times()
+            *_, length = self._times(self._stamps)
             return length + max(self._last_duration * self._unit, 1 / self._fps)
         return evenly
 
-    def _times(self) -> Iterator[float]:
+    def _times(self, stamps: Iterable[int | None]) -> Iterator[float]:
         clock = Clock(self._fps * (1 + self._has_fields), self._has_jumps)
-        for stamp in self._stamps:
+        for stamp in stamps:
             yield clock.seconds(None if stamp is None else stamp * self._unit)
+
+    def _first_fields(self, times: Iterable[float]) -> Iterator[float]:
+        """Drop the time of each second field, which comes half a frame after the first."""
+        last = -math.inf
+        for now in times:
+            is_second = self._has_fields and now - last < 0.75 / self._fps
+            last = -math.inf if is_second else now
+            if not is_second:
+                yield now
 
 
 class Thinning:

@@ -1,5 +1,6 @@
 """Media files below a folder: finding them, in a stable order, and looking them up by name."""
 
+import glob
 import os
 import re
 import urllib.parse
@@ -42,6 +43,15 @@ BESIDE_FILMS = frozenset(
 )
 # Previews are called so by Insta360, and by others beside a film with the first part of the name.
 _PREVIEW = re.compile(r"(?:pro_)?lrv_\d.*|(.+)[ _-](?:thm|proxy|preview|lowres)")
+# Trackers render their results onto a copy of the video. The group is the stem of the original.
+_DEEPLABCUT_OVERLAY = re.compile(
+    r"(.+?)_?(?:dlc_|deepcut_|superanimal_).*_(?:labeled|full)(?:_(?:before|after)_adapt)?"
+)
+_NAMED_OVERLAY = re.compile(r"(.+)_(?:labeled|rendered)")
+# Those of SLEAP and idtracker.ai are known by their paths alone, here without the extension.
+_OVERLAY_PATH = re.compile(r"(\.slp|\.viz|/session_[^/]+/([^/]+_tracked|individual_videos/.+))$")
+# Where Ultralytics writes its runs, and the folder in each with a file of boxes for each frame.
+ULTRALYTICS_RUNS, ULTRALYTICS_FOLDER = "runs/*/*", "labels"
 # Folders of NAS systems, Windows and cameras with previews, snapshots, and files that were deleted.
 _NO_CLIPS = re.compile(
     r"/([@#$~][ .]?(ea_?dir|syno.*|te?mp|recycle.*|trash.*|deleted.*|.*snap(shots?)?|_*thumb.*)|"
@@ -140,11 +150,13 @@ def told_left_out(root: Path, medium: Medium = VIDEOS, expected: Collection[Path
 def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEntry[str], bool]]]:
     """Yield the files of each folder below `root`, and whether each is a video."""
     num_without = Counter[str]()
+    stems_above: set[str] = set()
     for files in _walk(str(root), set()):
         parts = [os.path.splitext(file.name) for file in files]
         usual = {stem for stem, ending in parts if ending.lower() in USUAL}
         lower = {stem.lower() for stem, _ in parts}
         in_folder = []
+        videos = Counter(stem.lower() for stem, end in parts if end.lower() in VIDEOS.extensions)
         for file, (stem, ending) in zip(files, parts, strict=True):
             kind = ending.lower()
             is_video = kind in medium.extensions
@@ -154,8 +166,31 @@ def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEn
                 is_video = not is_other and not _is_preview(stem.lower(), lower)
                 if is_video and kind not in medium.extensions:
                     is_video = _has_film(Path(file), kind, num_without)
+                is_video = is_video and not is_overlay(file.path, videos, stems_above)
             in_folder.append((file, is_video))
         yield in_folder
+        stems_above.update(videos)
+
+
+def is_overlay(path: str, beside: Mapping[str, int], elsewhere: Collection[str] = ()) -> bool:
+    """Tell whether a video is a tracker's rendering of another one.
+
+    `beside` counts the videos of its folder by their lower-case stems; `elsewhere` has more stems.
+    """
+    base, ending = os.path.splitext(path.replace(os.sep, "/").lower())
+    stem = base.rpartition("/")[2]
+    if _OVERLAY_PATH.search(f"/{base}"):
+        return True
+    if match := _DEEPLABCUT_OVERLAY.fullmatch(stem):
+        return any(name in beside or name in elsewhere for name in (match[1], f"{match[1]}_"))
+    if match := _NAMED_OVERLAY.fullmatch(stem):
+        return match[1] in beside
+    # Ultralytics keeps the name, and writes AVI except on macOS.
+    is_in_run = "runs/" in base and Path(path).parent.match(ULTRALYTICS_RUNS)
+    if is_in_run or (ending == ".avi" and beside.get(stem, 0) > 1):
+        labels = Path(path).with_name(ULTRALYTICS_FOLDER)
+        return any(labels.glob(f"{glob.escape(Path(path).stem)}_*.txt"))
+    return False
 
 
 def _is_preview(stem: str, beside: Collection[str]) -> bool:

@@ -170,6 +170,18 @@ class VideoNames:
         return index
 
 
+def videos_in(folder: Path) -> list[str]:
+    """Return the names of the videos directly in a folder, by their extensions."""
+    return [path.name for path in folder.iterdir() if path.suffix.lower() in VIDEOS.extensions]
+
+
+def names_of_video(names: Iterable[str], video: Path, file: Path) -> set[str]:
+    """Return those of the names in a file that mean a video, rather than one beside it."""
+    neighbours = VideoNames([video.name, *videos_in(video.parent)])
+    fits = {name: neighbours.nearest(name, file, video.parent) for name in {*names} if name}
+    return {name for name, fit in fits.items() if fit and Path(fit.path).name == video.name}
+
+
 def _all(by_folders: ByFolders) -> list[str]:
     return [path for paths in by_folders.values() for path in paths]
 

@@ -134,7 +134,7 @@ class Asking:
                 reader.skip_to(start - margin)
             for seconds, pixels in reader.timed():
                 if seconds >= start - margin:
-                    box = cut.box(round(seconds * cut.fps)) if cut else None
+                    box = cut.box(int(cut.times.shown_at(seconds))) if cut else None
                     frames.append(box.of(reader.colour(reader.stored_size())) if box else pixels)
                 if seconds >= end + margin:
                     break

@@ -15,6 +15,7 @@ from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts, when
+from pipelines.web_pages.track_stills import track_stills
 
 # Recordings with a timeline; of more, some are shown.
 MAX_RECORDINGS = 12
@@ -46,6 +47,7 @@ def main(args: BuildRecordingPage) -> None:
         "notes": notes(tested, classes, Path(f"{args.target}.yaml")) + on_answers(args.root),
         "budgets": budgets(tested, classes),
         **shared_parts([timeline(args.root, one) for one in shown], classes),
+        "tracks": track_stills(args.root, [one.path for one in shown]),
         "mistakes": mistakes(args.root, tested),
     }
     write_text(args.out, rendered("recordings.html", content))

@@ -47,15 +47,15 @@ class FilmSheets:
             return self._kept(doublings, number)
 
     def times(self, doublings: int, number: int) -> DoubleArray:
-        """The seconds of the frames on a sheet."""
-        return (number * NUM_FRAMES + np.arange(NUM_FRAMES)) / (self.fps / 2**doublings)
+        """Return the middle of each cell's interval; the cell has the frame that is shown then."""
+        return (number * NUM_FRAMES + np.arange(NUM_FRAMES) + 0.5) / (self.fps / 2**doublings)
 
     def _sheet(self, doublings: int, number: int) -> bytes:
         fps, times = self.fps / 2**doublings, self.times(doublings, number)
         if self._follows != (doublings, number):
-            self._coming = frames_from(self._path, SHORT_SIDE_PX, float(times[0]), fps)
+            self._coming = frames_from(self._path, SHORT_SIDE_PX, float(times[0] - 0.5 / fps), fps)
             self._next, self._now = next(self._coming, None), None
-        frames = [self._shown_at(time + 0.5 / fps) for time in times.tolist()]
+        frames = [self._shown_at(time) for time in times.tolist()]
         self._follows = doublings, number + 1
         rows = [np.hstack(frames[i : i + NUM_COLUMNS]) for i in range(0, NUM_FRAMES, NUM_COLUMNS)]
         picture = cv2.cvtColor(np.vstack(rows), cv2.COLOR_RGB2BGR)

@@ -13,7 +13,7 @@ from pipelines.annotations.timed_events import Event
 from pipelines.annotations.track_files import find_track_files
 from pipelines.data.class_keys import ClassKeys
 from pipelines.data.event_labels import change_event, read_events
-from pipelines.events.cuts import tracks_in_px
+from pipelines.events.aligned_tracks import read_aligned_tracks
 from pipelines.io.arrays import DoubleArray
 from pipelines.io.errors import DatasetError
 from pipelines.web_pages.clips import rendered
@@ -44,21 +44,21 @@ class _Animals:
         self.names: Sequence[str] = ()
         if path := find_track_files([video]).get(video):
             try:
-                self._tracks, self._picture, self._fps = tracks_in_px(path, video)
+                self._tracks = read_aligned_tracks(path, video)
             except DatasetError as error:
                 log.warning("Tracks are not used: %s", error)
             else:
+                for remark in self._tracks.remarks:
+                    log.warning("%s", remark)
                 self.names = self._tracks.subjects if all(self._tracks.subjects) else ()
 
     def places(self, times: DoubleArray) -> list[list[list[float]]]:
         """For each time and animal the middle of its box's top, in shares of width and height."""
         if not self.names:
             return []
-        boxes = self._tracks.boxes
-        frames = np.rint(times * self._fps * (not self._tracks.is_fixed)).astype(int)
-        shown = boxes[:, frames.clip(max=boxes.shape[1] - 1)].astype(float)
-        shown[:, frames >= boxes.shape[1]] = np.nan
-        tops = np.stack([shown[..., ::2].mean(axis=2), shown[..., 1]], axis=2) / self._picture
+        shown = self._tracks.at(times.tolist()).astype(float)
+        tops = np.stack([shown[..., ::2].mean(axis=2), shown[..., 1]], axis=2)
+        tops /= self._tracks.frame_size
         return tops.swapaxes(0, 1).round(3).tolist()
 
 

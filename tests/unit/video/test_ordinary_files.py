@@ -10,6 +10,7 @@ from PIL import Image
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader
+from pipelines.video.frame_times import frame_times
 from pipelines.video.probe_videos import probe_file
 from tests.films import add_cover, copy_packets, greys, show_part, write_fields, write_film
 
@@ -19,6 +20,8 @@ def read(path: Path, target_fps: float | None = None) -> tuple[np.ndarray, np.nd
     with VideoReader(path, (48, 64), target_fps) as reader:
         frames = [(frame.seconds, frame.pixels.mean()) for frame in reader.timed()]
     times, levels = np.transpose(frames)
+    if target_fps is None:
+        np.testing.assert_allclose(frame_times(path).starts, times, atol=0.002)
     return times, levels
 
 

@@ -1,0 +1,71 @@
+"""The mapping between a video's frame numbers and seconds, from its timestamps.
+
+A frame rate is no substitute: cameras drop frames, and phones vary their rate.
+"""
+
+from contextlib import closing
+from functools import lru_cache
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from pipelines.io.arrays import DoubleArray, IntArray
+from pipelines.io.errors import UnreadableVideoError
+from pipelines.video.container import VideoContainer
+from pipelines.video.times import ROUNDING
+
+
+class FrameTimes(NamedTuple):
+    """When each frame is shown. Frames count from 0, and seconds from the first frame.
+
+    >>> times = FrameTimes(np.array([0.0, 0.1, 3.0, 3.1]), fps=10)
+    >>> times.seconds(2), times.shown_at(2.0).item(), times.first_from(2.0).item()
+    (3.0, 1, 2)
+    """
+
+    starts: DoubleArray  # seconds, ascending
+    fps: float  # nominal rate, which gives the duration of the last frame
+
+    @property
+    def num_frames(self) -> int:
+        return len(self.starts)
+
+    @property
+    def duration(self) -> float:
+        return self.seconds(self.num_frames)
+
+    def seconds(self, frame: float) -> float:
+        """Return the start of a frame; beyond the last one, extrapolate at the nominal rate."""
+        index = int(min(max(frame, 0), self.num_frames - 1))
+        return round(float(self.starts[index]) + (frame - index) / self.fps, 9)
+
+    def shown_at(self, seconds: ArrayLike) -> IntArray:
+        """Return the frames that a player shows at these times."""
+        following = np.searchsorted(self.starts, np.add(seconds, ROUNDING / 2), side="right")
+        return np.asarray(np.maximum(following - 1, 0))
+
+    def first_from(self, seconds: ArrayLike) -> IntArray:
+        """Return the first frames of intervals that start at these times, to half a frame.
+
+        The result is `num_frames` after the last frame, so it also serves as an exclusive end.
+        """
+        return np.asarray(np.searchsorted(self.starts, np.subtract(seconds, 0.5 / self.fps)))
+
+
+def frame_times(video: Path) -> FrameTimes:
+    """Read the timestamps of all packets, without decoding; cached until the file changes."""
+    status = video.stat() if video.is_file() else None
+    return _read(video.absolute(), status and (status.st_size, status.st_mtime_ns))
+
+
+@lru_cache(maxsize=16)
+def _read(video: Path, _state: tuple[int, int] | None) -> FrameTimes:
+    with closing(VideoContainer(video)) as container:
+        starts, fps = np.array(container.frame_seconds()), container.fps
+    if not len(starts):
+        raise UnreadableVideoError("unreadable", f"{video} has no frames")
+    # Containers that count milliseconds round the timestamps of a constant rate.
+    constant = np.arange(len(starts)) / fps
+    return FrameTimes(constant if np.abs(starts - constant).max() < ROUNDING else starts, fps)

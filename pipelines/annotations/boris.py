@@ -439,6 +439,7 @@ def _observation(
     )
     variables = {SUBJECTS_VARIABLE: subjects.getvalue()} if any(observation.subjects) else {}
     moments = [
+        # BORIS takes its frame index from mpv, which estimates it from the rate.
         [round(time, 3), event.subject, event.label, "", comment, round(time * fps)]
         for event in observation.events
         for time, comment in ((event.start, comments.get(event, "")), (event.end, ""))[

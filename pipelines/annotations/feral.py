@@ -8,12 +8,16 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import numpy as np
 
 from pipelines.annotations.observation import Annotations, Coded
 from pipelines.annotations.timed_events import BACKGROUND, Event, Mark
 from pipelines.io.errors import DatasetError
+
+if TYPE_CHECKING:
+    from pipelines.video.frame_times import FrameTimes
 
 _LABELLED = ("train", "val", "test")
 # What FERAL calls frames that show none of the classes.
@@ -44,7 +48,7 @@ def read_labels(path: Path) -> Annotations:
             events = [event for track in tracks for event in _runs(track)]
             # BORIS also writes a 0 for each frame of a video that nobody has looked through.
             if events or video in labelled:
-                coded.append(Coded(video, is_complete=True))
+                coded.append(Coded(video, is_complete=True, num_frames=len(frames)))
             marks += [Mark(video, event, counts_frames=True) for event in events]
     except (ValueError, KeyError, TypeError, AttributeError, IndexError) as error:
         raise DatasetError(f"{path}: expected labels for FERAL, found {error!r}") from error
@@ -60,22 +64,23 @@ def _runs(track: Iterable[str]) -> Iterable[Event]:
 
 
 def labels_text(
-    recordings: Mapping[Path, tuple[float, float, Sequence[Event]]], classes: Iterable[str] = ()
+    recordings: Mapping[Path, tuple["FrameTimes", Sequence[Event]]], classes: Iterable[str] = ()
 ) -> str:
     """Labels with which FERAL can be trained, of the `classes` and those of the events.
 
-    Of the recordings the length in seconds, the frames per second and the events are given. FERAL
-    looks for them in one folder, and from there they are named.
+    There is one label for each frame that a recording has. FERAL looks for the recordings in one
+    folder, and from there they are named.
     """
     folder = os.path.commonpath([path.absolute().parent for path in recordings])
     events = [event for *_, recording_events in recordings.values() for event in recording_events]
     names = sorted({event.label for event in events} | {*classes} - {_OTHER})
     shown = {}
-    for path, (seconds, fps, recording_events) in recordings.items():
-        frames = np.zeros((round(seconds * fps), len(names)), np.int64)
-        for event in recording_events:
-            first = min(round(event.start * fps), len(frames) - 1)
-            frames[first : max(round(event.end * fps), first + 1), names.index(event.label)] = 1
+    for path, (times, recording_events) in recordings.items():
+        frames = np.zeros((times.num_frames, len(names)), np.int64)
+        spans = times.first_from([event[:2] for event in recording_events]).tolist()
+        for event, (first, end) in zip(recording_events, spans, strict=True):
+            first = min(first, len(frames) - 1)
+            frames[first : max(end, first + 1), names.index(event.label)] = 1
         shown[path.absolute().relative_to(folder).as_posix()] = frames
     is_multilabel = any((frames.sum(axis=1) > 1).any() for frames in shown.values())
     if not is_multilabel:

@@ -54,7 +54,8 @@ class Observation(NamedTuple):
     skipped_behaviours: frozenset[str] = frozenset()
     group: str = ""  # see `Recording`
     counts_frames: bool = False  # whether the events' times are frame numbers
-    # These three are as in `Coded`.
+    # These four are as in `Coded`.
+    num_frames: int = 0
     is_complete: bool = False
     has_gaps: bool = False
     replaces_earlier: bool = False
@@ -120,6 +121,7 @@ class Coded(NamedTuple):
     scheme: CodingScheme = CodingScheme()
     subjects: tuple[str, ...] = ()
     seconds: float = 0.0
+    num_frames: int = 0  # of a format that has a label for each frame
 
 
 class Annotations(NamedTuple):
@@ -172,6 +174,7 @@ def _observation(
         name=name,
         group=next((mark.group for mark in reversed(marks) if mark.group), ""),
         counts_frames=any(mark.counts_frames for mark in marks),
+        num_frames=first.num_frames,
         is_complete=first.is_complete,
         has_gaps=any(part.has_gaps for part in coded),
         replaces_earlier=first.replaces_earlier,

@@ -153,7 +153,7 @@ def _has_boxes(path: Path) -> bool:
         return bool(re.match(rb"\d+( [\d.e-]+){4}", file.read(200)))
 
 
-def without_frame_files(paths: Iterable[Path]) -> list[Path]:
+def without_track_files(paths: Iterable[Path]) -> list[Path]:
     """Drop files that have no events: Ultralytics' thousands, cages and track settings."""
     paths = [path for path in paths if path.name not in (FOLDER_BOXES, TRACK_SETTINGS)]
     folders = {path.parent for path in paths if path.parent.name == ULTRALYTICS_FOLDER}

@@ -19,7 +19,7 @@ from pipelines.annotations.observation import Annotations, Observation, observed
 from pipelines.annotations.other_programs import UNNAMED, Unread, why_not_read
 from pipelines.annotations.recording_table import recording_name
 from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.annotations.track_files import without_frame_files
+from pipelines.annotations.track_files import without_track_files
 from pipelines.data.annotation_files import (
     Source,
     by_recording,
@@ -108,7 +108,7 @@ def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
     if (root / ANSWERS).is_file() and root / ANSWERS not in paths:
         paths += [root / ANSWERS] if is_answer_table(root / ANSWERS) else []
     files = []
-    for path in without_frame_files(paths):
+    for path in without_track_files(paths):
         status = path.stat()
         files.append(_Saved(path, status.st_mtime_ns, status.st_size, status.st_ino))
     if not files:
@@ -298,17 +298,21 @@ def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Reco
     return [*map(tracked, recordings)], remarks
 
 
-def in_seconds(recording: Recording, length: float, fps: float) -> Recording:
-    """A recording of so many seconds, with all its times in seconds."""
+def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
+    """Convert frame numbers by the video's timestamps, and check the times against its length."""
     if recording.counts_frames:
+        from pipelines.video.frame_times import frame_times  # slow to load
+
+        seconds = frame_times(video).seconds
         recording = msgspec.structs.replace(
             recording,
             events=tuple(
-                event._replace(start=event.start / fps, end=event.end / fps)
+                event._replace(start=seconds(event.start), end=seconds(event.end))
                 for event in recording.events
             ),
             marked=tuple(
-                (start / fps, None if end is None else end / fps) for start, end in recording.marked
+                (seconds(start), None if end is None else seconds(end))
+                for start, end in recording.marked
             ),
             counts_frames=False,
         )

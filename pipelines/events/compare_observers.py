@@ -3,10 +3,8 @@
 import logging
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import takewhile
-from operator import eq
-from pathlib import Path, PurePosixPath
+from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations import intervals
@@ -25,9 +23,8 @@ from pipelines.events.observations import (
     stated_film,
     with_one_spelling,
 )
-from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, DatasetError, listed
-from pipelines.video.video_files import VIDEOS
+from pipelines.video.video_names import matching_names
 
 log = logging.getLogger(__name__)
 
@@ -55,30 +52,6 @@ class Compared(NamedTuple):
     matched: int
     only_first: int
     only_second: int
-
-
-class _Names:
-    """Matches the names in two files of events. Unlike `VideoNames`, it needs no videos."""
-
-    def __init__(self, paths: Iterable[str]) -> None:
-        self._by_stem = defaultdict(list)
-        for path in paths:
-            self._by_stem[self._from_the_end(path)[0]].append(path)
-
-    def best(self, path: str) -> str:
-        """The one of the same name that shares most folders; "" for none, or for several."""
-        parts = self._from_the_end(path)
-        alike = self._by_stem.get(parts[0], [])
-        shared = [
-            sum(takewhile(bool, map(eq, parts, self._from_the_end(other)))) for other in alike
-        ]
-        return alike[shared.index(max(shared))] if shared.count(max(shared, default=0)) == 1 else ""
-
-    @staticmethod
-    def _from_the_end(path: str) -> list[str]:
-        whole = PurePosixPath(composed(path).casefold())
-        is_video = whole.suffix in VIDEOS.extensions
-        return [whole.stem if is_video else whole.name, *whole.parent.parts[::-1]]
 
 
 def compare(pairs: Sequence[Pair]) -> list[Compared]:
@@ -213,12 +186,7 @@ def _partners(
     first: Mapping[str, Source], second: Mapping[str, Source], first_path: Path, second_path: Path
 ) -> list[tuple[str, str]]:
     """What the two files call each recording that they share."""
-    in_first, in_second = _Names(first), _Names(second)
-    partners = [
-        (name, other)
-        for name in first
-        if (other := in_second.best(name)) and in_first.best(other) == name
-    ]
+    partners = matching_names(first, second)
     if not partners and len(first) == len(second) == 1:
         (name,), (other,) = first, second
         log.warning(f"{name} and {other} are taken for one recording")

@@ -35,7 +35,7 @@ def main(args: DescribeRecordings) -> None:
     files = {video.path: video for video in videos}
     for recording in read_list(args.recordings, Recording):
         if file := files.get(recording.path):
-            in_seconds(recording, file.duration_seconds, file.fps)
+            in_seconds(recording, file.duration_seconds, args.root / recording.path)
     write_shard_features(args, videos, read, NUM_SUMMARY, KEPT / marks["code"], marks)
 
 

@@ -31,6 +31,7 @@ from pipelines.io.threads import num_processors
 from pipelines.io.unfinished import Unfinished
 from pipelines.models.dinov2 import Dinov2
 from pipelines.video.container import VideoContainer
+from pipelines.video.frame_times import frame_times
 
 COLUMNS = ("video", "start", "end", "label", "probability", "subject")
 # Models of clips judge parts of this length, and have to be so sure that one shows an event.
@@ -229,16 +230,16 @@ def write_events(
         one.video: {_as_stored(e): f"{stated_percent(e.probability)} % sure" for e in one.events}
         for one in searched
     }
-    observed = {
-        Path(one.video): (one.seconds, one.fps, [event.event for event in one.events])
-        for one in searched
-    }
-    paths = event_paths(out, [*observed])
+    paths = event_paths(out, [*dict.fromkeys(Path(one.video) for one in searched)])
     if out.suffix == ".boris":
         naive = date.replace(tzinfo=None).isoformat()
         write_bytes(out, boris.project_text(out.stem, observations, naive, comments).encode())
     elif out.suffix == ".json":
-        write_bytes(out, feral.labels_text(observed, classes).encode())
+        recordings = {
+            Path(one.video): (frame_times(Path(one.video)), [event.event for event in one.events])
+            for one in searched
+        }
+        write_bytes(out, feral.labels_text(recordings, classes).encode())
         write_observed(out, observations, keeps_events=True)
     else:
         for path, observation in zip(paths, observations, strict=True):

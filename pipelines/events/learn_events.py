@@ -138,9 +138,9 @@ def main(args: LearnEvents) -> None:
     files = {file.path: file for path in args.videos for file in read_probed(path)}
     listed = read_list(args.recordings, Recording)
     recordings = [one for one in listed if one.teaches and one.path in files]
-    timing = {path: (file.duration_seconds, file.fps) for path, file in files.items()}
+    durations = {path: file.duration_seconds for path, file in files.items()}
     read = read_marked_recordings(
-        args.root, recordings, timing, KeptSummaries(encoder, args.threads)
+        args.root, recordings, durations, KeptSummaries(encoder, args.threads)
     )
     # Some may have been skipped.
     check_testable(recording for recording, _ in read)

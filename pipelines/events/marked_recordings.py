@@ -29,17 +29,17 @@ def cutting_of(recording: Recording) -> Cutting:
 def read_marked_recordings(
     root: Path,
     recordings: Sequence[Recording],
-    timing: Mapping[str, tuple[float, float]],
+    durations: Mapping[str, float],
     summaries: KeptSummaries,
 ) -> list[tuple[Recording, dict[str, Marked]]]:
     """The recordings that can be read, each with its cuts by subject; "" is that of all.
 
-    `timing` has the length in seconds and the frame rate of each. Times and tracks of all are
+    `durations` has the length of each in seconds. Times and tracks of all are
     checked before the first is read, which may take hours.
     """
-    recordings = [in_seconds(one, *timing[one.path]) for one in recordings]
+    recordings = [in_seconds(one, durations[one.path], root / one.path) for one in recordings]
     cuts = [_cuts(root, one) for one in recordings]
-    read, lengths = [], [timing[one.path][0] for one in recordings]
+    read, lengths = [], [durations[one.path] for one in recordings]
     with Progress("read recordings", round(sum(lengths)), "seconds") as bar:
 
         def reached(before: float, seconds: float) -> None:

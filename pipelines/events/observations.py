@@ -27,6 +27,7 @@ from pipelines.data.annotation_files import (
 from pipelines.data.recordings import Recording, in_seconds
 from pipelines.io.errors import ConfigError, DatasetError, did_you_mean, listed
 from pipelines.video.container import VideoContainer
+from pipelines.video.frame_times import frame_times
 from pipelines.video.video_files import VIDEOS, files_below
 from pipelines.video.video_names import VideoNames
 
@@ -202,11 +203,17 @@ def on_timeline(source: Source, film: Film | None) -> list[Observation]:
         if not film:
             observations.append(observation._replace(events=events))
             continue
-        recording = Recording(str(film.path), "", events, (), observation.counts_frames)
+        counts_frames = observation.counts_frames
+        if counts_frames and _is_on_rate_grid(observation.num_frames, film, source.file):
+            events = tuple(
+                e._replace(start=e.start / film.fps, end=e.end / film.fps) for e in events
+            )
+            counts_frames = False
+        recording = Recording(str(film.path), "", events, (), counts_frames)
         # Times are rounded, so an event may start just after the end.
         timed = [
             event._replace(start=min(event.start, film.seconds), end=min(event.end, film.seconds))
-            for event in in_seconds(recording, film.seconds, film.fps).events
+            for event in in_seconds(recording, film.seconds, film.path).events
         ]
         observation = observation._replace(
             video=str(film.path),
@@ -217,6 +224,20 @@ def on_timeline(source: Source, film: Film | None) -> list[Observation]:
         )
         observations.append(observation.clipped([(0.0, film.seconds)]))
     return observations
+
+
+def _is_on_rate_grid(num_labels: int, film: Film, file: Path) -> bool:
+    """Warn unless there is a label for each frame; tell whether they follow the nominal rate."""
+    num_frames = frame_times(film.path).num_frames
+    if not num_labels or abs(num_labels - num_frames) <= 1:
+        return False
+    is_on_grid = abs(num_labels - film.seconds * film.fps) < 2
+    reading = f"at {film.fps:g} per second" if is_on_grid else "as those of its first frames"
+    log.warning(
+        f"{file} has {num_labels} labels for the {num_frames} frames of {film.path}; they are "
+        f"read {reading}. Check that they were made for this very file"
+    )
+    return is_on_grid
 
 
 def read_observations(

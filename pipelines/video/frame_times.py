@@ -51,7 +51,8 @@ class FrameTimes(NamedTuple):
 
         The result is `num_frames` after the last frame, so it also serves as an exclusive end.
         """
-        return np.asarray(np.searchsorted(self.starts, np.subtract(seconds, 0.5 / self.fps)))
+        steps = np.minimum(np.diff(self.starts, append=np.inf), 1 / self.fps)
+        return np.asarray(np.searchsorted(self.starts + steps / 2, seconds))
 
 
 def frame_times(video: Path) -> FrameTimes:

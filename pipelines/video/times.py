@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Iterator
+from itertools import pairwise
 
 import av
 
@@ -106,10 +107,9 @@ class ShownFrames:
         if len(stamps) < len(self._stamps):
             return [*self._first_fields(self._times(self._stamps))]
         # Packets are in decoding order. Each part of a joined recording is sorted by itself.
-        parts: list[list[int]] = []
-        for stamp in stamps:
-            step = (stamp - parts[-1][-1]) * self._unit if parts else 0
-            if not parts or (self._has_jumps and step * self._fps < -MOST_REORDERED):
+        parts: list[list[int]] = [[]]
+        for stamp, (before, now) in zip(stamps, pairwise([None, *self._stamps]), strict=True):
+            if self._has_jumps and before is not None and now is not None and now < before:
                 parts.append([])
             # The leading frames of a cut stream refer to a picture that is gone.
             if len(parts) > 1 or stamp >= stamps[0]:

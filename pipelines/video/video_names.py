@@ -8,8 +8,11 @@ import os
 import re
 import unicodedata
 import urllib.parse
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache
+from itertools import takewhile
+from operator import eq
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
@@ -170,6 +173,21 @@ class VideoNames:
         return index
 
 
+def matching_names(first: Collection[str], second: Collection[str]) -> list[tuple[str, str]]:
+    """Pair what two files call the same videos, without looking for the videos."""
+
+    def best(names: Iterable[str], candidates: Iterable[str]) -> Iterator[tuple[str, str]]:
+        by_path = {plain_path(name).lstrip("/"): name for name in candidates}
+        index = VideoNames(by_path)
+        for name in names:
+            with suppress(DatasetError):  # several fit
+                if fit := index.nearest(plain_path(name).lstrip("/"), Path(), Path()):
+                    yield name, by_path[fit.path]
+
+    backward = dict(best(second, first))
+    return [(name, other) for name, other in best(first, second) if backward.get(other) == name]
+
+
 def videos_in(folder: Path) -> list[str]:
     """Return the names of the videos directly in a folder, by their extensions."""
     return [path.name for path in folder.iterdir() if path.suffix.lower() in VIDEOS.extensions]
@@ -224,7 +242,14 @@ def _nearest(
         for length in range(len(above) + 1)
         if (paths := by_folders.get((*folder[:depth], *above[len(above) - length :])))
     ]
-    return (max(fits)[2], False) if fits else (_all(by_folders), True)
+    if fits:
+        return max(fits)[2], False
+    # Both paths may go on above the folders that they share, as on two computers.
+    num_shared = {
+        folders: sum(takewhile(bool, map(eq, folders[::-1], above[::-1]))) for folders in by_folders
+    }
+    most = max(num_shared.values())
+    return _all({key: by_folders[key] for key in by_folders if num_shared[key] == most}), True
 
 
 def is_rounded(name: str) -> bool:

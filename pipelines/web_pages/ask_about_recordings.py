@@ -8,7 +8,7 @@ import threading
 import webbrowser
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -33,7 +33,7 @@ from pipelines.io.command import Arguments, log, run
 from pipelines.io.errors import ConfigError, PipelineError, did_you_mean, listed
 from pipelines.io.threads import num_processors
 from pipelines.settings.datasets import CsvOptions
-from pipelines.video.container import VideoContainer
+from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader
 from pipelines.video.film_strip import encode_strip, spread
 from pipelines.web_pages.clips import rendered
@@ -71,8 +71,8 @@ class Asking:
     def _in_seconds(self, recording: Recording) -> Recording:
         if not recording.counts_frames:
             return recording
-        with closing(VideoContainer(self._root / recording.path)) as video:
-            return in_seconds(recording, video.seconds, video.fps)
+        video = self._root / recording.path
+        return in_seconds(recording, video_seconds(video), video)
 
     def look_through(self) -> None:
         summaries = KeptSummaries(self._model.encoder, num_processors())

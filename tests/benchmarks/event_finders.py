@@ -45,12 +45,12 @@ def read(root: Path, pattern: str, encoder: str = ENCODER) -> list[Marked]:
     options = CsvOptions(
         root=str(root), annotations="events.csv", recording=pattern, fully_marked=True
     )
-    recordings, timing = [one for one in marked_recordings(options) if one.teaches], {}
+    recordings, durations = [one for one in marked_recordings(options) if one.teaches], {}
     for recording in recordings:
         with closing(VideoContainer(root / recording.path)) as video:
-            timing[recording.path] = video.seconds, video.fps
+            durations[recording.path] = video.seconds
     summaries = KeptSummaries(fetched_encoder(encoder) if encoder else None)
-    cuts = read_marked_recordings(root, recordings, timing, summaries)
+    cuts = read_marked_recordings(root, recordings, durations, summaries)
     return with_looks([one for _, by_subject in cuts for one in by_subject.values()], seed=0)
 
 

@@ -1,5 +1,6 @@
 """Each format is written here as its program writes it; see the readers for the sources."""
 
+import csv
 import json
 import os
 import pickle
@@ -9,7 +10,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.annotations.track_files import find_track_files, read_tracks, without_frame_files
+from pipelines.annotations.track_files import find_track_files, read_tracks, without_track_files
 from pipelines.io.errors import DatasetError
 
 NAMES, PARTS = ("male", "weißes"), ("nose", "tail")
@@ -184,7 +185,7 @@ def test_frames_of_ultralytics_are_no_annotation_files(tmp_path):
     written(tmp_path, ultralytics, 0)
     audacity = tmp_path / "labels/day_2.txt"
     audacity.write_text("1.5\t2.5\tgroom\n")
-    assert without_frame_files((tmp_path / "labels").iterdir()) == [audacity]
+    assert without_track_files((tmp_path / "labels").iterdir()) == [audacity]
 
 
 @pytest.mark.parametrize(
@@ -207,3 +208,51 @@ def test_boxes_as_people_type_them(tmp_path):
     (tmp_path / "day.csv").write_text("\r\n".join([*rows, "2;hen;1,5;2;3;4"]), "utf-16")
     tracks = read_tracks(tmp_path / "day.csv", tmp_path / "day.mp4")
     np.testing.assert_array_equal(tracks.boxes, [[[1.5, 2, 3, 4], [np.nan] * 4, [1.5, 2, 3, 4]]])
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_a_table_gives_the_same_boxes_however_it_was_saved(tmp_path, monkeypatch, seed):
+    monkeypatch.setattr("pipelines.annotations.track_tables.CHUNK", 7)
+    rng = np.random.default_rng(seed)
+    boxes = np.sort(rng.integers(0, 4000, (20, 2, 2)) / rng.choice([1, 4], (20, 1, 1)), axis=1)
+    separator, mark = rng.choice([*",;\t|"]), rng.choice([*".,"])
+    rows = [["Frame", "subject", "left", "top", "right", "bottom"]] + [
+        [number, " weißes", *(f"{side:g}".replace(".", mark) for side in box.ravel())]
+        for number, box in enumerate(boxes)
+    ]
+    encoding = rng.choice(["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
+    with (tmp_path / "day.csv").open("w", encoding=encoding, newline="") as file:
+        file.write(rng.choice(["", f"sep={separator}\n", "My boxes\n\n"]))
+        ending = rng.choice(["\n", "\r\n", "\r"])
+        writer = csv.writer(file, delimiter=separator, lineterminator=ending)
+        writer.writerows([*rows, [""] * 6])
+
+    tracks = read_tracks(tmp_path / "day.csv", tmp_path / "day.mp4")
+
+    assert tracks.subjects == ("weißes",)
+    np.testing.assert_array_equal(tracks.boxes, boxes.reshape(1, -1, 4))
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        "subject,left,top,right,bottom\na,0,0,9,9\nb,,0,9,9",
+        "subject,left,top,right,bottom\na,0,0,9,9\n,9,0,19,9",
+        "subject,left,top,right,bottom\na,0,0,9,9\na,9,0,19,9",
+        "frame,x,y\n0,1,1\n1,one,1",
+        "frame,x,y\n0,1,1\n,1,1",
+        "frame,x,y\n0,1,1\n1,1,5,2,5",
+        "frame,x,y,subject\n0,1,1,a\n1,1,1,weiß",
+    ],
+)
+def test_a_bad_cell_is_named_with_its_line(tmp_path, table):
+    (tmp_path / "boxes.csv").write_text(table, "cp1252")
+    with pytest.raises(DatasetError, match="line 3"):
+        read_tracks(tmp_path / "boxes.csv", tmp_path / "day.mp4")
+
+
+def test_cages_may_differ_between_videos(tmp_path):
+    rows = "day1,a,0,0,9,9", "day2.mp4,a,5,5,9,9", ",b,9,0,19,9"
+    (tmp_path / "boxes.csv").write_text("\n".join(["video,subject,left,top,right,bottom", *rows]))
+    tracks = read_tracks(tmp_path / "boxes.csv", tmp_path / "day2.mp4")
+    assert tracks.boxes[:, 0].tolist() == [[5, 5, 9, 9], [9, 0, 19, 9]]

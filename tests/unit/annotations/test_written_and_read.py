@@ -6,6 +6,7 @@ import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 from typing import NamedTuple
 
+import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -14,6 +15,7 @@ from pipelines.annotations import elan, feral
 from pipelines.annotations.event_files import is_event_file, read_annotations
 from pipelines.annotations.observation import Coded, Observation
 from pipelines.annotations.timed_events import Event
+from pipelines.video.frame_times import FrameTimes
 
 FPS = 25
 STATES = ("groom", "Schläge")
@@ -207,7 +209,10 @@ def test_feral_may_have_videos_that_nobody_has_marked(tmp_path):
     path.write_text(json.dumps(labels))
     (mark,), coded, _ = read_annotations(path, FPS)
     assert (mark.video, mark.event, mark.counts_frames) == ("a.mp4", Event(1, 3, "groom"), True)
-    assert coded == [Coded("a.mp4", is_complete=True), Coded("b.mp4", is_complete=True)]
+    assert coded == [
+        Coded("a.mp4", is_complete=True, num_frames=4),
+        Coded("b.mp4", is_complete=True, num_frames=2),
+    ]
 
 
 def test_feral_has_a_class_for_each_frame(tmp_path):
@@ -221,7 +226,7 @@ def test_feral_has_a_class_for_each_frame(tmp_path):
             events[Path(video)].append(Event(first / FPS, last / FPS, label))
         recordings = {
             # An event may lie in a last frame that has only begun.
-            video: ((length * FPS // 1000 + 1) / FPS, FPS, events[video])
+            video: (FrameTimes(np.arange(length * FPS // 1000 + 1) / FPS, FPS), events[video])
             for video, length in zip(events, session.lengths, strict=True)
         }
         path.write_text(feral.labels_text(recordings, ["rear"]))

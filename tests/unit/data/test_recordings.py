@@ -1,5 +1,6 @@
 import os
 import time
+from pathlib import Path
 
 import pytest
 
@@ -15,6 +16,7 @@ from pipelines.events.finder import Found
 from pipelines.io.csv_rows import read_table
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
+from tests.films import greys, write_film
 
 
 @pytest.fixture
@@ -98,12 +100,12 @@ def one_event(start, end):
 
 def test_what_begins_after_the_end_is_refused():
     with pytest.raises(DatasetError, match=r"day.mp4: expected events in its 55 s, .* at 143 s"):
-        in_seconds(one_event(143, 223), 55.0, fps=25)
+        in_seconds(one_event(143, 223), 55.0, Path("day.mp4"))
 
 
 @pytest.mark.parametrize(("end", "num_warnings"), [(56.0, 0), (float("inf"), 0), (800.0, 1)])
 def test_an_end_after_the_recording_is_told(caplog, end, num_warnings):
-    in_seconds(one_event(40, end), 55.0, fps=25)
+    in_seconds(one_event(40, end), 55.0, Path("day.mp4"))
 
     assert len(caplog.records) == num_warnings
 
@@ -113,11 +115,13 @@ def test_numbers_of_frames_become_seconds_by_the_recordings_rate(root, titles):
     last = 75 if "end" in titles else 25
     found = read(root, f"video,{titles},label\nday1.mp4,50,{last},peck\nday2.mp4,,,nothing\n")
 
-    timed = in_seconds(found["day1.mp4"], 10.0, fps=25)
+    video = write_film(root / "day1.mp4", greys(100), fps=25)
+
+    timed = in_seconds(found["day1.mp4"], 10.0, video)
 
     assert timed.events == (Event(2, 3, "peck"),)
-    assert in_seconds(timed, 10.0, fps=25) == timed
-    assert in_seconds(found["day2.mp4"], 10.0, fps=25).marked == ((0, None),)
+    assert in_seconds(timed, 10.0, video) == timed
+    assert in_seconds(found["day2.mp4"], 10.0, video).marked == ((0, None),)
 
 
 def test_columns_of_seconds_come_before_those_of_frames(root):

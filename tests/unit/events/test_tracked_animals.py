@@ -34,9 +34,7 @@ def test_an_answer_about_an_animal_does_not_make_it_watched(tmp_path, monkeypatc
     )
     recordings = marked_recordings(CsvOptions(root=str(root), fully_marked=True))
 
-    ((_, cuts),) = read_marked_recordings(
-        root, recordings, {"pair0.mp4": (4, FPS)}, KeptSummaries(None)
-    )
+    ((_, cuts),) = read_marked_recordings(root, recordings, {"pair0.mp4": 4}, KeptSummaries(None))
 
     assert (cuts["male"].is_sampled, cuts["male"].marked) == (False, [(0, 4)])
     assert (cuts["female"].is_sampled, cuts["female"].marked) == (True, [])
@@ -68,6 +66,8 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     main(build_parser().parse_args(["find", "model", "new", "-o", "found.csv"]))
 
     assert "female: found" in page.read_text()
+    # Four frames of each of two recordings show the box of each animal.
+    assert page.read_text().count(">female</small></span>") == 8
     pairs = read_pairs(root / "events.csv", Path("found.csv"), [], 24)
     assert len(pairs) == 2
     assert compare(pairs)[-1].kappa > 0.7

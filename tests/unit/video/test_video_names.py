@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pipelines.io.errors import DatasetError
-from pipelines.video.video_names import VideoNames
+from pipelines.video.video_names import VideoNames, matching_names
 
 ROOT = Path("/recordings")
 
@@ -106,3 +106,10 @@ def test_every_name_is_found_or_asked_about(stems, text):
     except DatasetError:
         return
     assert {*found.values()} <= names.paths
+
+
+def test_two_files_may_name_their_videos_from_different_computers():
+    first = ["/home/a/cam1/day.mp4", "/home/a/cam2/day.mp4", "Night 1.mp4", "other.mp4"]
+    second = ["D:/b/cam2/day.avi", "D:/b/cam1/day.avi", "D:/b/cam3/day.avi", "night_1"]
+    pairs = [(first[0], second[1]), (first[1], second[0]), (first[2], second[3])]
+    assert matching_names(first, second) == pairs

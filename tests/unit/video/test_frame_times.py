@@ -1,0 +1,74 @@
+"""Frame numbers and seconds in videos whose camera dropped frames."""
+
+import json
+
+import numpy as np
+import pytest
+
+from pipelines.events.find_events import Searched, write_events
+from pipelines.events.finder import Found
+from pipelines.events.observations import read_observations
+from pipelines.video.decoding import VideoReader
+from pipelines.video.frame_times import frame_times
+from tests.films import greys, write_film
+
+# Of 12 s at 10 frames a second, those from 1 to 4 s are missing.
+KEPT = [number for number in range(120) if not 10 <= number < 40]
+
+
+@pytest.fixture
+def video(tmp_path):
+    return write_film(tmp_path / "day.mp4", greys(90), milliseconds=[100 * n for n in KEPT])
+
+
+def with_b_frames(stream):
+    stream.codec_context.max_b_frames = 2
+
+
+@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("name", ["a.mp4", "a.mkv", "a.ts", "a.mov"])
+def test_packets_give_the_times_of_the_decoded_frames(tmp_path, name, seed):
+    steps = np.random.default_rng(seed).choice([40, 80, 600], 60, p=[0.85, 0.1, 0.05])
+    stamps = np.cumsum(steps).tolist()
+    path = write_film(tmp_path / name, greys(60), fps=25, milliseconds=stamps, set_up=with_b_frames)
+
+    times = frame_times(path)
+
+    with VideoReader(path, (2, 2)) as reader:
+        np.testing.assert_allclose(times.starts, [frame.seconds for frame in reader.timed()])
+    np.testing.assert_allclose(times.starts, np.subtract(stamps, stamps[0]) / 1000, atol=1e-6)
+    assert times.shown_at(times.starts).tolist() == times.first_from(times.starts).tolist()
+    assert times.shown_at(times.starts).tolist() == [*range(60)]
+
+
+def feral_labels(frames):
+    labels = {"day.mp4": [int(70 <= number < 90) for number in frames]}
+    classes = {"0": "other", "1": "groom"}
+    return json.dumps(
+        {"class_names": classes, "is_multilabel": False, "labels": labels, "splits": {}}
+    )
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "num_warnings"),
+    [
+        ("a.json", feral_labels(KEPT), 0),
+        ("a.json", feral_labels(range(120)), 1),
+        ("a.csv", "video,start_frame,end_frame,label\nday.mp4,40,60,groom", 0),
+    ],
+    ids=["feral", "feral by the rate", "table"],
+)
+def test_frame_numbers_count_the_frames_that_are_there(video, caplog, name, text, num_warnings):
+    video.with_name(name).write_text(text)
+
+    ((observation,),) = read_observations(video.with_name(name), [], 24)
+
+    assert observation.events[0][:2] == pytest.approx((7, 9))
+    assert len(caplog.records) == num_warnings
+
+
+def test_feral_gets_a_label_for_each_frame_that_is_there(video):
+    out = video.with_suffix(".json")
+    write_events(out, [Searched(str(video), 12, 10, [Found(7, 9, "groom", 0.9)])])
+
+    assert json.loads(out.read_text())["labels"] == json.loads(feral_labels(KEPT))["labels"]

@@ -57,7 +57,7 @@ class FrameTimes(NamedTuple):
 
 def frame_times(video: Path) -> FrameTimes:
     """Read the timestamps of all packets, without decoding; cached until the file changes."""
-    status = video.stat() if video.is_file() else None
+    status = video.stat() if video.exists() else None
     return _read(video.absolute(), status and (status.st_size, status.st_mtime_ns))
 
 

@@ -4,6 +4,7 @@ import json
 
 import numpy as np
 import pytest
+from PIL import Image
 
 from pipelines.events.find_events import Searched, write_events
 from pipelines.events.finder import Found
@@ -39,6 +40,13 @@ def test_packets_give_the_times_of_the_decoded_frames(tmp_path, name, seed):
     np.testing.assert_allclose(times.starts, np.subtract(stamps, stamps[0]) / 1000, atol=1e-6)
     assert times.shown_at(times.starts).tolist() == times.first_from(times.starts).tolist()
     assert times.shown_at(times.starts).tolist() == [*range(60)]
+
+
+def test_a_folder_of_frames_has_its_stated_rate(tmp_path):
+    for number, pixels in enumerate(greys(10)):
+        Image.fromarray(pixels).save(tmp_path / f"{number}.jpg")
+    (tmp_path / "fps.txt").write_text("5")
+    np.testing.assert_allclose(frame_times(tmp_path).starts, np.arange(10) / 5)
 
 
 def feral_labels(frames):

@@ -43,8 +43,8 @@ class Tracks(NamedTuple):
     subjects: tuple[str, ...]  # "" for the only animal, where it has no name
     # Left, top, right and bottom in px, (A, F, 4); not a number where the animal is not seen.
     boxes: FloatArray
-    is_relative: bool = False  # whether they are shares of the picture's width and height instead
-    is_fixed: bool = False  # whether F is 1 and these are parts of the picture, such as cages
+    is_relative: bool = False  # whether they are shares of the frame's width and height instead
+    is_fixed: bool = False  # whether F is 1 and these are regions of the frame, such as cages
     unit: str = ""  # of the coordinates, if the file states another than px
     frame_size: tuple[int, int] | None = None  # width and height that the tracker saw
     videos: tuple[str, ...] = ()  # through which the frames are counted, if the file says
@@ -107,7 +107,7 @@ def by_row(path: Path, subjects: Sequence[str], frames: ArrayLike, boxes: FloatA
 def _empty(path: Path, subjects: Sequence[str], frames: ArrayLike) -> tuple[Tracks, np.ndarray]:
     numbers = np.asarray(frames, np.float64)
     if not len(numbers) or not subjects:
-        raise DatasetError(f"{path}: expected the places of animals, found none")
+        raise DatasetError(f"{path}: expected the positions of animals, found none")
     if len(subjects) > MAX_SUBJECTS:
         raise DatasetError(
             f"{path}: expected at most {MAX_SUBJECTS} animals, found {len(subjects)} tracks; join "

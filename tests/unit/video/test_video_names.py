@@ -109,7 +109,7 @@ def test_every_name_is_found_or_asked_about(stems, text):
 
 
 def test_two_files_may_name_their_videos_from_different_computers():
-    first = ["/home/a/cam1/day.mp4", "/home/a/cam2/day.mp4", "Night 1.mp4", "other.mp4"]
+    first = ["/lab/a/cam1/day.mp4", "/lab/a/cam2/day.mp4", "Night 1.mp4", "other.mp4"]
     second = ["D:/b/cam2/day.avi", "D:/b/cam1/day.avi", "D:/b/cam3/day.avi", "night_1"]
     pairs = [(first[0], second[1]), (first[1], second[0]), (first[2], second[3])]
     assert matching_names(first, second) == pairs

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from pipelines.annotations.observation import Annotations, Coded
+from pipelines.annotations.observation import Annotations, Coded, CodingScheme
 from pipelines.annotations.timed_events import BACKGROUND, Event, Mark
 from pipelines.io.errors import DatasetError
 
@@ -36,6 +36,8 @@ def read_labels(path: Path) -> Annotations:
         names = {int(number): name for number, name in whole["class_names"].items()}
         splits = whole["splits"]
         labelled = {video for name in _LABELLED for video in splits.get(name, ())}
+        classes = (name for name in names.values() if name.casefold() not in BACKGROUND)
+        scheme = CodingScheme(frozenset(classes), is_closed=True)
         marks, coded = [], []
         for video, frames in whole["labels"].items():
             if whole["is_multilabel"]:
@@ -48,7 +50,7 @@ def read_labels(path: Path) -> Annotations:
             events = [event for track in tracks for event in _runs(track)]
             # BORIS also writes a 0 for each frame of a video that nobody has looked through.
             if events or video in labelled:
-                coded.append(Coded(video, is_complete=True, num_frames=len(frames)))
+                coded.append(Coded(video, is_complete=True, scheme=scheme, num_frames=len(frames)))
             marks += [Mark(video, event, counts_frames=True) for event in events]
     except (ValueError, KeyError, TypeError, AttributeError, IndexError) as error:
         raise DatasetError(f"{path}: expected labels for FERAL, found {error!r}") from error

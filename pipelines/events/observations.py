@@ -29,7 +29,7 @@ from pipelines.io.errors import ConfigError, DatasetError, did_you_mean, listed
 from pipelines.video.container import VideoContainer
 from pipelines.video.frame_times import frame_times
 from pipelines.video.video_files import VIDEOS, files_below
-from pipelines.video.video_names import VideoNames
+from pipelines.video.video_names import VideoNames, is_rounded
 
 log = logging.getLogger(__name__)
 
@@ -176,6 +176,11 @@ def find_videos(
                     f"{path}: expected one name for the video {video}, found {first} and {name}. "
                     "Use one of them throughout, or add the other recording's folder to --videos"
                 )
+        elif is_rounded(name):
+            raise DatasetError(
+                f"{source.file}: expected the name of a video, found {name}, which may stand for "
+                "several. A spreadsheet has rounded it: format the column as text, and retype it"
+            )
     return by_name
 
 

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from pipelines.annotations import elan, feral
 from pipelines.annotations.event_files import is_event_file, read_annotations
-from pipelines.annotations.observation import Coded, Observation
+from pipelines.annotations.observation import Coded, CodingScheme, Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.video.frame_times import FrameTimes
 
@@ -209,9 +209,10 @@ def test_feral_may_have_videos_that_nobody_has_marked(tmp_path):
     path.write_text(json.dumps(labels))
     (mark,), coded, _ = read_annotations(path, FPS)
     assert (mark.video, mark.event, mark.counts_frames) == ("a.mp4", Event(1, 3, "groom"), True)
+    scheme = CodingScheme(frozenset(["groom"]), is_closed=True)
     assert coded == [
-        Coded("a.mp4", is_complete=True, num_frames=4),
-        Coded("b.mp4", is_complete=True, num_frames=2),
+        Coded("a.mp4", is_complete=True, scheme=scheme, num_frames=4),
+        Coded("b.mp4", is_complete=True, scheme=scheme, num_frames=2),
     ]
 
 

@@ -67,6 +67,7 @@ def test_shares_refer_to_the_time_that_was_observed():
         ("day.avi,1,3,wave,", "mine.csv", "would be lost"),
         ("night.avi,1,3,wave,", "budget.csv", "night.avi could not be found"),
         ("day.avi,1,3,wave,\nfilms/day.avi,4,5,wave,", "budget.csv", "expected one name"),
+        ("day.avi,1,3,wave,\n2.02504E+13,1,3,wave,", "budget.csv", "spreadsheet"),
         ("day.avi,1000,3000,wave,", "budget.csv", "at 1000 s"),
     ],
 )

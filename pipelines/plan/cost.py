@@ -1,50 +1,59 @@
 """What planned jobs cost: the amount of work that follows from their settings."""
 
 import functools
-import itertools
 import math
-import shutil
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from pathlib import Path
-from statistics import mean
+from collections.abc import Callable, Iterable, Mapping
+from fractions import Fraction
 
 import msgspec
+from msgspec.structs import replace
 
-from pipelines.data.manifest import read_manifest
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import transformer
 from pipelines.plan.datasets import parts
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Job
 from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.settings.clips import ClipConfig, FramesConfig
+from pipelines.settings.motion import Tvl1Parameters
 from pipelines.settings.sections import Section
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.tables import build_plan as costs
 from pipelines.tables.build_plan import Jobs, Loading, Videos, Work
-from pipelines.video.probed_files import read_probed
 
 # These have run by the time an estimate is made.
 MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_split")
 
 
-def grouped(plan: Plan, jobs: Iterable[Job], rows: Mapping[str, Iterable[Job]]) -> list[Jobs]:
-    """Jobs that do the same work, together; `rows` names the jobs that rows of a table need."""
+def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
+    """Group the jobs that do the same work. A job with several kinds of work is in several."""
     groups: dict[tuple[str, Work | None, tuple[Videos, ...], bool], list[Job]] = {}
     for job in jobs:
         if job.name not in MANIFEST_RULES:
             work = _work(plan, job.name, job.stage) if job.name in WORK else None
             videos = _videos(plan, job.name, job.wildcards) if work else ()
             groups.setdefault((job.name, work, videos, True), []).append(job)
-            if job.name == "pretrain" and (clustering := _clustering(plan, job.stage)):
-                groups.setdefault((job.name, clustering, videos, False), []).append(job)
-    result = []
-    for (rule, work, videos, is_counted), same in groups.items():
-        needing = tuple(row for row, needed in rows.items() if work and {*same} & {*needed})
-        repeats = {frozenset({**job.wildcards, "shard": ""}.items()) for job in same}
-        result.append(Jobs(rule, len(same) * is_counted, work, videos, len(repeats), needing))
-    return result
+            if job.name == "pretrain" and (extra := _extra_work(plan, job.stage)):
+                groups.setdefault((job.name, extra, videos, False), []).append(job)
+    return [
+        (Jobs(rule, len(same) * is_counted, work, videos, _repeats(same)), same)
+        for (rule, work, videos, is_counted), same in groups.items()
+    ]
+
+
+def _repeats(jobs: Iterable[Job]) -> int | float:
+    """Return how often jobs go through their videos; a shard ``0001-of-0004`` counts a quarter."""
+    total = sum(Fraction(1, int(job.wildcards.get("shard", "1")[-4:])) for job in jobs)
+    return int(total) if total.denominator == 1 else float(total)
+
+
+def grouped(plan: Plan, jobs: Iterable[Job], rows: Mapping[str, Iterable[Job]]) -> list[Jobs]:
+    """Group jobs as `job_groups` does; `rows` names the jobs that each row of a table needs."""
+    return [
+        replace(group, rows=tuple(row for row in rows if group.work and {*same} & {*rows[row]}))
+        for group, same in job_groups(plan, jobs)
+    ]
 
 
 @functools.cache
@@ -61,7 +70,7 @@ def _frames(stage: Stage) -> FramesConfig:
     return msgspec.convert(stage.settings["frames"], FramesConfig)
 
 
-def _training(plan: Plan, stage: Stage) -> Work:
+def _training(plan: Plan, stage: Stage) -> costs.Training:
     recipe, backbone = stage.settings["recipe"], stage.settings["backbone"]
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
     clips = msgspec.convert(stage.settings.get("clips") or recipe["clips"], ClipConfig)
@@ -81,6 +90,20 @@ def _training(plan: Plan, stage: Stage) -> Work:
         clips_per_video=clips_per_video,
         has_key_frames="widen_last_stage" in stage.settings,
         loading=_loading(plan, stage, loaded_frames),
+        is_probe=recipe.get("trainable") == "linear_probe",
+    )
+
+
+def _extra_work(plan: Plan, stage: Stage) -> Work | None:
+    """Return a pretraining's work beside its RGB network: MoDist's motion network, or K-means."""
+    if "edges" not in stage.made_from:
+        return _clustering(plan, stage)
+    if not (motion := stage.settings["recipe"]["options"].get("motion")):
+        return None
+    training, clips = _training(plan, stage), motion["clips"]
+    shape = replace(training.clips, num_frames=clips["num_frames"], crop_px=clips["crop_px"])
+    return replace(
+        training, backbone=motion["backbone"], clips=shape, tera_operations=None, loading=()
     )
 
 
@@ -103,22 +126,30 @@ def _frames_of_maps(plan: Plan, stage: Stage) -> FramesConfig:
 
 def _flow(plan: Plan, stage: Stage) -> Work:
     frames = _frames(_earlier(plan, stage, "frames"))
-    return costs.FlowExtraction(frames, _flow_method(stage.settings["flow"]))
+    flow = stage.settings["flow"]
+    return costs.FlowExtraction(frames, flow["source"], effort=_flow_effort(flow))
 
 
 def _maps(plan: Plan, stage: Stage) -> Work | None:
     settings, edges = stage.settings, stage.settings["edges"]
     if edges["kind"] == "frame-difference":
         return None
-    method = _flow_method(settings | settings.get("flow", {}) | {"source": edges["flow"]})
-    return costs.FlowExtraction(_frames_of_maps(plan, stage), method, "motion maps")
+    effort = _flow_effort(settings | settings.get("flow", {}) | {"source": edges["flow"]})
+    return costs.FlowExtraction(_frames_of_maps(plan, stage), edges["flow"], "motion maps", effort)
 
 
-def _flow_method(flow: Section) -> str:
-    """The name that a flow method with these settings has among the measured speeds."""
-    keys = ("num_scales", "num_warps", "inner_iterations", "outer_iterations")
-    numbers = [flow["tvl1"][key] for key in keys] if flow["source"].startswith("tvl1") else []
-    return "-".join(map(str, [flow["source"], *numbers]))
+def _flow_effort(flow: Section) -> float:
+    """Return the time of TV-L1 relative to its defaults, by the pixels of all warps and scales.
+
+    The iteration limits matter little, since `epsilon` ends most loops earlier.
+    """
+
+    def pixels(tvl1: Tvl1Parameters) -> float:
+        return tvl1.num_warps * sum(tvl1.scale_step ** (2 * n) for n in range(tvl1.num_scales))
+
+    if not flow["source"].startswith("tvl1"):
+        return 1.0
+    return pixels(msgspec.convert(flow["tvl1"], Tvl1Parameters)) / pixels(Tvl1Parameters())
 
 
 def _tracking(_: Plan, stage: Stage) -> Work | None:
@@ -235,58 +266,3 @@ def _counted(
         count = sum(plan.datasets.lists(dataset).roles[split, role] for role in roles)
     count, adapter = math.ceil(count * percent / 100), plan.settings.datasets[dataset]["adapter"]
     return Videos(dataset, split, roles, percent, num_videos=count, adapter=adapter)
-
-
-def price(plan: Plan, jobs: Sequence[Job]) -> Iterator[str]:
-    """The last lines of a dry run of tables: what they cost, and which rows they lack."""
-    tables = [job for job in jobs if job.name.startswith(("build_table", "build_leaderboard"))]
-    if tables and (total := costs.price(grouped(plan, jobs, {}))):
-        details = {f"results/{job.wildcards['target']}_plan.csv" for job in tables}
-        yield f"{total} For details, make {listed(sorted(details))}."
-    for table_and_reason, rows in plan.missing_rows.items() if tables else ():
-        yield f"Not measured in {table_and_reason} ({', '.join(rows)})"
-
-
-# These take little time beside describing the videos.
-SMALL_RULES = ("learn_classifiers", "classify_videos", "compare_motion", "predict_videos")
-# These are the seconds of one core for each video of a job, and for each second of these videos.
-SECONDS_BY_VIDEO = {
-    "describe_motion": (0.05, 0.05),
-    "describe_looks": (0.3, 0.01),
-    "learn_events": (1.0, 0.2),
-}
-
-
-def _seconds_by_video(job: Job, probed: Iterable[Path]) -> float:
-    per_video, per_second = SECONDS_BY_VIDEO[job.name]
-    lengths = [video.duration_seconds for path in probed for video in read_probed(path)]
-    num_videos = len(job.stage.settings.get("ids", lengths))
-    return num_videos * (per_video + per_second * mean(lengths or [0.0]))
-
-
-def seconds_per_job(
-    plan: Plan, jobs: Sequence[Job], quick: Iterable[str]
-) -> Callable[[], Mapping[str, float]]:
-    """A function that gives the seconds of one job of each rule, once the videos are probed.
-
-    Jobs of `quick` rules count as done at once if their work is unknown.
-    """
-    groups = grouped(plan, jobs, {})
-    manifests = {d: Path(f"results/data/{d}/manifest.parquet") for d in costs.datasets_of(groups)}
-    # A few jobs of each rule are enough for a mean.
-    examples = [job for r in SECONDS_BY_VIDEO for job in [j for j in jobs if j.name == r][:16]]
-    probed = {job: [Path(path) for path in job.inputs if "/probed/" in path] for job in examples}
-
-    @functools.cache
-    def read() -> Mapping[str, float]:
-        videos = {name: read_manifest(path) for name, path in manifests.items()}
-        table = costs.estimate(groups, videos, costs.measured_throughputs())
-        has_gpu = plan.settings.compute["device"] != "cpu" and shutil.which("nvidia-smi")
-        seconds = dict.fromkeys([*quick, *SMALL_RULES], 0.0)
-        seconds |= costs.seconds_per_job(table, "gpu" if has_gpu else "cpu")
-        for rule, same in itertools.groupby(examples, lambda job: job.name):
-            seconds[rule] = mean(_seconds_by_video(job, probed[job]) for job in same)
-        return seconds
-
-    needed = [*manifests.values(), *itertools.chain(*probed.values())]
-    return lambda: read() if all(map(Path.exists, needed)) else {}

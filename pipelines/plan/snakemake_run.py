@@ -26,7 +26,8 @@ from pipelines.inference.installation import check_commands
 from pipelines.io import shared_imports
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import project_folder
-from pipelines.plan import cost, legacy
+from pipelines.io.threads import num_processors
+from pipelines.plan import forecast, legacy
 from pipelines.plan.explanations import describe_repeated_work, explain, show_results
 from pipelines.plan.links import link_all
 from pipelines.plan.machine import (
@@ -41,8 +42,8 @@ from pipelines.plan.stage import scratch_file
 from pipelines.plan.start import hide_interrupt
 from pipelines.plan.terminal import Terminal, last_words
 
-# A job that asks a cluster for no more minutes than these counts as a quick one.
-QUICK_MINUTES = 60
+# The time of a shorter run is not announced.
+MIN_FORECAST_SECONDS = 10
 
 
 class SnakemakeRun:
@@ -106,7 +107,7 @@ class SnakemakeRun:
             legacy.adopt(plan, sorted(plan.rules.asked()) or map(str, defaults))
             if output.dryrun:
                 execute()
-                for line in cost.price(plan, self._waiting_jobs()):
+                for line in forecast.dry_run_lines(plan, self._waiting_jobs(), self._num_cores()):
                     logger.info(line)
                 return
             self._keep_config()
@@ -140,9 +141,21 @@ class SnakemakeRun:
         addresses = {job.wildcards.get("stage", "") for job in self._workflow.dag.jobs}
         link_all(self._plan.stages, addresses)
 
-    def _waiting_jobs(self) -> list[Job]:
-        jobs = self._workflow.dag.needrun_jobs(exclude_finished=False)
-        return [Job(self._plan.rules, job.rule, job.wildcards) for job in jobs]
+    def _waiting_jobs(self) -> dict[Job, forecast.Demand]:
+        dag = self._workflow.dag
+        waiting = dag.needrun_jobs(exclude_finished=False)
+        jobs = {job: Job(self._plan.rules, job.rule, job.wildcards) for job in waiting}
+        return {
+            planned: forecast.Demand(
+                job.threads,
+                job.resources.get("runtime", 0),
+                [jobs[other] for other in dag.dependencies[job] if other in jobs],
+            )
+            for job, planned in jobs.items()
+        }
+
+    def _num_cores(self) -> int:
+        return int(min(self._workflow.resource_settings.cores or sys.maxsize, num_processors()))
 
     def _keep_config(self) -> None:
         """Let jobs that wait in a cluster's queue read the configuration as it is now."""
@@ -164,18 +177,30 @@ class SnakemakeRun:
             self._while_jobs_run.enter_context(shared_imports.serving(environment))
         if warning := describe_repeated_work(self._plan.stages, waiting):
             logger.warning(warning)
+        if self._workflow.local_exec and not self._workflow.touch:
+            self._announce()
         if not self._terminal:
             return
-        if self._workflow.local_exec:
-            minutes = {job.rule.name: job.resources.get("runtime", 0) for job in waiting}
-            quick = [rule for rule, most in minutes.items() if most <= QUICK_MINUTES]
-            planned = cost.seconds_per_job(self._plan, self._waiting_jobs(), quick)
-            self._terminal.planned_seconds = planned
         # Snakemake would let running jobs finish, and a training takes days.
         signal.signal(signal.SIGINT, self._end_quietly)
         signal.signal(signal.SIGTERM, self._end_quietly)
         if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # nohup ignores it.
             signal.signal(signal.SIGHUP, self._end_quietly)
+
+    def _announce(self) -> None:
+        """State the run's time and disk space; ask a person before one that is too large."""
+        jobs, terminal = self._waiting_jobs(), self._terminal
+        estimate = forecast.forecast(self._plan, jobs, self._num_cores())
+        if terminal:
+            terminal.planned_seconds = estimate.seconds_by_rule
+        if estimate.excess:
+            logger.warning(
+                f"{estimate}\n{estimate.excess} {forecast.smaller_run(self._plan, jobs)}"
+            )
+            if terminal and not terminal.confirm("Start anyway?"):
+                stop("Not started.")
+        elif terminal and estimate.seconds >= MIN_FORECAST_SECONDS:
+            terminal.say(str(estimate))
 
     def tell_failed_jobs(self) -> None:
         """Name every job that failed, with its reason."""

@@ -6,6 +6,7 @@ within seconds are only counted, unless they have something to say.
 """
 
 import logging
+import os
 import re
 import time
 from collections import Counter, defaultdict
@@ -180,9 +181,9 @@ class Terminal(logging.Handler):
         self.console = console
         # While a run is being stopped, its messages are not shown.
         self.is_stopping = False
-        # This gives the seconds that one job of each rule takes, as far as they are known.
-        self.planned_seconds: Callable[[], Mapping[str, float]] = dict
-        self._running, self._has_estimate = running, False
+        # The seconds that one job of each rule takes, as far as they are known.
+        self.planned_seconds: Mapping[str, float] = {}
+        self._running = running
         self._jobs: dict[int, RunningJob] = {}
         self._waiting: Counter[str] = Counter()
         self._ended: defaultdict[str, list[float]] = defaultdict(list)
@@ -232,6 +233,21 @@ class Terminal(logging.Handler):
                 line.lstrip(), style, no_wrap=is_cut, overflow="ellipsis" if is_cut else "fold"
             )
             self.console.print(Padding(text, (0, 0, 0, len(line) - len(text))))
+
+    def confirm(self, question: str) -> bool:
+        """Ask a question whose default is no. Without a person at a terminal the answer is yes."""
+        if not _is_interactive():
+            return True
+        was_live = self._live.is_started
+        self._live.stop()
+        try:
+            answer = self.console.input(Text(f"{question} [y/N] "))
+        except (EOFError, KeyboardInterrupt):
+            answer = ""
+        is_confirmed = answer.strip().lower() in ("y", "yes")
+        if was_live and is_confirmed:
+            self._live.start()
+        return is_confirmed
 
     def emit(self, record: logging.LogRecord) -> None:
         """Show a log record if a person would want to see it."""
@@ -291,10 +307,6 @@ class Terminal(logging.Handler):
             self.say(f"{self._ending('done', job)}{result}")
         for warning in warnings:
             self.say(f"  {warning}", "yellow")
-        # Without a live display, the first estimate is the only one.
-        if not self._live.is_started and not self._has_estimate and (left := self._time_left(())):
-            self._has_estimate = True
-            self.say(f"This will take {left}.")
 
     def _fail(self, fields: Fields) -> None:
         job = self._jobs.pop(fields["jobid"])
@@ -342,8 +354,9 @@ class Terminal(logging.Handler):
 
     def _time_left(self, jobs: Iterable[tuple[RunningJob, Logged | None]]) -> str:
         """A range, a lower bound if some work is unknown, or "" if nothing can be said."""
-        planned = self.planned_seconds()
-        if not planned or self._failed:  # Jobs that need a failed one will not run.
+        planned = self.planned_seconds
+        # Jobs that need a failed one will not run.
+        if not planned or not self._most_at_once or self._failed:
             return ""
         waiting = {rule: count for rule, count in self._waiting.items() if count > 0}
         running = [(job.rule, job.seconds, at.seconds_left if at else 0.0) for job, at in jobs]
@@ -361,6 +374,17 @@ class Terminal(logging.Handler):
         return [self.console.width - sum(widths), *(width - 2 for width in widths)]
 
 
+def _is_interactive() -> bool:
+    """Whether input and messages use a terminal, in whose foreground this process runs."""
+    try:
+        # The live display replaces sys.stderr, so the descriptors are asked.
+        if not (os.isatty(0) and os.isatty(2)):
+            return False
+        return os.name == "nt" or os.tcgetpgrp(0) == os.getpgrp()
+    except OSError:
+        return False
+
+
 def _cells(job: RunningJob, progress: Logged | None) -> list[RenderableType]:
     if progress is None:
         return [job.name, f"{duration(job.seconds)} so far"]
@@ -376,9 +400,11 @@ def _cells(job: RunningJob, progress: Logged | None) -> list[RenderableType]:
 def duration(seconds: float) -> str:
     """Two units at most, and seconds only where they matter.
 
-    >>> duration(8.2), duration(100), duration(1000), duration(7500)
-    ('8 s', '1 min 40 s', '17 min', '2 h 5 min')
+    >>> duration(8.2), duration(100), duration(1000), duration(7500), duration(1e8)
+    ('8 s', '1 min 40 s', '17 min', '2 h 5 min', '1,157 days')
     """
+    if seconds >= 3 * 86_400:
+        return f"{seconds / 86_400:,.0f} days"
     if seconds < 59.5:
         return f"{seconds:.0f} s"
     if seconds < 595:
@@ -393,8 +419,14 @@ def time_range(seconds: float) -> str:
     >>> time_range(30), time_range(400), time_range(40_000), time_range(2)
     ('20 to 60 s', '4 to 13 min', '7 to 22 h', '')
     """
-    unit, name = (3600, "h") if seconds > 7200 else (60, "min") if seconds > 90 else (1, "s")
+    units = (3 * 86_400, 86_400, "days"), (7200, 3600, "h"), (90, 60, "min")
+    unit, name = next(((size, name) for least, size, name in units if seconds > least), (1, "s"))
     return f"{seconds / unit / 1.5:.0f} to {2 * seconds / unit:.0f} {name}" if seconds > 5 else ""
+
+
+def with_start(seconds: float) -> float:
+    """Add a job's start-up to the time of its work."""
+    return seconds + (HEAVY_START_SECONDS if seconds else START_SECONDS)
 
 
 def seconds_left(
@@ -417,10 +449,7 @@ def seconds_left(
         num_at_once: Jobs that run side by side.
     """
     work = dict.fromkeys([*waiting, *(rule for rule, _, _ in running)], 0.0) | dict(planned)
-    idle = {
-        rule: seconds + (HEAVY_START_SECONDS if seconds else START_SECONDS)
-        for rule, seconds in work.items()
-    }
+    idle = {rule: with_start(seconds) for rule, seconds in work.items()}
     taken = {rule: mean(seconds) for rule, seconds in ended.items()}
     late = {rule: so_far + logged for rule, so_far, logged in running if rule not in taken}
     # A job without planned work may take any time, which says nothing about the machine.

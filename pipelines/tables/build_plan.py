@@ -4,7 +4,7 @@ import csv
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from itertools import chain, groupby
+from itertools import chain, groupby, pairwise
 from pathlib import Path
 from typing import NamedTuple
 
@@ -65,7 +65,7 @@ SUMS = ["cpu_hours", "gpu_hours", "disk_gb", "loading_hours"]
 # AVA annotates this many seconds of each film.
 AVA_SECONDS = 897
 # This network's speed on a GPU was measured; that of others follows from their operations.
-KNOWN_ON_GPU = "r2plus1d-18"
+KNOWN_ON_GPU, REFERENCE_GPU = "r2plus1d-18", "NVIDIA H200"
 # Going through the distances of K-means takes as long as so many columns of features.
 PAIR_COLUMNS = 200
 
@@ -81,10 +81,6 @@ class TypicalVideo(NamedTuple):
     @property
     def duration_seconds(self) -> float:
         return self.num_frames / self.fps
-
-    def __str__(self) -> str:
-        length = f"{self.duration_seconds:.0f} s" if self.num_frames > 1 else "one picture"
-        return f"{length} of {self.width} x {self.height} px"
 
 
 # The keys are adapters. Kinetics has the size to which it is usually converted.
@@ -110,7 +106,7 @@ class Videos(Config):
     split: str = ""
     roles: tuple[str, ...] = ()
     percent: int = 100
-    # These two are known before any file is probed; only `price` reads them.
+    # These two are known before any file is probed.
     num_videos: int = 0
     adapter: str = ""
 
@@ -126,8 +122,11 @@ class Videos(Config):
             offered = [video for video in offered if video.roles.get(self.split) in self.roles]
         return videos_in_share(offered, self.percent)
 
-    def typical(self) -> TypicalVideo:
-        return TYPICAL_VIDEOS.get(self.adapter, OTHER_VIDEO)
+    def like(self, sample: Sequence[TypicalVideo]) -> list[TypicalVideo]:
+        """Return `num_videos` stand-ins, equally many for each video of a sample."""
+        bounds = [self.num_videos * index // len(sample) for index in range(len(sample) + 1)]
+        counts = [end - start for start, end in pairwise(bounds)]
+        return [*chain.from_iterable([video] * n for video, n in zip(sample, counts, strict=True))]
 
 
 class Volume(NamedTuple):
@@ -141,6 +140,8 @@ class Volume(NamedTuple):
     num_kept: float
     is_on_gpu: bool = True  # A GPU can do it.
     loaded_mp: tuple[tuple[str, float], ...] = ()  # Loaders read so many MP from each store.
+    effort: float = 1.0  # A unit takes this many times as long as where it was measured.
+    stored_mp: float = 0.0  # So many MP of frames are resized and compressed as well.
 
 
 class Loading(Config):
@@ -170,22 +171,25 @@ class Decoding(Task):
         seen = _sum(videos, lambda video: video.num_frames * video.height * video.width) / 1e6
         kept = _stored_mp(videos, self.frames)
         speeds = (("decode", ""),)
-        return Volume(seen, "MP of source frames", speeds, "frames", ("frames", ""), kept, False)
+        volume = Volume(seen, "MP of source frames", speeds, "frames", ("frames", ""), kept, False)
+        return volume._replace(stored_mp=kept)
 
 
 class FlowExtraction(Task):
-    """Flow of frames, or motion maps of it; `method` is named with what its speed depends on."""
+    """Flow of frames, or motion maps of it; for `effort` see `Volume`."""
 
     frames: FramesConfig
     method: str
     artifact: str = "flow"
+    effort: float = 1.0
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         amount = _stored_mp(videos, self.frames)
         speeds = (("flow", self.method),)
         is_on_gpu = self.artifact != "flow" and self.method in FLOW_NETWORKS
         size = (self.artifact, "")
-        return Volume(amount, "MP of flow", speeds, self.artifact, size, amount, is_on_gpu)
+        volume = Volume(amount, "MP of flow", speeds, self.artifact, size, amount, is_on_gpu)
+        return volume._replace(effort=self.effort)
 
 
 class Tracking(Task):
@@ -253,6 +257,7 @@ class Training(Task):
     clips_per_video: int | None = None
     has_key_frames: bool = False
     loading: tuple[Loading, ...] = ()
+    is_probe: bool = False  # A linear probe has no backward pass through the backbone.
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         recipe, steps = self.recipe, self.recipe.schedule.length
@@ -268,9 +273,11 @@ class Training(Task):
         )
         if self.tera_operations is not None:
             # The backward pass takes twice as many operations as the forward pass.
-            volume = _operations(3 * num_clips * self.tera_operations, "model", ("model", size), 1)
+            operations = (1 if self.is_probe else 3) * num_clips * self.tera_operations
+            volume = _operations(operations, "model", ("model", size), 1)
             return volume._replace(loaded_mp=loaded)
         learning = "train" if recipe.precision == "float32" else f"train {recipe.precision}"
+        learning = "evaluate" if self.is_probe else learning
         speeds = [(learning, self.backbone), *[("evaluate", self.backbone)] * self.has_teacher]
         amount = num_clips * _clip_mp(self.clips)
         volume = Volume(amount, "MP of clips", tuple(speeds), "model", ("model", size), 1)
@@ -348,7 +355,7 @@ class Jobs(Config):
     num_jobs: int
     work: Work | None = None  # Without it the jobs are not estimated.
     videos: tuple[Videos, ...] = ()
-    repeats: int = 1  # Together the jobs go through all of the videos this often.
+    repeats: int | float = 1  # Together the jobs go through all of the videos this often.
     rows: tuple[str, ...] = ()  # These rows of the table need them.
 
 
@@ -376,22 +383,12 @@ def _estimate(
     return pd.DataFrame(lines, columns=COLUMNS)
 
 
-def price(jobs: Sequence[Jobs]) -> str:
-    """Say what some jobs cost, without reading any file: every video counts as a typical one.
-
-    The text is empty if the work of none of the jobs can be estimated.
-    """
-    table = _estimate(jobs, lambda part: [part.typical()] * part.num_videos, measured_throughputs())
-    if table["amount"].isna().all():
-        return ""
-    datasets: dict[TypicalVideo, set[str]] = {}
-    for part in (part for group in jobs for part in group.videos):
-        datasets.setdefault(part.typical(), set()).add(part.dataset)
-    assumed = "; ".join(f"{video} in {', '.join(sorted(datasets[video]))}" for video in datasets)
-    return (
-        f"These jobs take about {Total.of(table)}. The videos have not been opened, so this "
-        f"assumes typical ones: {assumed}."
-    )
+def estimate_from_samples(
+    jobs: Iterable[Jobs], samples: Mapping[str, Sequence[TypicalVideo]]
+) -> pd.DataFrame:
+    """Estimate as `estimate` does, from a few videos of each dataset in place of its manifest."""
+    table = _estimate(jobs, lambda part: part.like(samples[part.dataset]), measured_throughputs())
+    return table.astype(dict.fromkeys(SUMS, float))
 
 
 def with_sums(table: pd.DataFrame) -> pd.DataFrame:
@@ -403,10 +400,13 @@ def with_sums(table: pd.DataFrame) -> pd.DataFrame:
 
 
 def speed_of(measured: Measured, work: str, variant: str, device: str) -> float | None:
-    """Units an hour, on a GPU also by a network's operations; None where nothing says."""
-    if (work, variant, device) in measured or device != "gpu":
-        return measured.get((work, variant, device))
+    """Return units an hour, as measured or by a network's operations; None if neither is known."""
+    if (work, variant, device) in measured:
+        return measured[work, variant, device]
     operations = [measured.get(("operations", name, "any")) for name in (variant, KNOWN_ON_GPU)]
+    if device == "cpu":
+        reference = measured.get((work, "any network", device))
+        return reference / operations[0] if reference and operations[0] else None
     learning = "train" if work == "evaluate" else work
     reference = measured.get((learning, KNOWN_ON_GPU, "gpu"))
     if reference is None or operations[0] is None or operations[1] is None:
@@ -436,38 +436,28 @@ class Total(NamedTuple):
             tuple(unmeasured["stage"].unique()),
         )
 
-    def __str__(self) -> str:
+    def times(self) -> str:
         cores = _duration(self.cpu_hours + self.loading_hours, "core")
-        is_large = self.disk_gb >= 1000
-        disk = f"{_figure(self.disk_gb / 1000)} TB" if is_large else f"{_figure(self.disk_gb)} GB"
         missing = f", not counting {', '.join(self.unmeasured)}" if self.unmeasured else ""
         return (
-            f"{_duration(self.gpu_hours, 'GPU')}, {cores} (loading clips: "
-            f"{_duration(self.loading_hours, 'core')}) and {disk} of disk space{missing}"
+            f"{_duration(self.gpu_hours, 'GPU')} and {cores} (including "
+            f"{_duration(self.loading_hours, 'core')} of loading clips){missing}"
         )
+
+    def __str__(self) -> str:
+        return f"{disk_size(self.disk_gb)} of disk space, {self.times()}"
 
 
 def total_of(paper: str, tables: Sequence[str], table: pd.DataFrame) -> dict[str, object]:
-    """One line for all of a paper's tables."""
+    """Return one line for all of a paper's tables, with a GPU doing what it can."""
     total = Total.of(table)
     return {
         "stage": paper,
         "rows": " ".join(tables),
         "jobs": table["jobs"].sum(),
         **{name: _rounded(getattr(total, name)) for name in SUMS},
-        "remark": f"all its tables: {total}",
+        "remark": f"all its tables, with an {REFERENCE_GPU} (cpu_hours lack its work): {total}",
     }
-
-
-def seconds_per_job(table: pd.DataFrame, device: str) -> dict[str, float]:
-    """Rule -> seconds that one of its jobs takes on one core or one GPU; 0 where it is quick.
-
-    For the device "gpu" a rule that was measured on a CPU alone has the CPU's.
-    """
-    estimated = table[table["amount"].notna()]
-    hours = estimated[f"{device}_hours"].fillna(estimated["cpu_hours"]).fillna(0.0)
-    sums = estimated.assign(hours=hours).groupby("stage")[["hours", "jobs"]].sum()
-    return {str(rule): 3600 * row["hours"] / row["jobs"] for rule, row in sums.iterrows()}
 
 
 def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:
@@ -515,10 +505,12 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
     for device in ("cpu", "gpu"):
         speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
         if None not in speeds:
-            hours[device] = sum(amount / speed for speed in speeds if speed)
+            hours[device] = sum(amount * volume.effort / speed for speed in speeds if speed)
+    if "cpu" in hours and (speed := measured.get(("store", "frames", "cpu"))):
+        hours["cpu"] += jobs.repeats * volume.stored_mp / speed
     names = " and ".join(" ".join(speed).strip() for speed in volume.speeds)
-    if "gpu" in hours and any((*speed, "gpu") not in measured for speed in volume.speeds):
-        remarks.append(f"gpu_hours by the operations of {names}")
+    scaled = [name for name in hours if any((*s, name) not in measured for s in volume.speeds)]
+    remarks += [f"{device}_hours by the operations of {names}" for device in scaled]
     if "cpu" not in hours:
         remarks.append(f"{names} not measured on a CPU")
     if volume.is_on_gpu and "gpu" not in hours:
@@ -562,6 +554,10 @@ def _rounded(value: float) -> float:
 def _figure(value: float) -> str:
     """Two digits, without an exponent."""
     return f"{float(f'{value:.2g}'):,f}".rstrip("0").rstrip(".")
+
+
+def disk_size(gigabytes: float) -> str:
+    return f"{_figure(gigabytes / 1000)} TB" if gigabytes >= 1000 else f"{_figure(gigabytes)} GB"
 
 
 def _duration(hours: float, device: str) -> str:

@@ -93,5 +93,7 @@ def test_modist_loads_a_query_and_a_key_of_frames_and_of_maps(papers):
 
 def test_every_paper_has_a_price_before_any_video_is_probed(papers):
     for paper in papers.values():
-        assert "340 x 256 px in kinetics400" in build_plan.price(paper.jobs)
-        assert "not counting" not in build_plan.price(paper.jobs)
+        samples = {name: [build_plan.OTHER_VIDEO] for name in build_plan.datasets_of(paper.jobs)}
+        total = build_plan.Total.of(build_plan.estimate_from_samples(paper.jobs, samples))
+        assert total.gpu_hours > 0
+        assert not total.unmeasured

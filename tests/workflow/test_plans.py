@@ -1,10 +1,12 @@
 """A plan says of every rule as many jobs as Snakemake counts."""
 
+import subprocess
+import sys
 from collections import Counter
 
 from pipelines.io.command import filled
 from pipelines.tables.build_plan import BuildPlan, datasets_of, estimate
-from tests.workflow.workspace import write_ucf101
+from tests.workflow.workspace import REPOSITORY, environment, write_ucf101
 
 # These rules have run by the time a plan is made.
 MANIFESTS = ("generate_demo", "probe_videos", "build_manifest", "select_split")
@@ -68,5 +70,40 @@ def test_a_dry_run_ends_with_its_price_and_the_rows_that_it_lacks(workspace):
     answer = work.snakemake("results/ucf101_mosi_table4.csv", "-n")
 
     last_lines = answer.stdout.partition("This was a dry-run")[2]
-    for word in ("GPU-", "core-", "disk space", "results/ucf101_plan.csv", "source imagenet"):
+    for word in (
+        "this machine",
+        "H200",
+        "disk space",
+        "results/ucf101_plan.csv",
+        "source imagenet",
+    ):
         assert word in last_lines
+
+
+def test_a_person_is_asked_before_weeks_of_work_and_no_starts_nothing(workspace):
+    work = workspace(
+        datasets={"ucf101": {"num_shards": 1}},
+        targets={"ucf101": {"source": ["ucf101"], "methods": ["random"], "splits": ["split1"]}},
+        compute={"device": "cpu"},
+        set="training.common.schedule.length=1000000",
+    )
+    write_ucf101(work.folder / "data/ucf101")
+    command = [sys.executable, "-m", "snakemake", "results/ucf101_table5.csv", *work.arguments()]
+    # pty.spawn gives the command a terminal, and types its own input there.
+    spawn = "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))"
+
+    answer = subprocess.run(
+        [sys.executable, "-c", spawn, *command],
+        cwd=work.folder,
+        env=environment(REPOSITORY),
+        input="n\n",
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
+    )
+
+    assert answer.returncode == 1
+    assert "laptop" in answer.stdout
+    assert "[y/N]" in answer.stdout
+    assert not [*work.folder.glob("results/**/*.parquet")]

@@ -2,16 +2,15 @@ import math
 
 import pandas as pd
 import pytest
-import torch
 from msgspec.structs import replace
-from torch.utils.flop_counter import FlopCounterMode
 
 from pipelines.data.manifest import ProbedVideo, write_manifest
-from pipelines.models.backbones import build_backbone
+from pipelines.models.backbones import BACKBONES, build_backbone
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.training import RecipeConfig, ScheduleConfig
 from pipelines.tables import build_plan as costs
 from pipelines.tables.build_plan import Jobs, Videos, estimate, stored_frames, with_sums
+from tests.benchmarks.backbone_sizes import giga_operations
 from tests.commands import run_command
 
 
@@ -111,9 +110,6 @@ def test_hours_and_disk_are_amounts_times_what_was_measured():
     assert total["jobs"] == 9
     assert total["cpu_hours"] == pytest.approx(decoded["cpu_hours"] + tuned["cpu_hours"], rel=1e-2)
     assert "nothing of index_frames" in total["remark"]
-    assert costs.seconds_per_job(table[:-1], "cpu")["finetune"] == pytest.approx(
-        1200 * tuned["cpu_hours"]
-    )
 
 
 def test_a_teacher_looks_at_every_clip_too():
@@ -138,16 +134,23 @@ def test_other_networks_are_as_much_slower_on_a_gpu_as_they_have_operations():
     # Forward alone is a third of the work.
     assert speeds == [7.0, 200.0, 600.0]
     assert costs.speed_of(measured, "train", "unknown", "gpu") is None
-    assert costs.speed_of(measured, "train", "other", "cpu") is None
+    measured["train", "any network", "cpu"] = 1000.0
+    assert costs.speed_of(measured, "train", "other", "cpu") == 5.0
+
+
+@pytest.mark.parametrize("name", BACKBONES)
+def test_every_backbone_has_a_time_and_a_size(name):
+    measured = costs.measured_throughputs()
+    speeds = [costs.speed_of(measured, "train", name, device) for device in ("cpu", "gpu")]
+
+    advice = f"python -m tests.benchmarks.backbone_sizes {name} >> {costs.MEASURED}"
+    assert all([*speeds, measured.get(("model", name, "disk"))]), advice
 
 
 @pytest.mark.parametrize("name", ["r3d-18", "slow-r50", "s3d-g"])
 def test_operations_are_those_that_pytorch_counts(name):
-    network = build_backbone(name, 3).eval().to("meta")
-    with FlopCounterMode(display=False) as counter:
-        network(torch.empty(1, 3, 16, 112, 112, device="meta"))
+    counted = giga_operations(build_backbone(name, 3))
 
-    counted = counter.get_total_flops() / 1e9 / (16 * 112**2 / 1e6)
     assert costs.measured_throughputs()["operations", name, "any"] == pytest.approx(counted, 1e-2)
 
 
@@ -182,7 +185,7 @@ def test_loading_is_counted_apart_for_every_visit_of_a_video():
     assert costs.total_of("Paper", [], table)["loading_hours"] == pytest.approx(hours, rel=1e-2)
 
 
-def test_the_price_needs_no_manifest_and_equals_the_plan_for_typical_videos():
+def test_an_estimate_from_a_sample_equals_that_from_the_manifest():
     source = Videos("big", "split1", ("train",), num_videos=2000, adapter="ucf101")
     recipe = replace(RECIPE, schedule=ScheduleConfig(length=100_000))
     loading = (costs.Loading("frames", FRAMES.size, 16),)
@@ -191,13 +194,14 @@ def test_the_price_needs_no_manifest_and_equals_the_plan_for_typical_videos():
         Jobs("finetune", 1, costs.Training("r3d-18", CLIPS, recipe, loading=loading), (source,)),
         Jobs("index_frames", 1),
     ]
-    probed = {"big": [video(n, num_frames=180, fps=25.0) for n in range(2000)]}
+    lengths = (30, 180, 900, 50)
+    probed = {"big": [video(n, num_frames=lengths[n % 4]) for n in range(2000)]}
+    sample = [costs.TypicalVideo(length, 30.0, 240, 320) for length in lengths]
 
-    text = costs.price(jobs)
+    table = costs.estimate_from_samples(jobs, {"big": sample})
 
-    assert str(costs.Total.of(estimate(jobs, probed, costs.measured_throughputs()))) in text
-    assert "7 s of 320 x 240 px in big" in text
-    assert costs.price(jobs[-1:]) == costs.price([]) == ""
+    expected = estimate(jobs, probed, costs.measured_throughputs())
+    pd.testing.assert_frame_equal(table, expected, check_dtype=False)
 
 
 @pytest.mark.parametrize(

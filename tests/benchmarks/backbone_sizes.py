@@ -1,0 +1,31 @@
+"""Print a backbone's rows for `pipelines/tables/measured_throughputs.csv`.
+
+python -m tests.benchmarks.backbone_sizes NAME ... >> pipelines/tables/measured_throughputs.csv
+"""
+
+import sys
+import time
+
+import torch
+from torch.utils.flop_counter import FlopCounterMode
+
+from pipelines.models.backbones import build_backbone
+
+
+def giga_operations(network):
+    """Return 10^9 operations of a forward pass for each megapixel of clips."""
+    with FlopCounterMode(display=False) as counter:
+        network.eval().to("meta")(torch.empty(1, 3, 16, 112, 112, device="meta"))
+    return counter.get_total_flops() / 1e9 / (16 * 112**2 / 1e6)
+
+
+if __name__ == "__main__":
+    today = time.strftime("%Y-%m-%d")
+    for name in sys.argv[1:]:
+        network = build_backbone(name, 3)
+        size = sum(tensor.nbytes for tensor in network.state_dict().values())
+        sys.stdout.write(
+            f"model,{name},disk,{size},bytes a model,any,{today},size of its state\n"
+            f"operations,{name},any,{giga_operations(network):.4g},10^9 a MP of clips,any,{today},"
+            '"counted by PyTorch, forward, 1 clip of 16 x 112 x 112"\n'
+        )

@@ -12,6 +12,7 @@ motion search results/clips_model query.mp4 --in clips.parquet
 motion label clips/ --unlabelled others/                  label clips in the browser
 motion label mine_labels.csv --into clips                 take labels from a table
 motion export results/network_model --format onnx         for networks only, not the default model
+motion export model.pt --format torchvision -o net.pth    a pretrained backbone
 motion download ucf101                                    a dataset of the papers
 motion make results/demo.html                             any other result of the workflow
 """
@@ -39,6 +40,8 @@ from pipelines.io.exiting import exit_quickly
 if TYPE_CHECKING:
     from pipelines.inference.model import Model, Prediction
     from pipelines.io.unfinished import Unfinished
+
+BACKBONE_FORMATS = ("torchvision", "mmaction2", "slowfast", "pt2")
 
 log = logging.getLogger("pipelines")
 
@@ -111,9 +114,10 @@ def build_parser() -> argparse.ArgumentParser:
     )
     export.add_argument(
         "--format",
-        choices=["folder", "onnx"],
+        choices=["folder", "onnx", *BACKBONE_FORMATS],
         help="onnx where -o ends in .onnx, else folder. ONNX needs a network, and the model that "
-        "`motion train` makes by default is none",
+        "`motion train` makes by default is none. The other formats hold the backbone of any "
+        "model.pt, also a pretrained one: a state dict for that library, or pt2 for torch.export",
     )
     export.add_argument("-o", "--out", type=Path, help="the folder or file to write")
 
@@ -257,7 +261,24 @@ def _search(args: argparse.Namespace) -> None:
     print_line(f"{args.out} shows them")
 
 
+def _export_backbone(args: argparse.Namespace) -> None:
+    path = Path(args.models[0])
+    path = path / "model.pt" if path.is_dir() else path
+    if len(args.models) > 1 or not path.is_file() or args.out is None:
+        raise ConfigError(
+            f"--format {args.format}: expected one model.pt of results/ and -o with the file to "
+            f"write, found {shlex.join(args.models)}{'' if args.out else ' and no -o'}"
+        )
+    from pipelines.inference.export_backbone import export_backbone
+
+    description = export_backbone(path, args.format, args.out)
+    print_line(f"{args.out}: {description} says how to build the network and normalise its input")
+
+
 def _export(args: argparse.Namespace) -> None:
+    if args.format in BACKBONE_FORMATS:
+        _export_backbone(args)
+        return
     from pipelines.inference.model_folder import CONFIG, ONNX, joined, load_model, write_model
     from pipelines.inference.trained_run import model_card, read_run, test_score
 

@@ -1,0 +1,118 @@
+"""Export the backbone of any `model.pt` for other libraries, with a description of its input."""
+
+import io
+import json
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import torch
+
+from pipelines.io.atomic import write_bytes, write_text
+from pipelines.io.errors import ConfigError
+from pipelines.models.backbones import NUM_CHANNELS, Backbone
+from pipelines.models.frameworks import COUNTERPARTS
+from pipelines.models.weights import StoredModel, load_classifier, load_model
+from pipelines.settings.clips import ClipConfig
+
+# A program of torch.export, which holds the architecture too.
+PROGRAM = "pt2"
+RULE = "that trained it"
+
+
+def export_backbone(path: Path, library: str, out: Path) -> Path:
+    """Write a network without its classifier to `out`; return the JSON file that describes it."""
+    description_path = out.with_suffix(".json")
+    suffixes = (".pt2",) if library == PROGRAM else (".pth", ".pyth", ".pt")
+    if out.suffix not in suffixes or out.resolve() == path.resolve():
+        raise ConfigError(f"-o: expected a new file that ends in {suffixes[0]}, found {out}")
+    stored = load_model(path, RULE)
+    name, modality = stored.meta.backbone, stored.meta.modality
+    libraries = [key for key, names in COUNTERPARTS.items() if name in names and modality == "rgb"]
+    if library not in (*libraries, PROGRAM):
+        raise ConfigError(
+            f"{library} has {', '.join(COUNTERPARTS[library])} on RGB, but {path} is {name} on "
+            f"{modality}; use --format {' or '.join([*libraries, PROGRAM])}. The format {PROGRAM} "
+            "needs only PyTorch to load"
+        )
+    backbone, clips = load_classifier(path, RULE)[0].backbone, _training_clips(stored)
+    description = {
+        "format": library,
+        "backbone": name,
+        "num_features": backbone.num_features,
+        "input": clips and _describe_input(clips, modality) | _stored_frames(path, stored),
+        "notes": stored.meta.notes,
+    }
+    buffer = io.BytesIO()
+    if library == PROGRAM:
+        torch.export.save(_program(backbone, modality, clips or ClipConfig()), buffer)
+    else:
+        counterpart = COUNTERPARTS[library][name]
+        description["build"] = counterpart.build
+        torch.save(_checkpoint(library, counterpart.state_dict(backbone.state_dict())), buffer)
+    if library == "mmaction2" and clips:
+        description["data_preprocessor"] = {
+            "type": "ActionDataPreprocessor",
+            "mean": [255 * value for value in clips.rgb_mean],
+            "std": [255 * value for value in clips.rgb_std],
+            "format_shape": "NCTHW",
+        }
+    write_text(description_path, json.dumps(description, indent=2) + "\n")
+    write_bytes(out, buffer.getvalue())
+    return description_path
+
+
+def _checkpoint(library: str, state: dict[str, torch.Tensor]) -> dict[str, Any]:
+    """Wrap a backbone's tensors as the library's own checkpoints do."""
+    if library == "mmaction2":
+        return {"state_dict": {f"backbone.{name}": tensor for name, tensor in state.items()}}
+    return {"model_state": state} if library == "slowfast" else state
+
+
+def _program(backbone: Backbone, modality: str, clips: ClipConfig) -> torch.export.ExportedProgram:
+    """Trace a backbone in evaluation mode, for any number of clips of the training's size."""
+    shape = NUM_CHANNELS[modality], clips.num_frames, clips.crop_px, clips.crop_px
+    # torch.export.save takes channels-last weights for slices of other tensors.
+    backbone.to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
+    program = torch.export.export(
+        backbone, (torch.zeros(2, *shape),), dynamic_shapes=({0: torch.export.Dim.DYNAMIC},)
+    )
+    program.example_inputs = None
+    return program
+
+
+def _training_clips(stored: StoredModel) -> ClipConfig | None:
+    """Return the clips that a network was trained on; None for imported weights."""
+    settings = json.loads(stored.stamp.get("config", "{}"))
+    clips = settings.get("clips") or settings.get("recipe", {}).get("clips")
+    return msgspec.convert(clips, ClipConfig) if clips else None
+
+
+def _describe_input(clips: ClipConfig, modality: str) -> dict[str, Any]:
+    normalisation: dict[str, Any] = {
+        "channels": "RGB",
+        "normalisation": "(value / 255 - mean) / std",
+        "mean": clips.rgb_mean,
+        "std": clips.rgb_std,
+    }
+    if modality == "flow":
+        normalisation = {
+            "channels": "rightward and downward flow in px",
+            "normalisation": "clip(value / scale_px, -1, 1)",
+            "scale_px": clips.flow_scale_px,
+        }
+    sizes = {name: getattr(clips, name) for name in ("num_frames", "stride", "sampling", "crop_px")}
+    return {"layout": "NCTHW", **normalisation, **sizes}
+
+
+def _stored_frames(path: Path, stored: StoredModel) -> dict[str, Any]:
+    """Return the size and rate of the frames that clips were cut from, if the project has them."""
+    projects = [folder.parent for folder in path.resolve().parents if folder.name == "results"]
+    for name in json.loads(stored.stamp.get("inputs", "[]")):
+        if projects and name.startswith("results/frames/"):
+            with suppress(OSError, ValueError, KeyError):
+                settings = projects[0].joinpath(*Path(name).parts[:3], "settings.json")
+                frames = json.loads(settings.read_bytes())["settings"]["frames"]
+                return {"frame_size": frames["size"], "target_fps": frames["target_fps"]}
+    return {}

@@ -25,6 +25,9 @@ def use_small_encoder() -> None:
     config = {"model_type": "dinov2", "num_attention_heads": 2, "patch_size": PATCH_PX}
     (files / "config.json").write_text(json.dumps(config))
     save_file(_weights(), files / "model.safetensors")
+    # Tests of published weights look there.
+    home = Path(os.environ.get("HF_HOME", "~/.cache/huggingface")).expanduser()
+    os.environ.setdefault("USER_HF_HUB_CACHE", os.environ.get("HF_HUB_CACHE", str(home / "hub")))
     os.environ |= {"HF_HUB_CACHE": str(cache), "HF_HUB_OFFLINE": "1"}
 
 

@@ -37,6 +37,9 @@ class ClassifyVideos(Arguments):
     model: Output
     source: Path | None = None  # Its videos are learned from without labels.
     source_features: Files = ()
+    # The input of the encoder, which a model of this run has to repeat.
+    encoder_frames: int | None = None
+    encoder_px: int | None = None
     motion_height: int = LEGACY_MOTION_HEIGHT  # It is that of `DescribeMotion`.
     looks: Files = ()  # A method that sees motion and looks gets those of the labelled videos.
     looks_encoder: Path | None = None  # It has made the looks, and becomes a part of the model.

@@ -6,7 +6,7 @@ from pipelines.classifiers.frozen_encoder import FrozenEncoder
 from pipelines.io.atomic import digest_of
 from pipelines.io.command import run
 from pipelines.models.device import device
-from pipelines.models.encoder_files import own_weights
+from pipelines.models.encoder_files import EncoderInput, own_weights
 from pipelines.settings.sections import canonical
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
@@ -17,12 +17,16 @@ KEPT = Path("scratch/encoded")
 
 class EncodeVideos(VideoArguments):
     encoder: str  # This is a folder, or a name on huggingface.co.
+    encoder_frames: int | None = None  # None means the publisher's.
+    encoder_px: int | None = None
 
 
 def main(args: EncodeVideos) -> None:
-    encoder = FrozenEncoder(args.encoder, device())
+    shown = EncoderInput(args.encoder_frames, args.encoder_px)
+    encoder = FrozenEncoder(args.encoder, device(), shown)
     marks = args.stamp()
-    made_by = canonical([marks["code"], args.encoder, own_weights(args.encoder)])
+    sizes = shown.settings().items()
+    made_by = canonical([marks["code"], args.encoder, own_weights(args.encoder), *sizes])
     kept = KEPT / digest_of(made_by.encode())[:16]
     write_shard_features(args, read_probed(args.videos), encoder.encode_file, None, kept, marks)
 

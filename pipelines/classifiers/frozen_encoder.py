@@ -16,6 +16,8 @@ from torch.nn.functional import adaptive_avg_pool3d
 from pipelines.classifiers.looks import spread, thinned
 from pipelines.models.encoder_files import (
     PICTURE_ENCODERS,
+    PUBLISHED_INPUT,
+    EncoderInput,
     folder_or_name,
     read_config,
     transformer,
@@ -34,17 +36,16 @@ GRID = (8, 4, 4)
 class FrozenEncoder:
     """An encoder with the preprocessing that its publisher states, by folder or hub name."""
 
-    def __init__(self, name: str, device: torch.device) -> None:
-        from transformers import AutoImageProcessor, AutoVideoProcessor
-
-        self.num_frames = transformer(name).num_frames
-        is_of_pictures = read_config(name)["model_type"] in PICTURE_ENCODERS
-        processors = AutoImageProcessor if is_of_pictures else AutoVideoProcessor
-        try:
-            self._processor: Any = processors.from_pretrained(folder_or_name(name))
-        except (OSError, ValueError) as error:
-            raise unavailable(name, error) from error
-        self._see = _seeing(load_encoder(name).to(device))
+    def __init__(
+        self, name: str, device: torch.device, shown: EncoderInput = PUBLISHED_INPUT
+    ) -> None:
+        size, kind = transformer(name, shown), read_config(name)["model_type"]
+        self.num_frames = size.num_frames
+        self._processor = _processor(name, kind, size.side_px)
+        # V-JEPA 2 takes the rows and frames of its rotary positions from crop_size, not from its
+        # input: with the published value it would silently misplace patches of another size.
+        config = {"crop_size": size.side_px} if kind == "vjepa2" else {}
+        self._see = _seeing(load_encoder(name, **config).to(device))
         self._device = device
         # Threads decode side by side; the encoder takes all memory for one video.
         self._turn = threading.Lock()
@@ -74,6 +75,26 @@ class FrozenEncoder:
         time, height, width = map(min, GRID, features.shape[2:])
         pooled = adaptive_avg_pool3d(features, (time, height, width))[0].flatten(1).T
         return pooled.half().cpu().numpy()
+
+
+def _processor(name: str, kind: str, side_px: int) -> Any:  # noqa: ANN401 - any processor
+    """Load the publisher's preprocessing, with its resize and crop scaled to `side_px`."""
+    from transformers import AutoImageProcessor, AutoVideoProcessor, VideoMAEVideoProcessor
+
+    # X-CLIP's files name VideoMAE's preprocessing in a form that AutoVideoProcessor doesn't know.
+    of_videos = VideoMAEVideoProcessor if kind == "xclip" else AutoVideoProcessor
+    processors: Any = AutoImageProcessor if kind in PICTURE_ENCODERS else of_videos
+    try:
+        processor = processors.from_pretrained(folder_or_name(name))
+    except (OSError, ValueError) as error:
+        raise unavailable(name, error) from error
+    published_px = transformer(name).side_px
+    if side_px != published_px:
+        for attribute in ("size", "crop_size"):
+            if sizes := getattr(processor, attribute, None):
+                scaled = {key: px * side_px // published_px for key, px in dict(sizes).items()}
+                setattr(processor, attribute, type(sizes)(**scaled))
+    return processor
 
 
 def _seeing(model: Any) -> Callable[[torch.Tensor], torch.Tensor]:  # noqa: ANN401 - any encoder

@@ -94,6 +94,8 @@ class EncoderConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag
     method: str  # name in `pipelines.classifiers.encoder_probes.PROBES`
     encoder: str  # its folder, or its name on huggingface.co
     weight: float = 1.0  # of the classifier's probabilities in the model's
+    encoder_frames: int | None = None  # frames of a clip; None for the publisher's
+    encoder_px: int | None = None  # their side
 
 
 class LooksConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="looks"):

@@ -22,6 +22,7 @@ from pipelines.io.arrays import Arrays
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.device import device as device_named
+from pipelines.models.encoder_files import EncoderInput
 from pipelines.models.heads import Classifier, build_classifier, score_video
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.video.decoding import FrameArray, VideoReader, open_video
@@ -96,13 +97,14 @@ class Encoder(FeatureMember):
     ) -> None:
         self._classifier = PROBES[config.method].restore(arrays, num_classes)
         self._name, self._device = config.encoder, device_named(device)
+        self._shown = EncoderInput(config.encoder_frames, config.encoder_px)
         self._loading = threading.Lock()
         self._loaded: FrozenEncoder | None = None
 
     @property
     def _encoder(self) -> FrozenEncoder:
         with self._loading:
-            self._loaded = self._loaded or FrozenEncoder(self._name, self._device)
+            self._loaded = self._loaded or FrozenEncoder(self._name, self._device, self._shown)
         return self._loaded
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:

@@ -42,7 +42,7 @@ from pipelines.inference.workflow import predictions_of
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp
-from pipelines.models.encoder_files import architecture, licence
+from pipelines.models.encoder_files import EncoderInput, architecture, licence
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.settings.training import LabelsConfig
@@ -108,7 +108,8 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     if project is None or not tested.is_file():
         raise ConfigError(
             f"{path}: expected a model's folder, or a model.pt where the workflow made it, with "
-            f"{tested.name} beside it"
+            f"{tested.name} beside it. For a pretrained backbone: motion export {path} --format "
+            "torchvision -o backbone.pth"
         )
     test_stamp = read_stamp(tested)
     inputs = [project / name for name in json.loads(test_stamp["inputs"])]
@@ -170,7 +171,9 @@ def _of_features(
     if encoder := config.get("encoder"):
         # With its whole path a folder is found from elsewhere, too.
         place = str(project / encoder) if (project / encoder).is_dir() else encoder
-        member = TrainedMember(EncoderConfig(method, place), weights)
+        member = TrainedMember(
+            EncoderConfig(method, place, **EncoderInput.of(config).settings()), weights
+        )
         return [member], (StartingWeights(encoder, "", licence(encoder)),)
     height = config.get("motion_height", LEGACY_MOTION_HEIGHT)
     return members_of_features(method, weights, height, looks)

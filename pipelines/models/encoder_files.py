@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -14,6 +15,7 @@ from pipelines.settings.values import ENCODER_PREFIX
 LICENCES = {
     "vjepa2": "MIT or Apache-2.0",
     "videomae": "CC BY-NC 4.0: not for commercial use",
+    "xclip": "MIT",
     "dinov2": "Apache-2.0",
     "dinov3": "DINOv3 License",
 }
@@ -28,13 +30,34 @@ TRAINED_FRAMES = 16
 ASPECT_RATIO = 4 / 3
 
 
-def folder_name(encoder: str) -> str:
+class EncoderInput(NamedTuple):
+    """Frames of a clip and their side in px, where they are not the publisher's."""
+
+    encoder_frames: int | None = None
+    encoder_px: int | None = None
+
+    @classmethod
+    def of(cls, settings: Mapping[str, Any]) -> "EncoderInput":
+        return cls(*map(settings.get, cls._fields))
+
+    def settings(self) -> dict[str, int]:
+        """Return the values that are set, so that jobs without any keep their content hash."""
+        return {name: value for name, value in self._asdict().items() if value}
+
+
+PUBLISHED_INPUT = EncoderInput()
+
+
+def folder_name(encoder: str, shown: EncoderInput = PUBLISHED_INPUT) -> str:
     """Where its features are kept.
 
     >>> folder_name("facebook/vjepa2-vitl-fpc64-256")
     'facebook-vjepa2-vitl-fpc64-256'
+    >>> folder_name("my/encoder", EncoderInput(16, 128))
+    'my-encoder-16frames-128px'
     """
-    return re.sub(r"[^A-Za-z0-9.]+", "-", encoder).strip("-.")
+    sizes = [f"{value}{name.removeprefix('encoder_')}" for name, value in shown.settings().items()]
+    return "-".join([re.sub(r"[^A-Za-z0-9.]+", "-", encoder).strip("-."), *sizes])
 
 
 def own_weights(encoder: str) -> list[str]:
@@ -77,7 +100,29 @@ class Transformer(NamedTuple):
         return float(f"{self.num_blocks * operations / 1e12:.3g}")
 
 
-def transformer(encoder: str) -> Transformer:
+def transformer(encoder: str, shown: EncoderInput = PUBLISHED_INPUT) -> Transformer:
+    """Return an encoder's size with this input; a ConfigError says why it can't take it."""
+    published = _published_transformer(encoder)
+    size = published._replace(
+        num_frames=shown.encoder_frames or published.num_frames,
+        side_px=shown.encoder_px or published.side_px,
+    )
+    if size == published:
+        return size
+    if read_config(encoder)["model_type"] not in ("vjepa2", *PICTURE_ENCODERS):
+        raise ConfigError(
+            f"encoder {encoder} has position embeddings for {published.num_frames} frames of "
+            f"{published.side_px} px only; remove encoder_frames and encoder_px"
+        )
+    if size.num_frames % size.tubelet or size.side_px % size.patch_px:
+        raise ConfigError(
+            f"encoder {encoder}: expected multiples of {size.tubelet} in encoder_frames and of "
+            f"{size.patch_px} in encoder_px, found {size.num_frames} and {size.side_px}"
+        )
+    return size._replace(num_sequences=size.num_frames if published.num_sequences > 1 else 1)
+
+
+def _published_transformer(encoder: str) -> Transformer:
     config = read_config(encoder)
     kind = config["model_type"]
     if kind not in (*TRAINABLE, "xclip", *PICTURE_ENCODERS):

@@ -59,14 +59,14 @@ def build_encoder(name: str) -> Backbone:
     return encoder_backbone(model)
 
 
-def load_encoder(name: str) -> Any:  # noqa: ANN401 - transformers builds the class by its name
-    """The model of the transformers library with all its weights, in evaluation mode."""
+def load_encoder(name: str, **config: int) -> Any:  # noqa: ANN401 - any class of transformers
+    """Load a model with all its weights, in evaluation mode; `config` overrides its config.json."""
     from safetensors import SafetensorError
     from transformers import AutoModel
 
     try:
         model, loading = AutoModel.from_pretrained(
-            folder_or_name(name), output_loading_info=True, dtype=torch.float32
+            folder_or_name(name), output_loading_info=True, dtype=torch.float32, **config
         )
     except (OSError, ValueError) as error:
         raise unavailable(name, error) from error

@@ -8,7 +8,14 @@ from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp
-from pipelines.models.encoder_files import check_name, folder_name, own_weights, size_to_fetch
+from pipelines.models.encoder_files import (
+    EncoderInput,
+    check_name,
+    folder_name,
+    own_weights,
+    size_to_fetch,
+    transformer,
+)
 from pipelines.plan.evaluation import FOLDER
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import NEW_SETTINGS, Stage, addressed
@@ -44,8 +51,14 @@ def fetch_encoder(plan: Plan, encoder: str) -> Stage:
 
 
 def encode_videos(plan: Plan, encoder: str, dataset: str) -> Stage:
-    name = _encoder_in(encoder, (target["encoder"] for target in plan.settings.targets.values()))
-    return Stage({"encoder": name, "root": plan.root(dataset)}, content=own_weights(name))
+    for target in plan.settings.targets.values():
+        name, shown = target["encoder"], EncoderInput.of(target)
+        if name and folder_name(name, shown) == encoder:
+            if shown.settings():
+                transformer(name, shown)  # It refuses sizes that the encoder can't take.
+            settings = {"encoder": name, "root": plan.root(dataset), **shown.settings()}
+            return Stage(settings, content=own_weights(name))
+    raise ConfigError(f"expected an encoder that the configuration names, found {encoder}")
 
 
 def _encoder_in(folder: str, encoders: Iterable[str]) -> str:
@@ -70,6 +83,8 @@ def classify_videos(
     height = LEGACY_MOTION_HEIGHT if encoder else motion_settings(plan)["motion_height"]
     settings = plan.sections(preset, "validation", "evaluation.labels")
     settings |= {"method": feature_row, "encoder": encoder, "motion_height": height}
+    if feature_row in ENCODER_ROWS:
+        settings |= EncoderInput.of(plan.settings.targets[target]).settings()
     return Stage(settings | {"split": split, "role": role, "seed": seed}, **made_from)
 
 
@@ -107,7 +122,7 @@ def features_folder(plan: Plan, target: str, row: str) -> str:
     if row not in ENCODER_ROWS:
         return f"{MOTION}/labelled"
     if encoder := plan.settings.targets[target]["encoder"]:
-        return f"encoders/{folder_name(encoder)}"
+        return f"encoders/{folder_name(encoder, EncoderInput.of(plan.settings.targets[target]))}"
     return f"{looks_folder(plan, plan.preset(target))}/labelled"
 
 

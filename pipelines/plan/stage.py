@@ -41,6 +41,8 @@ NEW_SETTINGS: Mapping[str, object] = {
     "classes": None,
     "detected_boxes": None,
     "exclude_classes": None,
+    "encoder_frames": None,
+    "encoder_px": None,
     "frame_rate": 24.0,
     "fully_marked": False,
     "motion_height": LEGACY_MOTION_HEIGHT,

@@ -66,6 +66,11 @@ class TargetConfig(Config):
     # A published encoder to compare with, frozen and under small classifiers: a name on
     # huggingface.co (facebook/vjepa2-vitl-fpc64-256) or a folder with its files.
     encoder: str = ""
+    # Frames of a clip that the frozen `encoder` sees, spread evenly; null means its publisher's.
+    # V-JEPA 2 and DINO take other values, VideoMAE and X-CLIP don't.
+    encoder_frames: Annotated[int, Meta(ge=1, le=256)] | None = None
+    # Side of these frames in px, a multiple of the encoder's patches; null means its publisher's.
+    encoder_px: Annotated[int, Meta(ge=1, le=1024)] | None = None
     # Methods that results/{target}.csv compares; null means the preset's `compare`.
     compare: Rows | None = None
     # Rows of results/{target}_table5.csv.
@@ -75,6 +80,8 @@ class TargetConfig(Config):
     leaderboard: Rows | None = None
 
     def __post_init__(self) -> None:
+        if (self.encoder_frames or self.encoder_px) and not self.encoder:
+            raise ValueError("encoder_frames and encoder_px: expected an `encoder`, found none")
         for name in ("splits", "seeds", "source", "compare", "methods", "leaderboard"):
             values = getattr(self, name) or ()
             if len(set(values)) < len(values):

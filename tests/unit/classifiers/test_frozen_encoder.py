@@ -4,7 +4,8 @@ import safetensors.torch
 import torch
 
 from pipelines.classifiers.frozen_encoder import FrozenEncoder
-from pipelines.io.errors import ContractError
+from pipelines.io.errors import ConfigError, ContractError
+from pipelines.models.encoder_files import EncoderInput, transformer
 from pipelines.models.published_encoder import load_encoder
 from tests.encoders import write_encoder
 
@@ -97,3 +98,34 @@ def test_a_file_that_lacks_weights_is_refused(tmp_path, kind, bias):
 
     with pytest.raises(ContractError, match=r"query\.bias"):
         FrozenEncoder(str(folder), CPU)
+
+
+def test_vjepa2_places_the_patches_of_another_size_on_their_own_grid(tmp_path):
+    from transformers import AutoModel, AutoVideoProcessor
+
+    folder = write_encoder(tmp_path / "encoder", "vjepa2", side_px=56)
+    frames = np.random.default_rng(0).integers(0, 256, (6, 36, 48, 3), np.uint8)
+
+    features = FrozenEncoder(str(folder), CPU, EncoderInput(6, 28)).encode(frames)
+
+    processor = AutoVideoProcessor.from_pretrained(folder, crop_size=28)
+    inputs = processor(torch.from_numpy(frames).permute(0, 3, 1, 2), return_tensors="pt")
+    with torch.inference_mode():
+        tokens = AutoModel.from_pretrained(folder, crop_size=28).get_vision_features(**inputs)
+    np.testing.assert_allclose(features, tokens[0], rtol=1e-3, atol=1e-3)
+
+
+@pytest.mark.parametrize("kind", ["dinov2", "dinov3_vit"])
+def test_image_encoders_take_other_sizes(tmp_path, kind):
+    encoder = FrozenEncoder(str(write_encoder(tmp_path, kind)), CPU, EncoderInput(3, 16))
+
+    assert encoder.encode(np.zeros((5, 36, 48, 3), np.uint8)).shape == (3 * 2 * 2, 24)
+
+
+@pytest.mark.parametrize(
+    ("kind", "frames", "px"),
+    [("vjepa2", 3, None), ("vjepa2", None, 30), ("xclip", 8, None), ("videomae", None, 16)],
+)
+def test_sizes_that_an_encoder_cannot_take_are_refused(tmp_path, kind, frames, px):
+    with pytest.raises(ConfigError, match="encoder_px"):
+        transformer(str(write_encoder(tmp_path, kind)), EncoderInput(frames, px))

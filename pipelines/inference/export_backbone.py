@@ -74,7 +74,7 @@ def _program(backbone: Backbone, modality: str, clips: ClipConfig) -> torch.expo
     """Trace a backbone in evaluation mode, for any number of clips of the training's size."""
     shape = NUM_CHANNELS[modality], clips.num_frames, clips.crop_px, clips.crop_px
     # torch.export.save takes channels-last weights for slices of other tensors.
-    backbone.to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
+    backbone.to(memory_format=torch.contiguous_format)
     program = torch.export.export(
         backbone, (torch.zeros(2, *shape),), dynamic_shapes=({0: torch.export.Dim.DYNAMIC},)
     )

@@ -59,7 +59,7 @@ def build_encoder(name: str) -> Backbone:
     return encoder_backbone(model)
 
 
-def load_encoder(name: str, **config: int) -> Any:  # noqa: ANN401 - any class of transformers
+def load_encoder(name: str, **config: Any) -> Any:  # noqa: ANN401 - any class of transformers
     """Load a model with all its weights, in evaluation mode; `config` overrides its config.json."""
     from safetensors import SafetensorError
     from transformers import AutoModel

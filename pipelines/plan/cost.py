@@ -9,7 +9,7 @@ import msgspec
 from msgspec.structs import replace
 
 from pipelines.io.errors import ConfigError
-from pipelines.models.encoder_files import transformer
+from pipelines.models.encoder_files import PUBLISHED_INPUT, EncoderInput, transformer
 from pipelines.plan.datasets import parts
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Job
@@ -186,16 +186,19 @@ def _testing(plan: Plan, stage: Stage) -> Work:
 
 def _encoding(_: Plan, stage: Stage) -> Work:
     encoder = stage.settings["encoder"]
-    return costs.Encoding(encoder, _tera_operations(f"{ENCODER_PREFIX}{encoder}"))
+    shown = EncoderInput.of(stage.settings)
+    return costs.Encoding(encoder, _tera_operations(f"{ENCODER_PREFIX}{encoder}", shown=shown))
 
 
 @functools.cache
-def _tera_operations(network: str, clips: ClipConfig | None = None) -> float | None:
+def _tera_operations(
+    network: str, clips: ClipConfig | None = None, shown: EncoderInput = PUBLISHED_INPUT
+) -> float | None:
     """10^12 operations of a published encoder for one clip; None for others, or if unknown."""
     if not network.startswith(ENCODER_PREFIX):
         return None
     try:
-        size = transformer(network.removeprefix(ENCODER_PREFIX))
+        size = transformer(network.removeprefix(ENCODER_PREFIX), shown)
     except ConfigError:
         return None
     if clips is not None:

@@ -16,6 +16,7 @@ import numpy as np
 
 from pipelines.annotations.annotation_table import one_spelling
 from pipelines.annotations.cells import is_missing
+from pipelines.annotations.event_files import beginning_of
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.annotations.tracks import (
     MIN_LIKELIHOOD,
@@ -31,7 +32,7 @@ from pipelines.annotations.tracks import (
     with_idtracker_attributes,
 )
 from pipelines.io.arrays import DoubleArray, FloatArray
-from pipelines.io.csv_rows import cell_text, composed, stream_rows
+from pipelines.io.csv_rows import cell_text, composed, has_columns, stream_rows
 from pipelines.io.errors import DatasetError, listed
 from pipelines.video.video_names import names_of_video
 
@@ -109,7 +110,14 @@ def _titles(cells: Sequence[str]) -> list[str]:
 
 
 def read_header(path: Path) -> TrackHeader | None:
-    table = _open(path)
+    """Return None for a table without tracks."""
+    try:
+        table = _open(path)
+    except DatasetError:
+        # Tracks in a wrong encoding or with a bad row count, so that the error is reported.
+        layouts = (("frame", "x", "y"), SIDES, DEEPLABCUT_HEADER[:1])
+        has_tracks = any(has_columns(beginning_of(path), needed, _titles) for needed in layouts)
+        return TrackHeader() if has_tracks else None
     if table and _reader(table) is _deeplabcut:
         return deeplabcut_header(_deeplabcut_columns(table))
     return table and TrackHeader(tuple(_idtracker_attributes(path).get("video_paths", ())))

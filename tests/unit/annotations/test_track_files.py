@@ -246,9 +246,10 @@ def test_a_table_gives_the_same_boxes_however_it_was_saved(tmp_path, monkeypatch
     ],
 )
 def test_a_bad_cell_is_named_with_its_line(tmp_path, table):
-    (tmp_path / "boxes.csv").write_text(table, "cp1252")
+    (tmp_path / "day_tracks.csv").write_text(table, "cp1252")
+    video = tmp_path / "day.mp4"
     with pytest.raises(DatasetError, match="line 3"):
-        read_tracks(tmp_path / "boxes.csv", tmp_path / "day.mp4")
+        read_tracks(find_track_files([video])[video], video)
 
 
 def test_cages_may_differ_between_videos(tmp_path):

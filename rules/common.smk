@@ -85,7 +85,7 @@ COMPUTE = plan.settings.compute
 # Loaders run beside the thread that computes.
 NETWORK_THREADS = COMPUTE["num_threads"] + COMPUTE["num_workers"]
 TRAINING_THREADS = NETWORK_THREADS * COMPUTE["num_processes"]
-# A loader keeps up to half a GB of frames and motion maps, beside PyTorch itself.
+# A loader process holds PyTorch and its share of the cached frames.
 LOADERS_MB = 1000 * COMPUTE["num_workers"]
 
 

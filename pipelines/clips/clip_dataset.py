@@ -110,8 +110,9 @@ class ClipReader:
         starts: IntArray,
         crops: Sequence[Crop],
         rng: np.random.Generator | None = None,
+        raw: bool = False,
     ) -> Item:
-        """Make an item of the R clips that begin at `starts`, one crop each."""
+        """Read the R clips that begin at `starts`, one crop each; `raw` RGB is uint8."""
         config, video_frames = self.config, self.num_frames(video_id)
         clips = [(start, self.clip_frames(video_id, rng)) for start in starts.tolist()]
         indices = np.concatenate([clip.indices(start, video_frames) for start, clip in clips])
@@ -120,11 +121,12 @@ class ClipReader:
         if self.frames is not None:
             frames, length = self.frames.pictures(video_id, indices), config.num_frames
             parts = [frames[start : start + length] for start in range(0, len(frames), length)]
-            item["rgb"] = torch.from_numpy(rgb_clips(parts, crops, config))
+            item["rgb"] = torch.from_numpy(rgb_clips(parts, crops, config, raw))
         if self.flow is not None:
             fields = np.split(self.flow.read_quantised(video_id, indices), len(crops))
-            scale = config.flow_scale_px * UNITS_PER_PX
-            item["flow"] = torch.from_numpy(flow_input(fields, crops, scale))
+            standardise = config.standardise_flow
+            scale = UNITS_PER_PX * (1 if standardise else config.flow_scale_px)
+            item["flow"] = torch.from_numpy(flow_input(fields, crops, scale, standardise))
         item["first_frame"], item["last_frame"] = torch.tensor(spans).unbind(1)
         if self.label is not None:
             item["label"] = torch.tensor([self.label(video_id, *span) for span in spans])
@@ -148,10 +150,11 @@ class ClipDataset(Dataset[Item]):
         num_clips: int,
         label: LabelFunction | None = None,
         draw_starts: DrawStarts = random_starts,
+        raw: bool = False,
     ) -> None:
         self._reader = ClipReader(frames, flow, config, label, videos)
         self._videos, self._config = list(videos), config
-        self._num_clips, self._draw_starts = num_clips, draw_starts
+        self._num_clips, self._draw_starts, self._raw = num_clips, draw_starts, raw
 
     def __len__(self) -> int:
         return len(self._videos)
@@ -165,7 +168,7 @@ class ClipDataset(Dataset[Item]):
         starts = self._draw_starts(rng, self._num_clips, *shape)
         size = reader.size(video_id)
         crops = [training_crop(rng, size, config) for _ in range(self._num_clips)]
-        return reader.read(video_id, starts, crops, rng) | key.entries()
+        return reader.read(video_id, starts, crops, rng, self._raw) | key.entries()
 
 
 class ViewDataset(Dataset[Item]):

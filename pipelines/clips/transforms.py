@@ -21,6 +21,8 @@ from pipelines.settings.clips import ClipConfig
 
 # Stored RGB frames, joined or each on its own.
 Frames = NDArray[np.uint8] | Sequence[NDArray[np.uint8]]
+# Flow is never divided by less, so that the noise of a static clip is not amplified.
+FLOW_NOISE_PX = 0.01
 
 
 class Crop(NamedTuple):
@@ -96,12 +98,16 @@ def resized_window(frames: Frames, crop: Crop, side: int) -> NDArray[np.uint8]:
     return scaled.permute(0, 2, 3, 1).numpy()
 
 
-def rgb_clips(clips: Iterable[Frames], crops: Iterable[Crop], config: ClipConfig) -> FloatArray:
-    """`rgb_input` of a window of each clip, mirrored and resized to what the network sees."""
+def rgb_clips(
+    clips: Iterable[Frames], crops: Iterable[Crop], config: ClipConfig, raw: bool = False
+) -> NDArray[Any]:
+    """Crop, flip, resize and normalise RGB clips; `raw` clips stay uint8."""
     windows = [
         resized_window(clip, crop, config.crop_px)[:, :, :: -1 if crop.is_flipped else 1]
         for clip, crop in zip(clips, crops, strict=True)
     ]
+    if raw:
+        return np.array([window.transpose(3, 0, 1, 2) for window in windows])
     return rgb_input(windows, config)
 
 
@@ -114,10 +120,13 @@ def rgb_input(clips: Iterable[NDArray[np.uint8]], config: ClipConfig) -> FloatAr
     return values
 
 
-def flow_input(clips: Iterable[NDArray[Any]], crops: Sequence[Crop], scale: float) -> FloatArray:
-    """Cut, mirror and normalise flow clips: ``flow / scale`` clipped to [-1, 1].
+def flow_input(
+    clips: Iterable[NDArray[Any]], crops: Sequence[Crop], scale: float, standardise: bool = False
+) -> FloatArray:
+    """Crop, flip and normalise flow clips: ``flow / scale`` clipped to [-1, 1].
 
-    Mirroring also negates the rightward component, because the scene moves the other way.
+    Flipping also negates the horizontal component. With `standardise`, ``flow / scale`` must be in
+    px; each field is then centred, and each clip divided by three times its mean absolute value.
     """
     windows = [
         clip[:, :, top : top + side, left : left + side][..., :: -1 if is_flipped else 1]
@@ -126,6 +135,9 @@ def flow_input(clips: Iterable[NDArray[Any]], crops: Sequence[Crop], scale: floa
     values = np.array([window.transpose(1, 0, 2, 3) for window in windows], np.float32)
     signs = np.array([[-1 if crop.is_flipped else 1, 1] for crop in crops], np.float32)
     values *= signs[:, :, None, None, None] * np.float32(1 / scale)
+    if standardise:
+        values -= values.mean(axis=(3, 4), keepdims=True)
+        values /= 3 * np.abs(values).mean(axis=(1, 2, 3, 4), keepdims=True) + FLOW_NOISE_PX
     return np.clip(values, -1, 1, out=values)
 
 

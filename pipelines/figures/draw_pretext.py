@@ -8,6 +8,7 @@ from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
+import msgspec
 import numpy as np
 import torch
 
@@ -100,6 +101,7 @@ def flow_length(video_id: str, flow: FlowStore, config: ClipConfig) -> FloatArra
 
     Flow beyond `flow_scale_px` is clipped, as a network sees it.
     """
+    config = msgspec.structs.replace(config, standardise_flow=False)
     field = ViewDataset([video_id], None, flow, config, num_clips=1)[0]["flow"][0]
     lengths = torch.linalg.vector_norm(field, dim=0).mean(0)
     return (config.flow_scale_px * lengths).numpy()

@@ -16,6 +16,7 @@ from pipelines.models.factorised import r2plus1d_10, r2plus1d_18, r2plus1d_tiny,
 from pipelines.models.published_encoder import build_encoder
 from pipelines.models.resnet3d import motion_r50, r2d3d_18, r3d_18, slow_r18, slow_r50
 from pipelines.models.stages import RGB_CHANNELS, Backbone, he_fan_out
+from pipelines.models.tiny3d import tiny3d
 from pipelines.models.transformers import mvit_v2_s, swin3d_t
 from pipelines.settings.values import ENCODER_PREFIX
 
@@ -28,6 +29,7 @@ BACKBONES: dict[str, Callable[[int], Backbone]] = {
     "r2plus1d-10": r2plus1d_10,
     "r2plus1d-10-mosi": partial(r2plus1d_10, is_mosi=True),
     "r2plus1d-tiny": r2plus1d_tiny,
+    "tiny3d": tiny3d,
     "r2d3d-18": r2d3d_18,
     "r3d-18": r3d_18,
     "r3d-34": partial(r3d_18, depths=(3, 4, 6, 3)),

@@ -39,6 +39,7 @@ FOLDERS: set[str] = set()
 NEW_SETTINGS: Mapping[str, object] = {
     "class_folder": None,
     "classes": None,
+    "colour_jitter": None,
     "detected_boxes": None,
     "exclude_classes": None,
     "encoder_frames": None,
@@ -48,6 +49,7 @@ NEW_SETTINGS: Mapping[str, object] = {
     "motion_height": LEGACY_MOTION_HEIGHT,
     "moving_part": False,
     "sampling": "stride",
+    "standardise_flow": False,
     "typical_looks": 0.0,
     "unused_videos": None,
     "without_looks": "",

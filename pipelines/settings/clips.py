@@ -20,6 +20,20 @@ Strength = Annotated[float, Meta(ge=0)]
 Sampling = Literal["stride", "at_30_fps", "segments"]
 
 
+class ColourConfig(Config):
+    """Jitter of colours. The defaults are those of MoSI's official settings."""
+
+    brightness: Strength = 0.5  # The factor is uniform in [max(0, 1 - x), 1 + x].
+    contrast: Strength = 0.5  # It works like brightness.
+    saturation: Strength = 0.5  # It works like brightness.
+    # The shift is uniform in [-x, x] of the colour circle.
+    hue: Annotated[float, Meta(ge=0, le=0.5)] = 0.25
+    probability: Share = 1.0  # Share of the clips, or frames, that are jittered at all.
+    grey_probability: Share = 0.3  # Share of the clips that become grey.
+    # Whether clips turn grey before the other operations, as in the code of MoSI and Video LA.
+    grey_first: bool = True
+
+
 class ClipConfig(Config):
     """How clips are cut and normalised."""
 
@@ -34,6 +48,12 @@ class ClipConfig(Config):
     rgb_std: tuple[Positive, Positive, Positive] = (1.0, 1.0, 1.0)
     # Flow is divided by it and clipped to -1 to 1. The paper gives no value.
     flow_scale_px: Positive = 20.0
+    # If set, each flow field's mean is subtracted, which removes camera translation (Simonyan and
+    # Zisserman 2014), and each clip is scaled by its own magnitude instead of flow_scale_px.
+    standardise_flow: bool = False
+    # Colour jitter of RGB training clips, the same for all frames of a clip; null for none. MoSI
+    # and MoDist ignore it and use their `options`.
+    colour_jitter: ColourConfig | None = None
     # Training clips are square windows of one of these shares of the shorter side, resized to
     # crop_px. If the list is empty, the window is the crop. It can't be used with flow.
     crop_scales: tuple[PositiveShare, ...] = ()
@@ -49,20 +69,6 @@ class ClipConfig(Config):
 
     def __post_init__(self) -> None:
         check_size("frame_size", self.frame_size)
-
-
-class ColourConfig(Config):
-    """Jitter of colours. The defaults are those of MoSI's official settings."""
-
-    brightness: Strength = 0.5  # The factor is uniform in [max(0, 1 - x), 1 + x].
-    contrast: Strength = 0.5  # It works like brightness.
-    saturation: Strength = 0.5  # It works like brightness.
-    # The shift is uniform in [-x, x] of the colour circle.
-    hue: Annotated[float, Meta(ge=0, le=0.5)] = 0.25
-    probability: Share = 1.0  # Share of the clips, or frames, that are jittered at all.
-    grey_probability: Share = 0.3  # Share of the clips that become grey.
-    # Whether clips turn grey before the other operations, as in the code of MoSI and Video LA.
-    grey_first: bool = True
 
 
 class FramesConfig(Config):

@@ -75,6 +75,7 @@ BackboneName = Literal[
     "r2plus1d-10",
     "r2plus1d-10-mosi",
     "r2plus1d-tiny",
+    "tiny3d",
     "r2d3d-18",
     "r3d-18",
     "r3d-34",

@@ -22,6 +22,7 @@ from pipelines.clips.clip_dataset import (
     build_view_loader,
     step_batches,
 )
+from pipelines.clips.colour import network_input
 from pipelines.clips.sampling import random_starts, span, tuple_span
 from pipelines.flow.extract_flow import FlowStore
 from pipelines.io.command import Arguments, Files, Output
@@ -34,8 +35,9 @@ from pipelines.training.engine import Batches, in_groups, mean_score
 from pipelines.training.tasks import Batch, Task
 from pipelines.video.frame_store import FrameStore, read_frame_index
 
-# Decoded frames and flow kept per process; a constant, so memory does not grow with a dataset.
-CACHE_MB = 384
+# Cache of decoded frames and flow, shared out among a training's loader processes. Decoding costs
+# a small network as much as its training step.
+CACHE_MB = 1024
 # And so of motion maps: one byte for a frame's three.
 MAP_CACHE_MB = 128
 
@@ -80,7 +82,7 @@ class ClipSource:
 
 def open_clip_source(index: Files, frames: Files = (), flow: Files = ()) -> ClipSource:
     """Open the stores of some datasets; arguments as of `ClipArguments`."""
-    cache_mb = CACHE_MB / max(1, bool(frames) + bool(flow))
+    cache_mb = CACHE_MB / max(1, bool(frames) + bool(flow)) / max(1, num_workers())
     return ClipSource(
         num_frames={
             video.video_id: video.num_frames for path in index for video in read_frame_index(path)
@@ -125,8 +127,15 @@ def training_batches(
             "pretraining recipes, those with objective mosi learn from single images"
         )
     stores, num_clips = (source.frames, source.flow), recipe.clips_per_video
-    dataset = ClipDataset(videos, *stores, clips, num_clips, label, draw_starts)
-    return sampled_batches(dataset, len(videos), recipe.batch_size, seed)
+    jitter = clips.colour_jitter if source.frames else None
+    dataset = ClipDataset(videos, *stores, clips, num_clips, label, draw_starts, raw=bool(jitter))
+    batches = sampled_batches(dataset, len(videos), recipe.batch_size, seed)
+
+    def jittered(batch: Batch) -> Batch:
+        moments, seeds = (clips.rgb_mean, clips.rgb_std), batch["seed"].tolist()
+        return {**batch, "rgb": network_input(batch["rgb"], *moments, jitter, seeds)}
+
+    return (lambda *steps: map(jittered, batches(*steps))) if jitter else batches
 
 
 def sampled_batches(dataset: Dataset[Item], num_videos: int, batch_size: int, seed: int) -> Batches:

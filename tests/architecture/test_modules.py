@@ -13,6 +13,7 @@ STORES = {"pipelines.data.manifest"}
 # These modules hold the subcommands of `motion`.
 COMMAND_LINES = {
     "pipelines.inference.command_line",
+    "pipelines.inference.download_command",
     "pipelines.inference.own_clips",
     "pipelines.inference.recording_commands",
     "pipelines.inference.workflow",

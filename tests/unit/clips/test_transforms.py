@@ -125,3 +125,16 @@ def test_resizing_is_that_of_pil(side):
         np.testing.assert_allclose(resized.astype(int), expected.astype(int), atol=2)
         if side <= 20:
             np.testing.assert_array_equal(resized, expected)
+
+
+def test_standardised_flow_ignores_camera_translation_and_speed():
+    crops = [Crop(1, 2, 8, False)]
+    panning = np.random.default_rng(1).normal(0, 5, (3, 2, 1, 1))
+
+    plain = flow_input([FLOW], crops, 1.0, standardise=True)
+    faster = flow_input([3 * FLOW + panning], crops, 1.0, standardise=True)
+    static = flow_input([np.zeros_like(FLOW)], crops, 1.0, standardise=True)
+
+    np.testing.assert_allclose(faster, plain, atol=1e-3)
+    assert np.abs(plain).mean() == pytest.approx(1 / 3, abs=0.01)
+    assert not static.any()

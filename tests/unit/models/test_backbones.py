@@ -36,6 +36,7 @@ COUNTS = {
     "r2plus1d-10": 14_365_303,
     "r2plus1d-10-mosi": 14_365_477,
     "r2plus1d-tiny": 112_316,
+    "tiny3d": 32 * (3 * 32 + 48 * 27) + 96 * (48 * 27 + 128 * 9) + 2 * (32 + 48 + 96 + 128),
     "r2d3d-18": 14_057_536,
     "r3d-18": 33_409_104 - 400 * 513,
     "r3d-34": 63_513_536,
@@ -58,6 +59,7 @@ MAPS = {
     "r2plus1d-10": (512, 2, 7),
     "r2plus1d-10-mosi": (512, 2, 7),
     "r2plus1d-tiny": (64, 2, 7),
+    "tiny3d": (128, 2, 7),
     "r2d3d-18": (256, 4, 4),
     "r3d-18": (512, 1, 4),
     "r3d-34": (512, 1, 4),
@@ -102,7 +104,7 @@ def test_features_and_stages(name):
     assert in_stages == num_parameters(backbone)
 
 
-@pytest.mark.parametrize("name", ["r2plus1d-tiny", "motion-r50"])
+@pytest.mark.parametrize("name", ["r2plus1d-tiny", "tiny3d", "motion-r50"])
 def test_gradients_reach_every_parameter_and_are_finite(name):
     backbone = build_backbone(name, 2)
     initialise_weights(backbone, torch.Generator().manual_seed(0))

@@ -1,6 +1,7 @@
 import logging
 from dataclasses import replace
 
+import msgspec
 import pytest
 import torch
 
@@ -10,7 +11,7 @@ from pipelines.data.manifest import read_manifest, write_manifest
 from pipelines.io.errors import DatasetError
 from pipelines.io.parquet import write_rows
 from pipelines.models.heads import build_classifier
-from pipelines.settings.clips import ClipConfig
+from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.training import LabelsConfig, RecipeConfig
 from pipelines.training.clip_sources import (
     VALIDATION_CLIPS,
@@ -182,3 +183,17 @@ def test_only_videos_that_hold_a_whole_tuple_stay(caplog):
 
     assert kept == ["exact", "long"]
     assert "1 of 3 videos have fewer than the 16 frames that 3 clips in a row need" in caplog.text
+
+
+def test_colour_jitter_changes_only_colours_and_resumes_exactly(source):
+    def second_batch(jitter, first_step=0):
+        clips = msgspec.structs.replace(CONFIG, colour_jitter=jitter)
+        return [*training_batches(source, TRAIN, clips, None, recipe(2, 2), 0)(first_step, 2)][-1]
+
+    plain, jittered = second_batch(None), second_batch(ColourConfig())
+    neutral = second_batch(ColourConfig(probability=0.0, grey_probability=0.0))
+
+    torch.testing.assert_close(neutral["rgb"], plain["rgb"])
+    assert not torch.allclose(jittered["rgb"], plain["rgb"], atol=0.01)
+    assert torch.equal(jittered["flow"], plain["flow"])
+    assert torch.equal(second_batch(ColourConfig(), first_step=1)["rgb"], jittered["rgb"])

@@ -1,0 +1,11 @@
+# Table 5 on the first nine classes of UCF101, without a GPU and without Kinetics:
+#   snakemake --cores all results/ucf101_table5.csv --configfile docs/examples/ucf101_laptop.yaml
+datasets:
+  ucf101: {classes: 9}
+targets:
+  ucf101:
+    preset: laptop
+    source: [ucf101] # the training videos, without their labels
+    teacher_labels: {dataset: ucf101, split: same}
+    splits: [split1]
+    seeds: [0, 1, 2]

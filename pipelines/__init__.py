@@ -16,9 +16,9 @@ from pipelines import moved
 __version__: str
 
 if TYPE_CHECKING:
+    from pipelines.cli.train import train
     from pipelines.inference.model import Model, Prediction
     from pipelines.inference.model_folder import load_model
-    from pipelines.inference.own_clips import train
     from pipelines.io.errors import PipelineError, UnreadableVideoError
 
 __all__ = [
@@ -37,7 +37,7 @@ _PLACES = {
     "Prediction": "inference.model",
     "UnreadableVideoError": "io.errors",
     "load_model": "inference.model_folder",
-    "train": "inference.own_clips",
+    "train": "cli.train",
 }
 
 moved.install()

@@ -15,7 +15,7 @@ rule describe_motion:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.classifiers.describe_motion {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.describe_motion {input.settings} --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped} --threads {threads} &> {log:q}"
 
 
@@ -40,7 +40,7 @@ rule fetch_encoder:
     output:
         out="results/looks/{encoder}/encoder.safetensors",
     shell:
-        "python -m pipelines.classifiers.fetch_encoder {input.settings} --out {output.out}"
+        "python -m pipelines.features.fetch_encoder {input.settings} --out {output.out}"
         " &> {log:q}"
 
 
@@ -56,7 +56,7 @@ rule describe_looks:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.classifiers.describe_looks {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.describe_looks {input.settings} --videos {input.videos}"
         " --encoder {input.encoder} --out {output.out} --skipped {output.skipped}"
         " --threads {threads} &> {log:q}"
 
@@ -73,7 +73,7 @@ rule encode_videos:
         **growing(mem_mb=8000 + LOADERS_MB, runtime=1440),
         gpu=1,
     shell:
-        "python -m pipelines.classifiers.encode_videos {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.encode_videos {input.settings} --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped} &> {log:q}"
 
 

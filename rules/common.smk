@@ -36,11 +36,11 @@ from pipelines.plan import (
     video,
     web_pages,
 )
-from pipelines.plan.machine import shell_prefix
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping, wildcard_patterns
-from pipelines.plan.snakemake_run import SnakemakeRun
 from pipelines.plan.table_targets import table_targets
+from pipelines.runner.machine import shell_prefix
+from pipelines.runner.snakemake_run import SnakemakeRun
 from pipelines.settings.config_file import check_config_file, is_own_config
 from pipelines.settings.load import read_settings
 

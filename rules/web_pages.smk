@@ -29,5 +29,5 @@ rule choose_clips:
     wildcard_constraints:
         target="|".join(plan.settings.targets),
     shell:
-        "python -m pipelines.web_pages.choose_clips {input.settings} --table {output.table}"
+        "python -m pipelines.labelling.choose_clips {input.settings} --table {output.table}"
         " --page {output.page} &> {log:q}"

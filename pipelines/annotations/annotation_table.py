@@ -100,7 +100,7 @@ def roles_of(names: Collection[str]) -> dict[str, str]:
 NEEDED = ("video", "label")
 COLUMNS = (*NEEDED, "group")
 
-# Name of the record beside a table that was drawn, see `pipelines.data.drawn_record`.
+# Name of the record beside a table that was drawn, see `pipelines.data.own.split_record`.
 DRAWN_RECORD = ".{}.drawn"
 
 # By the path of the clip, then by column.

@@ -9,12 +9,12 @@ from numpy.typing import NDArray
 
 from pipelines.classifiers.feature_classifier import Seen, TrainingVideos
 from pipelines.classifiers.methods import fit
-from pipelines.classifiers.motion_grid import SHAPE
 from pipelines.classifiers.motion_match import COMPARISONS
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
 from pipelines.data.manifest import read_manifest
 from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import Prediction, top1_percent, write_predictions
+from pipelines.features.motion_grid import SHAPE
 from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.features_store import VideoFeatures, packed, read_features

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.classifiers import motion_match
-from pipelines.classifiers.motion_grid import SHAPE
+from pipelines.features.motion_grid import SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import digest_of
 from pipelines.io.command import Arguments, Files, Output, run

@@ -1,7 +1,7 @@
 """Classifiers on a frozen encoder's features.
 
 V videos, K classes; of each video P places in time and picture with D numbers each, as
-`pipelines.classifiers.frozen_encoder.FrozenEncoder.encode` gives them.
+`pipelines.features.frozen_encoder.FrozenEncoder.encode` gives them.
 """
 
 from collections.abc import Mapping

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.motion_grid import MOTION
+from pipelines.features.motion_grid import MOTION
 from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray
 
 if TYPE_CHECKING:
@@ -34,8 +34,8 @@ class Score(NamedTuple):
 class Seen(NamedTuple):
     """One video's features, for a classifier that sees both."""
 
-    motion: FloatArray  # It comes from `pipelines.classifiers.motion_volume`.
-    looks: NDArray[np.floating]  # They are (P, D), see `pipelines.classifiers.looks`.
+    motion: FloatArray  # It comes from `pipelines.features.motion_volume`.
+    looks: NDArray[np.floating]  # They are (P, D), see `pipelines.features.appearance`.
 
 
 class TrainingVideos(NamedTuple):

@@ -2,7 +2,7 @@
 
 `FEATURE_METHODS` in pipelines.settings.methods describes them for settings and pages.
 
-V videos, K classes. A volume is `pipelines.classifiers.motion_volume.motion_volume`'s.
+V videos, K classes. A volume is `pipelines.features.motion_volume.motion_volume`'s.
 """
 
 from collections.abc import Mapping
@@ -22,8 +22,8 @@ from pipelines.classifiers.feature_classifier import (
     unit,
 )
 from pipelines.classifiers.motion_and_looks import MotionAndLooks
-from pipelines.classifiers.motion_grid import MOTION, NUM_COLUMNS, NUM_ROWS, NUM_TIMES, SHAPE
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
+from pipelines.features.motion_grid import MOTION, NUM_COLUMNS, NUM_ROWS, NUM_TIMES, SHAPE
 from pipelines.io.arrays import Arrays, FloatArray, IntArray
 from pipelines.io.errors import DatasetError
 

@@ -28,13 +28,13 @@ from pipelines.classifiers.feature_classifier import (
     unit,
 )
 from pipelines.classifiers.linear_probe import LinearProbe, summaries_of
-from pipelines.classifiers.looks import NUM_FRAMES
 from pipelines.classifiers.motion_similarity import (
     MAX_VIDEOS,
     NUM_FOLDS,
     SimilarityClassifier,
     of_every_class,
 )
+from pipelines.features.appearance import NUM_FRAMES
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
 log = logging.getLogger(__name__)

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.motion_grid import (
+from pipelines.features.motion_grid import (
     EDGES,
     MOTION,
     NUM_COLUMNS,

@@ -6,7 +6,7 @@ says of videos without a label then teaches it, too.
 
 V videos, N references, C similarities, K classes. The references are the training videos that a new
 one is compared with. A video is a volume (24, 12, 16, 16) of its motion, or P = 2 with that of the
-part where most of it is, see `pipelines.classifiers.moving_part`.
+part where most of it is, see `pipelines.features.motion_crop`.
 """
 
 import logging
@@ -21,7 +21,6 @@ from numpy.typing import NDArray
 from pipelines.classifiers.calibration import best_factor
 from pipelines.classifiers.familiarity import HeldOut, class_folds, least_familiarity
 from pipelines.classifiers.feature_classifier import Score, TrainingVideos, held_out_folds, unit
-from pipelines.classifiers.motion_grid import MOTION, SHAPE
 from pipelines.classifiers.motion_match import (
     MOTION_MOVED,
     NUM_PARTS,
@@ -32,6 +31,7 @@ from pipelines.classifiers.motion_match import (
     references_of,
     similarities,
 )
+from pipelines.features.motion_grid import MOTION, SHAPE
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray, below
 
 log = logging.getLogger(__name__)

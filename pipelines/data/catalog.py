@@ -11,15 +11,16 @@ from pathlib import Path
 from typing import Any
 
 from pipelines.annotations.event_files import ANSWERS
-from pipelines.annotations.track_files import find_track_files
-from pipelines.data import annotations, ava, demo, folder, hmdb51, images, kinetics, ssv2, ucf101
+from pipelines.data import ava, demo, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.class_subsets import select_classes
 from pipelines.data.download_sources import STATE, UNFINISHED, download_command, unfinished_command
 from pipelines.data.listing import ActionBox, Adapter, Listing
 from pipelines.data.manifest import Video
+from pipelines.data.own import csv_adapter, folder_adapter
 from pipelines.io.errors import ConfigError, DatasetError, check_one_of
 from pipelines.settings.checks import converted
 from pipelines.settings.datasets import DATASETS, CsvOptions, DatasetOptions
+from pipelines.tracks.track_files import find_track_files
 from pipelines.video.video_files import find_video_files, told_left_out
 
 ADAPTERS: Mapping[str, Adapter] = {
@@ -28,8 +29,8 @@ ADAPTERS: Mapping[str, Adapter] = {
     "kinetics": kinetics.ADAPTER,
     "ssv2": ssv2.ADAPTER,
     "ava": ava.ADAPTER,
-    "csv": annotations.ADAPTER,
-    "folder": folder.ADAPTER,
+    "csv": csv_adapter.ADAPTER,
+    "folder": folder_adapter.ADAPTER,
     "images": images.ADAPTER,
     "demo": demo.ADAPTER,
     "ava_demo": ava.DEMO_ADAPTER,
@@ -53,7 +54,7 @@ def split_names(name: str, stanza: Mapping[str, Any]) -> tuple[str, ...]:
 def split_columns(name: str, stanza: Mapping[str, Any]) -> list[str]:
     """Columns of a dataset's table that may be splits; none where its splits are no columns."""
     _, options = options_of(name, stanza)
-    return annotations.split_columns(options) if isinstance(options, CsvOptions) else []
+    return csv_adapter.split_columns(options) if isinstance(options, CsvOptions) else []
 
 
 def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
@@ -93,16 +94,16 @@ def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
     """What lies beside videos of one's own and is left out, as a sentence; empty for nothing."""
     adapter, options = options_of(name, stanza)
     root = Path(options.root)
-    if adapter not in (annotations.ADAPTER, folder.ADAPTER) or root.resolve() in [
+    if adapter not in (csv_adapter.ADAPTER, folder_adapter.ADAPTER) or root.resolve() in [
         Path.cwd(),
         *Path.cwd().parents,
     ]:
         return ""  # Where the project lies in the folder, most files are not meant.
     expected: list[Path] = []
     if isinstance(options, CsvOptions):
-        marked = annotations.annotated(options)
+        marked = csv_adapter.annotated(options)
         reported = {file for _, file in marked.passed_over} | marked.unread.keys()
-        expected = [annotations.table_path(root, options), *marked.sources.values(), *reported]
+        expected = [csv_adapter.table_path(root, options), *marked.sources.values(), *reported]
         expected += find_track_files(root / one.path for one in marked.recordings).values()
         expected += [root / ANSWERS] if marked.recordings else []
     return told_left_out(root, adapter.medium, expected)

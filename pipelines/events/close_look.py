@@ -12,13 +12,13 @@ import numpy as np
 
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.classifiers.motion_similarity import of_every_class
-from pipelines.classifiers.motion_volume import motion_between, open_motion, usual_fps
-from pipelines.classifiers.moving_part import READ_SIZE, moving_part, part_volume, small
-from pipelines.events.cuts import Cut
 from pipelines.events.learning import Marked
+from pipelines.features.motion_crop import READ_SIZE, moving_part, part_volume, small
+from pipelines.features.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.features_store import kept_arrays
 from pipelines.io.threads import in_order
+from pipelines.tracks.crops import Cut
 from pipelines.video.decoding import grey, resized
 
 # Of longer events the middle is looked at, and of shorter ones what is around them.

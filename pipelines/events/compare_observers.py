@@ -11,7 +11,7 @@ from pipelines.annotations import intervals
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.observation import Observation, observed_time
 from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
-from pipelines.data.annotation_files import Source
+from pipelines.data.own.annotation_files import Source
 from pipelines.events import measures
 from pipelines.events.observations import (
     EVERYTHING,

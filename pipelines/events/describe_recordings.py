@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.data.recordings import Recording, in_seconds
-from pipelines.events.motion_windows import NUM_SUMMARY
-from pipelines.events.summaries import MOTION, read_summaries
+from pipelines.data.own.recordings import Recording, in_seconds
+from pipelines.features.motion_windows import NUM_SUMMARY
+from pipelines.features.step_features import MOTION, read_summaries
 from pipelines.io.command import run
 from pipelines.video.probed_files import read_list, read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features

@@ -17,12 +17,11 @@ from pipelines.annotations.observation import CodingScheme, Observation
 from pipelines.annotations.observed_file import write_observed
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.classifiers.calibration import stated_percent
-from pipelines.classifiers.looks import PictureEncoder
 from pipelines.events.close_look import look_closely
-from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts, required_tracks
 from pipelines.events.finder import EventFinder, Found, Search
-from pipelines.events.summaries import read_summaries
 from pipelines.events.time_budget import Budget, time_budget
+from pipelines.features.appearance import PictureEncoder
+from pipelines.features.step_features import read_summaries
 from pipelines.io.atomic import short_name, write_bytes
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import MachineError, PipelineError, UnreadableVideoError
@@ -30,6 +29,7 @@ from pipelines.io.progress import Progress
 from pipelines.io.threads import num_processors
 from pipelines.io.unfinished import Unfinished
 from pipelines.models.dinov2 import Dinov2
+from pipelines.tracks.crops import Cut, Cutting, by_subject, read_cuts, required_tracks
 from pipelines.video.container import VideoContainer
 from pipelines.video.frame_times import frame_times
 

@@ -17,10 +17,10 @@ from numpy.typing import NDArray
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
 from pipelines.events.best_path import NOTHING, Run, SteadyPath, runs
-from pipelines.events.motion_windows import CONTEXT, STEP_SECONDS
 from pipelines.events.regression import Regression
-from pipelines.events.summaries import absent_steps
 from pipelines.events.views import LOOKS, MOTION, VIEWS, View
+from pipelines.features.motion_windows import CONTEXT, STEP_SECONDS
+from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
 # Gives the motion volume of what happens between two times, see `close_look.look_closely`.

@@ -10,15 +10,15 @@ import safetensors.numpy
 
 from pipelines.annotations.intervals import ALWAYS, Span, merged, within
 from pipelines.annotations.timed_events import Event
-from pipelines.classifiers.looks import read_encoder
-from pipelines.data.recordings import Recording, check_testable
+from pipelines.data.own.recordings import Recording, check_testable
 from pipelines.events.close_look import with_looks
 from pipelines.events.finder import ENCODER, USUAL_SURENESS, EventFinder, Found
-from pipelines.events.kept_summaries import KeptSummaries
 from pipelines.events.learning import Marked, fit_sureness, held_out_folds, learn
 from pipelines.events.marked_recordings import cutting_of, read_marked_recordings
 from pipelines.events.measures import Tally, agreement, by_group, tally
-from pipelines.events.motion_windows import STEP_SECONDS
+from pipelines.features.appearance import read_encoder
+from pipelines.features.motion_windows import STEP_SECONDS
+from pipelines.features.step_cache import KeptSummaries
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.parquet import read_rows, write_rows

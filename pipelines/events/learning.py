@@ -20,10 +20,10 @@ from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.motion_similarity import SimilarityClassifier, of_every_class
 from pipelines.events import finder, measures, smoothing
 from pipelines.events.best_path import Run
-from pipelines.events.motion_windows import STEP_SECONDS, mirrored
 from pipelines.events.regression import Regression, Space
-from pipelines.events.summaries import absent_steps
 from pipelines.events.views import LOOKS, MOTION, View, views_of
+from pipelines.features.motion_windows import STEP_SECONDS, mirrored
+from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.io.errors import DatasetError
 

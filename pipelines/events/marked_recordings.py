@@ -8,15 +8,15 @@ from pathlib import Path
 
 from pipelines.annotations.intervals import merged, shared, within
 from pipelines.annotations.timed_events import Event
-from pipelines.data.recordings import Recording, in_seconds
+from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.events.close_look import look_once
-from pipelines.events.cuts import Cut, Cutting, by_subject, read_cuts
-from pipelines.events.kept_summaries import KeptSummaries, kept_folder
 from pipelines.events.learning import Marked
-from pipelines.events.motion_windows import STEP_SECONDS
+from pipelines.features.motion_windows import STEP_SECONDS
+from pipelines.features.step_cache import KeptSummaries, kept_folder
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.progress import Progress
+from pipelines.tracks.crops import Cut, Cutting, by_subject, read_cuts
 
 log = logging.getLogger(__name__)
 

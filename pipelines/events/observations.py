@@ -17,14 +17,14 @@ from pipelines.annotations.intervals import shared
 from pipelines.annotations.observation import Observation, behaviour_of, companions, spellings
 from pipelines.annotations.other_programs import why_not_read
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.data.annotation_files import (
+from pipelines.data.own.annotation_files import (
     USUAL_TABLE,
     Source,
     by_recording,
     remarks_on_repeats,
     what_counts,
 )
-from pipelines.data.recordings import Recording, in_seconds
+from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.io.errors import ConfigError, DatasetError, did_you_mean, listed
 from pipelines.video.container import VideoContainer
 from pipelines.video.frame_times import frame_times

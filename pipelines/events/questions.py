@@ -15,9 +15,9 @@ from scipy.ndimage import uniform_filter1d
 
 from pipelines.annotations.timed_events import POINT_SECONDS, Event
 from pipelines.events.finder import EventFinder, peaks, weighted
-from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.events.smoothing import steps_in
-from pipelines.events.summaries import absent_steps
+from pipelines.features.motion_windows import STEP_SECONDS
+from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import FloatArray
 
 # A question is about a stretch as long as the usual event, within these limits.

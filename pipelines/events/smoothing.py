@@ -18,7 +18,7 @@ from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events import measures
 from pipelines.events.best_path import Path, best_paths
 from pipelines.events.finder import Smoothing, peaks, with_any
-from pipelines.events.motion_windows import STEP_SECONDS
+from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.io.compiling import compiled
 

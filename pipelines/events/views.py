@@ -19,8 +19,8 @@ from typing import NamedTuple
 import numpy as np
 
 from pipelines.annotations.intervals import Span
-from pipelines.events import summaries
-from pipelines.events.motion_windows import (
+from pipelines.features import step_features
+from pipelines.features.motion_windows import (
     BLOCK_STEPS,
     CONTEXT,
     NUM_PARTS,
@@ -34,7 +34,7 @@ from pipelines.io.arrays import FloatArray, IntArray
 # The places with the most change, the second most and so on, whichever they are.
 RANKS = (0, 1, 3, 7, 15, 31)
 # Looks are held from the step in which they were seen, so they are so many seconds late on average.
-LOOKS_DELAY = (summaries.LOOKS_STEPS - 1) / 2 * STEP_SECONDS
+LOOKS_DELAY = (step_features.LOOKS_STEPS - 1) / 2 * STEP_SECONDS
 
 
 def _side_by_side(means: FloatArray) -> FloatArray:
@@ -78,17 +78,17 @@ class View(NamedTuple):
 
 
 def _amounts(summary: FloatArray) -> FloatArray:
-    ranked = -np.sort(-summary[:, summaries.PLACES], axis=1)[:, RANKS]
+    ranked = -np.sort(-summary[:, step_features.PLACES], axis=1)[:, RANKS]
     speed = summary[:, :8].sum(axis=1, keepdims=True)
-    return np.log(np.hstack([ranked + 0.1, summary[:, summaries.AMOUNTS] + 0.01, speed + 0.01]))
+    return np.log(np.hstack([ranked + 0.1, summary[:, step_features.AMOUNTS] + 0.01, speed + 0.01]))
 
 
 def _places(summary: FloatArray) -> FloatArray:
-    return np.log(summary[:, summaries.PLACES] + 0.3)
+    return np.log(summary[:, step_features.PLACES] + 0.3)
 
 
 def _looks(summary: FloatArray) -> FloatArray:
-    halves = np.split(summary[:, summaries.LOOKS], 2, axis=1)
+    halves = np.split(summary[:, step_features.LOOKS], 2, axis=1)
     return np.hstack(
         [half / (np.linalg.norm(half, axis=1, keepdims=True) + 1e-6) for half in halves]
     )
@@ -96,7 +96,7 @@ def _looks(summary: FloatArray) -> FloatArray:
 
 MOTION = View(
     "motion",
-    lambda summary: summary[:, summaries.MOTION],
+    lambda summary: summary[:, step_features.MOTION],
     WINDOWS,
     3,
     1,
@@ -111,6 +111,6 @@ VIEWS = MOTION, AMOUNTS, PLACES, LOOKS
 
 def views_of(summary: FloatArray) -> Sequence[View]:
     """The views for which a summary has columns."""
-    if summary.shape[1] <= summaries.MOTION.stop:
+    if summary.shape[1] <= step_features.MOTION.stop:
         return (MOTION,)
-    return VIEWS if summary.shape[1] > summaries.LOOKS.start else (MOTION, AMOUNTS, PLACES)
+    return VIEWS if summary.shape[1] > step_features.LOOKS.start else (MOTION, AMOUNTS, PLACES)

@@ -9,15 +9,15 @@ from msgspec.structs import replace
 from numpy.typing import NDArray
 
 from pipelines.classifiers.feature_classifier import Score, unit
-from pipelines.classifiers.looks import PictureEncoder
-from pipelines.classifiers.motion_volume import frame_size, open_motion
-from pipelines.events.cuts import Cutting
 from pipelines.events.finder import ENCODER, EventFinder
-from pipelines.events.motion_windows import STEP_SECONDS
-from pipelines.events.summaries import motion_summary
+from pipelines.features.appearance import PictureEncoder
+from pipelines.features.motion_volume import frame_size, open_motion
+from pipelines.features.motion_windows import STEP_SECONDS
+from pipelines.features.step_features import motion_summary
 from pipelines.inference.members import Member, check_same
 from pipelines.io.arrays import Arrays, below
 from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.tracks.crops import Cutting
 from pipelines.video.decoding import VideoReader
 
 

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from numpy.typing import NDArray
 
 from pipelines.classifiers.feature_classifier import Score, TrainedClassifier
-from pipelines.classifiers.looks import (
+from pipelines.features.appearance import (
     NUM_FRAMES,
     SIDE_PX,
     Looks,
@@ -28,8 +28,9 @@ from pipelines.classifiers.looks import (
     open_frames,
     spread,
 )
-from pipelines.classifiers.motion_cells import FLOWS
-from pipelines.classifiers.motion_volume import (
+from pipelines.features.flow_histograms import FLOWS
+from pipelines.features.motion_crop import READ_SIZE, both_volumes, moving_part, part_volume
+from pipelines.features.motion_volume import (
     FRAME_SIZE,
     FRAMES_PER_SECOND,
     LEAST_FRAMES,
@@ -40,8 +41,7 @@ from pipelines.classifiers.motion_volume import (
     usual_fps,
     volume_of,
 )
-from pipelines.classifiers.moving_part import READ_SIZE, both_volumes, moving_part, part_volume
-from pipelines.events.motion_windows import timed_motion
+from pipelines.features.motion_windows import timed_motion
 from pipelines.io.arrays import Arrays, FloatArray, below
 from pipelines.io.errors import ContractError
 from pipelines.io.threads import in_chunks, in_order, num_processors

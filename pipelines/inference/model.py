@@ -23,7 +23,6 @@ from numpy.typing import NDArray
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
 from pipelines.classifiers.feature_classifier import Score, raised
-from pipelines.inference.command_line import video_paths
 from pipelines.inference.event_member import Events, EventsConfig
 
 # Those that are named twice are here for users' programs.
@@ -39,6 +38,7 @@ from pipelines.inference.members import (
 )
 from pipelines.inference.members import MotionConfig as MotionConfig
 from pipelines.inference.members import NetworkConfig as NetworkConfig
+from pipelines.inference.paths import video_paths
 from pipelines.io.arrays import Arrays, FloatArray, below
 from pipelines.io.errors import ConfigError, MachineError, UnreadableVideoError
 from pipelines.io.threads import in_order, num_processors

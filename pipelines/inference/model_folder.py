@@ -16,7 +16,7 @@ import safetensors.numpy
 from numpy.typing import NDArray
 
 from pipelines.inference.model import Model, ModelConfig
-from pipelines.inference.workflow import MODEL_CONFIG, check_model
+from pipelines.inference.paths import MODEL_CONFIG, check_model
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.errors import ConfigError, ContractError

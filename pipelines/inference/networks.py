@@ -14,9 +14,9 @@ from torch import Tensor
 
 from pipelines.classifiers.encoder_probes import PROBES
 from pipelines.classifiers.feature_classifier import Score
-from pipelines.classifiers.frozen_encoder import FrozenEncoder
 from pipelines.clips.clip_dataset import ViewDataset, view_crops
 from pipelines.clips.transforms import Transform
+from pipelines.features.frozen_encoder import FrozenEncoder
 from pipelines.inference.members import EncoderConfig, FeatureMember, Member, NetworkConfig
 from pipelines.io.arrays import Arrays
 from pipelines.io.errors import ConfigError

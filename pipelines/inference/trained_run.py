@@ -22,13 +22,13 @@ from msgspec.structs import replace
 
 from pipelines.annotations.timed_events import BACKGROUND
 from pipelines.classifiers.familiarity import MOST_LOST
-from pipelines.classifiers.looks import read_encoder
-from pipelines.classifiers.motion_volume import frame_size
 from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.splits import videos_in_role
 from pipelines.evaluation.metrics import TestScore, score_tests
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
+from pipelines.features.appearance import read_encoder
+from pipelines.features.motion_volume import frame_size
 from pipelines.inference.members import (
     ENCODER,
     EncoderConfig,
@@ -38,7 +38,7 @@ from pipelines.inference.members import (
     knows_moving_part,
 )
 from pipelines.inference.model import MemberConfig
-from pipelines.inference.workflow import predictions_of
+from pipelines.inference.paths import predictions_of
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp

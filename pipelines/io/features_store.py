@@ -32,17 +32,17 @@ class FeaturesLayout(hdf5.VideoRowsLayout):
     - `clustering/features/`: a densely sampled clip, as the global average pool of the backbone,
       not normalised.
     - `descriptors/`: one of 24 equal parts of the video's time, with optical flow and edges of what
-      moves in 12 x 16 parts of the picture (`pipelines.classifiers.motion_volume`). 24 more rows
+      moves in 12 x 16 parts of the picture (`pipelines.features.motion_volume`). 24 more rows
       hold the same for the part of the picture with most motion, cut out and enlarged
-      (`pipelines.classifiers.moving_part`). Motion is measured in frames 60 px high. A project that
+      (`pipelines.features.motion_crop`). Motion is measured in frames 60 px high. A project that
       has motion from frames of 120 px, or without that part, keeps making it that way until you
       delete the folder, so that all of it can be compared.
     - `encoders/`: what a published encoder sees in one of up to 8 x 4 x 4 parts of time, height and
-      width, as float16 (`pipelines.classifiers.frozen_encoder`).
+      width, as float16 (`pipelines.features.frozen_encoder`).
     - `looks/`: the same in one of 4 x 4 x 4 parts, from four frames, as float16
-      (`pipelines.classifiers.looks`).
+      (`pipelines.features.appearance`).
     - `recordings/`: a fifth of a second, with its motion by direction in the whole picture and
-      around the place of most motion, as float16 (`pipelines.events.motion_windows`).
+      around the place of most motion, as float16 (`pipelines.features.motion_windows`).
     - `matches/`: one way to compare motion, with a column for each video in the file's order
       (`pipelines.classifiers.motion_match`). Four rows leave out mirror images, the next four
       include them, and eight more compare the moving parts.

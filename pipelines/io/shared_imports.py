@@ -23,7 +23,7 @@ from pathlib import Path
 # `motion train` asks for a server with the first variable. The second tells jobs that it is there.
 WANTED, ADDRESS = "PIPELINE_SHARE_IMPORTS", "PIPELINE_IMPORT_SERVER"
 # Trainings of networks are not among these, since they are long and may have several processes.
-PACKAGES = ("video", "data", "classifiers", "events", "tables", "inference", "web_pages")
+PACKAGES = "video data features classifiers events tables inference web_pages labelling"
 # Linux limits a socket's path to 107 bytes, so this path is relative.
 SOCKET = Path(".snakemake/imports.socket")
 STREAMS = (0, 1, 2)
@@ -69,7 +69,7 @@ def hand_over() -> None:
     """If this process is a job that the server can run, have it run there and exit like it."""
     address, command = os.environ.pop(ADDRESS, ""), sys.orig_argv[2:]
     is_job = sys.orig_argv[1:2] == ["-m"] and command[0].startswith(
-        tuple(f"pipelines.{package}." for package in PACKAGES)
+        tuple(f"pipelines.{package}." for package in PACKAGES.split())
     )
     with socket.socket(socket.AF_UNIX) as server:
         if not is_job or server.connect_ex(address):

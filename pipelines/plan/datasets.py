@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.data import catalog
-from pipelines.data.annotations import marked_recordings
 from pipelines.data.class_subsets import subset_advice
-from pipelines.data.drawn_splits import update_annotations
 from pipelines.data.listing import Adapter, Listing
 from pipelines.data.manifest import ROLES, shard_of
-from pipelines.data.recording_summary import write_summary
-from pipelines.data.recordings import Recording
+from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.random_splits import update_annotations
+from pipelines.data.own.recording_summary import write_summary
+from pipelines.data.own.recordings import Recording
 from pipelines.data.select_source import read_classes
 from pipelines.data.select_split import encode_list, shard_files, split_videos
 from pipelines.data.splits import hold_out, percent_of, source_split, videos_in_role

@@ -2,7 +2,7 @@
 
 import msgspec
 
-from pipelines.data.recordings import check_testable
+from pipelines.data.own.recordings import check_testable
 from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import looks_encoder, without_looks
 from pipelines.plan.datasets import blaming

@@ -3,8 +3,8 @@
 import shlex
 from pathlib import Path
 
-from pipelines.data.annotation_files import USUAL_TABLE
-from pipelines.data.annotations import table_path
+from pipelines.data.own.annotation_files import USUAL_TABLE
+from pipelines.data.own.csv_adapter import table_path
 from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import features_folder, is_legacy_motion, without_looks
 from pipelines.plan.events import has_recordings

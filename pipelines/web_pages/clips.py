@@ -16,7 +16,7 @@ import numpy as np
 
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.figures.motion_rows import draw_courses, flow_colours, flow_limit
-from pipelines.inference.own_clips import plain_name
+from pipelines.settings.target_names import plain_name
 from pipelines.video.decoding import FlowArray
 from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, first_frames, spread
 from pipelines.web_pages.findings import percent
@@ -158,19 +158,16 @@ def encoded(picture: bytes) -> str:
     return base64.b64encode(picture).decode()
 
 
-def rendered(template: str, content: Mapping[str, object]) -> str:
-    """A page from a template of this folder.
+def rendered(template: str | Path, content: Mapping[str, object]) -> str:
+    """Render a template, given by its path or by its name in this folder.
 
-    A class or a file may be called "<b>": all that is filled in becomes text.
+    All values are escaped: a class or a file may be called "<b>".
     """
-    shared = "head.html", "report.css", "film.css", "ask.js"
-    texts = {
-        name: Path(__file__).with_name(name).read_text(encoding="utf-8")
-        for name in (template, *shared)
-    }
+    path = Path(__file__).parent / template
+    loader = jinja2.FileSystemLoader([path.parent, Path(__file__).parent])
     environment = jinja2.Environment(
-        autoescape=True, undefined=jinja2.StrictUndefined, loader=jinja2.DictLoader(texts)
+        autoescape=True, undefined=jinja2.StrictUndefined, loader=loader
     )
     environment.filters["percent"] = percent
     environment.globals["num_frames"] = NUM_FRAMES
-    return environment.get_template(template).render(content)
+    return environment.get_template(path.name).render(content)

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations.track_files import find_track_files
-from pipelines.events.aligned_tracks import AlignedTracks, read_aligned_tracks
 from pipelines.io.errors import DatasetError, UnreadableVideoError
+from pipelines.tracks.aligned_tracks import AlignedTracks, read_aligned_tracks
+from pipelines.tracks.track_files import find_track_files
 from pipelines.video.film_strip import encode_strip, still
 from pipelines.web_pages.clips import encoded
 from pipelines.web_pages.recording_timelines import clock

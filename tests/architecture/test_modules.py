@@ -10,14 +10,6 @@ PACKAGE = ROOT / "pipelines"
 # The manifest is the one table that every stage reads; it declares its schema where the records
 # are, so it is a store in all but name.
 STORES = {"pipelines.data.manifest"}
-# These modules hold the subcommands of `motion`.
-COMMAND_LINES = {
-    "pipelines.inference.command_line",
-    "pipelines.inference.download_command",
-    "pipelines.inference.own_clips",
-    "pipelines.inference.recording_commands",
-    "pipelines.inference.workflow",
-}
 FILE_FORMATS = {"h5py", "pyarrow", "hdf5plugin"}
 
 
@@ -80,7 +72,7 @@ def test_knowledge_reads_no_command_line_and_no_file_format():
         roots = {used.split(".")[0] for used in imported(modules()[name])}
         if is_io(name):
             continue
-        if "argparse" in roots and name not in COMMAND_LINES:
+        if "argparse" in roots and not name.startswith(("pipelines.cli.", "pipelines.runner.")):
             offenders.append(f"{name} imports argparse")
         if not name.endswith("_store") and name not in STORES:
             offenders += [f"{name} imports {used}" for used in roots & FILE_FORMATS]

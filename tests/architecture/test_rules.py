@@ -33,6 +33,7 @@ def test_a_rule_runs_again_when_the_version_of_its_command_rises(name):
 
 
 def test_no_private_member_is_used():
-    text = TEXT + "".join(path.read_text() for path in ROOT.glob("pipelines/plan/*.py"))
+    paths = [*ROOT.glob("pipelines/plan/*.py"), *ROOT.glob("pipelines/runner/*.py")]
+    text = TEXT + "".join(path.read_text() for path in paths)
 
-    assert re.findall(r"\b(?!self\b|os\b)\w+\._(?!replace|asdict)[a-z]\w+", text) == []
+    assert re.findall(r"\b(?!self\b|os\b)\w+\._(?!replace|asdict|fields)[a-z]\w+", text) == []

@@ -18,15 +18,15 @@ import numpy as np
 
 from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
-from pipelines.classifiers.motion_volume import SHAPE, frame_size, motion_volume
 from pipelines.clustering.kmeans import fit_kmeans
 from pipelines.data.catalog import list_videos
 from pipelines.data.manifest import Video
 from pipelines.data.select_split import shard_files
 from pipelines.data.splits import draw_folds, hold_out
 from pipelines.events.best_path import SteadyPath
+from pipelines.features.motion_volume import SHAPE, frame_size, motion_volume
+from pipelines.labelling.active_learning import most_useful
 from pipelines.settings.clustering import KmeansConfig
-from pipelines.web_pages.quick_learning import most_useful
 from tests.benchmarks.contest import Contest, benchmark
 from tests.benchmarks.material import moving_texture
 

@@ -12,8 +12,8 @@ import numpy as np
 import torch
 from torchvision.models.optical_flow import raft_large
 
-from pipelines.classifiers.motion_volume import FRAMES_PER_SECOND, frame_size
-from pipelines.classifiers.moving_part import read_both
+from pipelines.features.motion_crop import read_both
+from pipelines.features.motion_volume import FRAMES_PER_SECOND, frame_size
 from pipelines.flow import export_flow, extract_flow
 from pipelines.flow.edge_store import encode, sobel_edges, strength
 from pipelines.flow.extract_flow import FlowStore

@@ -13,7 +13,7 @@ from tests.benchmarks.material import ROOT
 from tests.benchmarks.whole_runs import cpu_seconds_of, thirty_clips
 from tests.workflow.test_installed import needed
 
-MOTION, PLAIN = "pipelines.inference.cli", "tests.benchmarks.thirty_lines"
+MOTION, PLAIN = "pipelines.cli.main", "tests.benchmarks.thirty_lines"
 PEER = "thirty lines with PyTorch, looks alone"
 FOLDER = Path("first-hour")
 

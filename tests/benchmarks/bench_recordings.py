@@ -85,7 +85,7 @@ def search(minutes):
     video, folder = Path(f"{minutes}.mp4"), model()
     write_long(video, DRAWN / "dish/pair0.mp4", minutes)
     started = cpu_seconds()
-    megabytes = peak_mb("pipelines.inference.cli", "find", folder, video, "-o", f"{minutes}.csv")
+    megabytes = peak_mb("pipelines.cli.main", "find", folder, video, "-o", f"{minutes}.csv")
     return cpu_seconds() - started, megabytes
 
 

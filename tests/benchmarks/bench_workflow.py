@@ -76,7 +76,7 @@ def own_clips():
             clip = folder / "clips" / path.parent.name / f"{number}.avi"
             clip.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(path, clip)
-        return cpu_seconds_of("pipelines.inference.cli", "train", "clips", folder=folder)
+        return cpu_seconds_of("pipelines.cli.main", "train", "clips", folder=folder)
 
     def peer():
         return cpu_seconds_of("tests.benchmarks.one_process", folder=folder)

@@ -29,11 +29,12 @@ from sklearn.model_selection import StratifiedGroupKFold
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 
-from pipelines.classifiers import compare_motion, fetch_encoder
+from pipelines.classifiers import compare_motion
 from pipelines.classifiers.feature_classifier import TrainingVideos
-from pipelines.classifiers.looks import NUM_FRAMES, Looks, read_encoder
 from pipelines.classifiers.methods import fit
-from pipelines.classifiers.moving_part import read_both
+from pipelines.features import fetch_encoder
+from pipelines.features.appearance import NUM_FRAMES, Looks, read_encoder
+from pipelines.features.motion_crop import read_both
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.trained_run import members_of_features
 from pipelines.io.atomic import digest_of

@@ -14,16 +14,16 @@ from contextlib import closing
 from pathlib import Path
 
 from pipelines.annotations.timed_events import Event
-from pipelines.classifiers import fetch_encoder
-from pipelines.classifiers.looks import PictureEncoder, read_encoder
-from pipelines.data.annotations import marked_recordings
+from pipelines.data.own.csv_adapter import marked_recordings
 from pipelines.events.close_look import with_looks
-from pipelines.events.kept_summaries import KEPT, KeptSummaries
 from pipelines.events.learn_events import MAX_TESTS
 from pipelines.events.learning import Marked, held_out_folds, learn
 from pipelines.events.marked_recordings import read_marked_recordings
 from pipelines.events.measures import Agreement, agreement, by_group, tally
-from pipelines.events.summaries import LOOKS, MOTION
+from pipelines.features import fetch_encoder
+from pipelines.features.appearance import PictureEncoder, read_encoder
+from pipelines.features.step_cache import KEPT, KeptSummaries
+from pipelines.features.step_features import LOOKS, MOTION
 from pipelines.models.encoder_files import folder_name
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.container import VideoContainer

@@ -23,8 +23,8 @@ from pipelines.events import measures
 from pipelines.events.finder import EventFinder
 from pipelines.events.learning import Marked, held_out_folds, learn
 from pipelines.events.marked_recordings import with_confirmed
-from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.events.questions import Questions, question_seconds
+from pipelines.features.motion_windows import STEP_SECONDS
 from tests.benchmarks.event_finders import ENCODER, read
 
 NUM_FOLDS, NUM_MARKED = 3, 2

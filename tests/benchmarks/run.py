@@ -23,7 +23,7 @@ from tempfile import TemporaryDirectory
 from pipelines.io.atomic import atomic_path
 from pipelines.io.command import run
 from pipelines.io.errors import PipelineError
-from pipelines.plan.machine import job_environment
+from pipelines.runner.machine import job_environment
 from tests.benchmarks.contest import CLOCK_VARIABLE, CLOCKS, COLUMNS, is_missed
 from tests.benchmarks.material import ROOT, settings
 

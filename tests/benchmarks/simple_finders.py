@@ -16,8 +16,8 @@ from sklearn.svm import SVC
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events.best_path import runs
 from pipelines.events.learning import Marked, exclusive_tiers
-from pipelines.events.motion_windows import STEP_SECONDS
-from pipelines.events.summaries import LOOKS, PLACES
+from pipelines.features.motion_windows import STEP_SECONDS
+from pipelines.features.step_features import LOOKS, PLACES
 
 # Every so many steps are learned from.
 STRIDE = 2

@@ -25,7 +25,7 @@ from pipelines.io.command import field_comments, run
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import schema_of
 from pipelines.io.provenance import Stamp
-from pipelines.plan.snakemake_run import documented_pattern
+from pipelines.runner.snakemake_run import documented_pattern
 from pipelines.settings.checks import members
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -40,7 +40,7 @@ ARTIFACTS = {
     "action boxes": ("list_action_boxes.out", "data.listing:ActionBox"),
     "source": ("select_source.out", "data.select_source:SourceVideo"),
     "overlap": ("report_overlap.out *.overlap", "data.report_overlap:Overlap"),
-    "recordings": ("*_recordings.csv", "data.recording_summary:SummaryRow"),
+    "recordings": ("*_recordings.csv", "data.own.recording_summary:SummaryRow"),
     "frames": ("decode_frames.out", "video.frame_store:FrameLayout"),
     "frame index": ("index_frames.out", "video.frame_store:IndexedVideo"),
     "flow": ("extract_flow.out", "flow.extract_flow:FlowLayout"),
@@ -78,7 +78,7 @@ ARTIFACTS = {
     "model config": ("*_model/config.json", "inference.model:ModelConfig"),
     "results": ("predict_videos.out", "inference.predict_videos:ResultRow"),
     "classes": ("join_predictions.out", "inference.predict_videos:ClassRow"),
-    "clips to label": ("choose_clips.table", "data.typed_labels:ClipToLabel"),
+    "clips to label": ("choose_clips.table", "data.own.manual_labels:ClipToLabel"),
     "table": ("build_table5.out", "tables.publication:HeadlineRow"),
     "leaderboard": ("build_leaderboard.out", "tables.build_leaderboard:LeaderboardRow"),
     "defined table": ("build_table.out", "tables.build_table:TableLine"),

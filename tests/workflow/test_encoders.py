@@ -50,7 +50,7 @@ def test_the_model_says_the_same_of_new_files_and_of_known_features(encoded):
     clips = [f"clips/{name}.avi" for name in CLIPS]
 
     answer = encoded.execute(
-        ["pipelines.inference.cli", "predict", "results/mine_model", *clips, "-o", "new.parquet"]
+        ["pipelines.cli.main", "predict", "results/mine_model", *clips, "-o", "new.parquet"]
     )
 
     assert answer.returncode == 0, answer.stdout
@@ -65,7 +65,7 @@ def test_a_dataset_is_searched_without_the_encoder(encoded):
     search = ["search", "results/mine_model", "pool/x.avi", "--in", "results/predictions/mine/pool"]
     (encoded.folder / "tiny").rename(encoded.folder / "gone")
     try:
-        answer = encoded.execute(["pipelines.inference.cli", *search])
+        answer = encoded.execute(["pipelines.cli.main", *search])
     finally:
         (encoded.folder / "gone").rename(encoded.folder / "tiny")
 
@@ -85,7 +85,7 @@ def test_a_continued_encoder_is_taken_away_without_its_publisher_s_files(encoded
     run = "results/evaluation/*/motionfit/split1/seed0"
     (model,), (tests,) = (encoded.folder.glob(f"{run}/{f}") for f in ("model.pt", "test.parquet"))
     tested = pd.read_parquet(tests)
-    motion = "pipelines.inference.cli"
+    motion = "pipelines.cli.main"
 
     answer = encoded.execute([motion, "export", str(model), "-o", "taken"])
     assert answer.returncode == 0, answer.stdout

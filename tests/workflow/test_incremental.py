@@ -122,11 +122,11 @@ def test_changing_a_rate_back_trains_nothing_and_the_other_results_can_be_cleane
     work.make(TABLE)
     assert model.resolve() == first
 
-    shown = work.execute(["pipelines.plan.clean"]).stdout
+    shown = work.execute(["pipelines.runner.clean"]).stdout
     assert second.parts[-5] in shown
     assert len(shown.splitlines()) == 3  # The network, its test, and the sum.
     assert second.exists()
-    assert work.execute(["pipelines.plan.clean", "--remove"]).returncode == 0
+    assert work.execute(["pipelines.runner.clean", "--remove"]).returncode == 0
     assert not second.exists()
     assert work.plan(TABLE) == []
     assert all(path.exists() for path in work.folder.glob("results/**/*.pt"))
@@ -261,7 +261,9 @@ def test_a_frozen_run_makes_what_is_missing_and_lists_what_is_stale(smoke, tmp_p
 
     assert edited.plan(TABLE, *frozen, overlay=overlay) == []
 
-    listed = edited.execute(["pipelines.plan.list_stale", TABLE, "--", *edited.arguments(overlay)])
+    listed = edited.execute(
+        ["pipelines.runner.list_stale", TABLE, "--", *edited.arguments(overlay)]
+    )
     assert listed.returncode == 0, listed.stdout
     for stale in ("fit_clusters", "/mers/split1/seed0/model.pt"):
         assert stale in listed.stdout

@@ -58,7 +58,7 @@ def test_the_model_needs_no_other_file_and_says_the_same_of_new_files(seen):
     (seen.folder / "tiny").rename(seen.folder / "gone")
 
     answer = seen.execute(
-        ["pipelines.inference.cli", "predict", "results/mine_model", *clips, "-o", "new.parquet"]
+        ["pipelines.cli.main", "predict", "results/mine_model", *clips, "-o", "new.parquet"]
     )
 
     (seen.folder / "gone").rename(seen.folder / "tiny")

@@ -6,7 +6,7 @@ import shlex
 import pytest
 import yaml
 
-from pipelines.inference.cli import build_parser
+from pipelines.cli.main import build_parser
 from pipelines.settings.load import read_settings
 from pipelines.settings.sections import merged
 from tests.workflow.workspace import REPOSITORY

@@ -40,7 +40,7 @@ def test_marked_recordings_teach_what_happens_when(workspace):
     work.make("results/days.html")
 
     write_recording(work.folder / "new.avi", 6, 11)
-    command = [sys.executable, "-m", "pipelines.inference.cli"]
+    command = [sys.executable, "-m", "pipelines.cli.main"]
     about = ["results/days_model", "new.avi"]
     subprocess.run([*command, "find", *about, "-o", "found.csv"], cwd=work.folder, check=True)
     with (work.folder / "found.csv").open() as table:

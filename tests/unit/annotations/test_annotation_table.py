@@ -6,7 +6,7 @@ import pytest
 
 from pipelines.annotations.annotation_table import read_annotations
 from pipelines.annotations.timed_events import Event
-from pipelines.data.annotations import list_videos, marked_recordings
+from pipelines.data.own.csv_adapter import list_videos, marked_recordings
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import WINDOWS_DRIVES

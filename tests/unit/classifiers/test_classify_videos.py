@@ -4,9 +4,9 @@ import safetensors.numpy
 from pipelines.classifiers import classify_videos
 from pipelines.classifiers.classify_videos import ClassifyVideos
 from pipelines.classifiers.motion_match import in_parts
-from pipelines.classifiers.motion_volume import NUM_TIMES, SHAPE
 from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.data.select_source import write_source
+from pipelines.features.motion_volume import NUM_TIMES, SHAPE
 from pipelines.io.features_store import VideoFeatures, write_features
 from pipelines.settings.training import LabelsConfig, ValidationConfig
 

@@ -3,7 +3,7 @@ import numpy as np
 from pipelines.classifiers import compare_motion, motion_match
 from pipelines.classifiers.classify_videos import _read_matches
 from pipelines.classifiers.motion_match import both_matches, in_parts, mixture, references_of
-from pipelines.classifiers.motion_volume import NUM_TIMES, SHAPE
+from pipelines.features.motion_volume import NUM_TIMES, SHAPE
 from pipelines.io.features_store import VideoFeatures, write_features
 
 

@@ -5,7 +5,7 @@ import safetensors.numpy
 from pipelines.classifiers.encoder_probes import PROBES
 from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.methods import MOTION_CLASSIFIERS, fit, restore
-from pipelines.classifiers.motion_volume import SHAPE
+from pipelines.features.motion_volume import SHAPE
 from pipelines.io.errors import DatasetError
 
 RIGHT, DOWN, LEFT, UP = 0, 2, 4, 6

@@ -5,7 +5,7 @@ from pipelines.classifiers.feature_classifier import Seen, TrainingVideos
 from pipelines.classifiers.linear_probe import LinearProbe, summaries_of
 from pipelines.classifiers.methods import fit
 from pipelines.classifiers.motion_and_looks import are_guesses
-from pipelines.classifiers.motion_volume import SHAPE
+from pipelines.features.motion_volume import SHAPE
 from pipelines.io.arrays import below
 
 NUM_CLASSES = 3

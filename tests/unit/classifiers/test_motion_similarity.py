@@ -5,7 +5,6 @@ import pytest
 
 from pipelines.classifiers import motion_match, motion_similarity
 from pipelines.classifiers.feature_classifier import TrainingVideos
-from pipelines.classifiers.motion_grid import MOTION, SHAPE, mirrored
 from pipelines.classifiers.motion_match import (
     COMPARISONS,
     MOTION_MOVED,
@@ -22,6 +21,7 @@ from pipelines.classifiers.motion_similarity import (
     hold_out,
     of_every_class,
 )
+from pipelines.features.motion_grid import MOTION, SHAPE, mirrored
 
 RIGHT, DOWN, LEFT, UP_LEFT, UP = 0, 2, 4, 5, 6
 

@@ -3,7 +3,6 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pipelines.data import annotations as annotations_adapter
 from pipelines.data import generate_demo
 from pipelines.data.demo import (
     ACTIONS,
@@ -15,6 +14,7 @@ from pipelines.data.demo import (
     list_videos,
     plan_videos,
 )
+from pipelines.data.own import csv_adapter as annotations_adapter
 from pipelines.settings.datasets import CsvOptions, DemoConfig, DemoOptions
 from tests.commands import run_command
 

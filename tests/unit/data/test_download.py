@@ -17,9 +17,9 @@ from pathlib import Path
 
 import pytest
 
+from pipelines.cli import main
 from pipelines.data import catalog
 from pipelines.data.download_sources import SOURCES
-from pipelines.inference import cli
 from pipelines.io import archives, fetching
 from pipelines.io.errors import ConfigError, DatasetError, MachineError, PipelineError
 
@@ -98,7 +98,7 @@ def publish(server, name, *contents):
 
 
 def motion(*arguments):
-    cli.main(cli.build_parser().parse_args(["download", *arguments]))
+    main.main(main.build_parser().parse_args(["download", *arguments]))
 
 
 def listing(name):

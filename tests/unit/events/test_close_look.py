@@ -8,10 +8,10 @@ import pytest
 import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
-from pipelines.classifiers.motion_volume import MOTION, SHAPE
 from pipelines.events.close_look import look_closely, look_once, with_looks
 from pipelines.events.finder import EventFinder
 from pipelines.events.learning import Marked, learn
+from pipelines.features.motion_volume import MOTION, SHAPE
 from pipelines.io.errors import UnreadableVideoError
 from tests.unit.events.test_finder import marked
 

@@ -5,12 +5,12 @@ import pytest
 from sklearn.metrics import cohen_kappa_score
 
 from pipelines.annotations.timed_events import Event
+from pipelines.cli.main import build_parser, main
 from pipelines.events.compare_observers import Pair, compare, read_pairs
 from pipelines.events.find_events import Searched, write_events
 from pipelines.events.finder import Found
-from pipelines.inference.cli import build_parser, main
 from pipelines.io.errors import ConfigError, DatasetError
-from tests.unit.web_pages.conftest import write_clip
+from tests.unit.labelling.conftest import write_clip
 
 
 @pytest.mark.parametrize("seed", range(5))

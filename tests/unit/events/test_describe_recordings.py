@@ -2,7 +2,7 @@ import msgspec
 import pytest
 
 from pipelines.annotations.timed_events import Event
-from pipelines.data.recordings import Recording
+from pipelines.data.own.recordings import Recording
 from pipelines.events.describe_recordings import DescribeRecordings, main
 from pipelines.io.errors import DatasetError
 from pipelines.video.probed_files import ProbedFile, write_probed

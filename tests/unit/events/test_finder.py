@@ -10,7 +10,7 @@ from pipelines.events.finder import USUAL_SURENESS, EventFinder, Found, Search
 from pipelines.events.learn_events import learn_and_test
 from pipelines.events.learning import Marked, exclusive_tiers, fit_sureness, learn, moment_targets
 from pipelines.events.measures import agreement, overlap, tally
-from pipelines.events.motion_windows import STEP_SECONDS, summaries
+from pipelines.features.motion_windows import STEP_SECONDS, summaries
 
 NUM_STEPS = 150
 DIRECTIONS = {"rise": 6, "sink": 2}

@@ -6,9 +6,9 @@ import msgspec
 import numpy as np
 import pytest
 
-from pipelines.classifiers.motion_volume import SHAPE
-from pipelines.data.recordings import Recording
+from pipelines.data.own.recordings import Recording
 from pipelines.events.learn_events import LearnEvents, main, read_tested, tallies_of
+from pipelines.features.motion_volume import SHAPE
 from pipelines.video.probed_files import ProbedFile, write_probed
 from tests.unit.events.test_finder import marked
 
@@ -33,7 +33,7 @@ def test_events_are_learned_tested_and_looked_at_once(tmp_path, monkeypatch, ask
     days = {f"{seed}.mp4": marked(seed) for seed in range(4)}
     files = []
     monkeypatch.setattr(
-        "pipelines.events.kept_summaries.read_summaries",
+        "pipelines.features.step_cache.read_summaries",
         lambda path, *_: [days.pop(path.name).summary[None]],
     )
     for name in days:

@@ -5,13 +5,14 @@ import pytest
 import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events import measures, smoothing, summaries
+from pipelines.events import measures, smoothing
 from pipelines.events.best_path import best_paths, runs
 from pipelines.events.finder import EventFinder, Search, with_any
 from pipelines.events.learning import Marked, held_out_folds, learn, moment_targets
 from pipelines.events.marked_recordings import with_confirmed
-from pipelines.events.motion_windows import STEP_SECONDS
 from pipelines.events.questions import Questions
+from pipelines.features import step_features
+from pipelines.features.motion_windows import STEP_SECONDS
 
 NUM_STEPS = 150
 FEED, OTHER = Event(4.0, 10.0, "feed"), Event(18.0, 24.0, "other")
@@ -24,8 +25,8 @@ def steps_of(event):
 def recording(seed, columns, other_columns=None, events=(FEED,)):
     """The same motion in FEED and in OTHER, and high values in some columns in either."""
     rng = np.random.default_rng(seed)
-    summary = rng.random((NUM_STEPS, summaries.LOOKS.start + 8)).astype(np.float32)
-    summary[:, summaries.ABSENT] = 0
+    summary = rng.random((NUM_STEPS, step_features.LOOKS.start + 8)).astype(np.float32)
+    summary[:, step_features.ABSENT] = 0
     for event, high in ((FEED, columns), (OTHER, other_columns)):
         summary[steps_of(event), :100] += 5
         summary[steps_of(event), high or []] += 8
@@ -33,7 +34,7 @@ def recording(seed, columns, other_columns=None, events=(FEED,)):
 
 
 def at_feeder(seed, feeder=0):
-    places = [*range(summaries.PLACES.start, summaries.PLACES.stop)]
+    places = [*range(step_features.PLACES.start, step_features.PLACES.stop)]
     return recording(seed, places[4 * feeder :][:4], places[4 * feeder - 4 :][:4] or places[-4:])
 
 
@@ -58,7 +59,7 @@ def test_with_other_cameras_it_does_not():
 
 
 def test_looks_name_what_moves_alike_and_survive_the_file():
-    first = summaries.LOOKS.start
+    first = step_features.LOOKS.start
     days = [recording(seed, [first], [first + 1], (FEED, OTHER)) for seed in range(4)]
     finder = learn(days[:3])
     arrays = safetensors.numpy.load(safetensors.numpy.save(finder.arrays()))
@@ -72,7 +73,7 @@ def test_looks_name_what_moves_alike_and_survive_the_file():
 
 def test_motion_answers_for_views_that_see_something_new():
     """The marked recordings allow any view, and the new one has another camera's noise."""
-    changes = [*range(summaries.PLACES.start, summaries.AMOUNTS.stop)]
+    changes = [*range(step_features.PLACES.start, step_features.AMOUNTS.stop)]
     days = [recording(seed, changes) for seed in range(4)]
     for day in days:
         day.summary[steps_of(OTHER), :100] -= 5
@@ -87,7 +88,7 @@ def test_motion_answers_for_views_that_see_something_new():
 
 def test_a_lost_animal_does_nothing(fixed_camera):
     summary = at_feeder(9).summary
-    summary[steps_of(FEED), summaries.ABSENT] = 1
+    summary[steps_of(FEED), step_features.ABSENT] = 1
     assert fixed_camera.find(summary) == []
 
 
@@ -148,7 +149,7 @@ def test_confirmed_stretches_join_each_other_but_no_mark():
 
 def test_a_no_cures_a_false_alarm():
     """No marked recording has the look-alike in it."""
-    place = summaries.PLACES.start
+    place = step_features.PLACES.start
     marked = [recording(seed, [place]) for seed in range(3)]
     for day in marked:
         day.summary[steps_of(OTHER), :100] -= 5

@@ -4,14 +4,14 @@ import pytest
 
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event
+from pipelines.cli.main import build_parser, main
 from pipelines.events.compare_observers import compare, read_pairs
 from pipelines.events.find_events import Searched, write_events
 from pipelines.events.finder import Found
 from pipelines.events.time_budget import time_budget
-from pipelines.inference.cli import build_parser, main
 from pipelines.io.errors import PipelineError
 from tests.unit.events.test_compare_observers import table
-from tests.unit.web_pages.conftest import write_clip
+from tests.unit.labelling.conftest import write_clip
 
 
 def budget(*arguments):

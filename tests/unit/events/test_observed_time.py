@@ -14,14 +14,14 @@ import pytest
 
 from pipelines.annotations.event_files import read_marks
 from pipelines.annotations.timed_events import Event
-from pipelines.data.annotations import marked_recordings
+from pipelines.cli import recordings
+from pipelines.cli.main import build_parser, main
+from pipelines.data.own.csv_adapter import marked_recordings
 from pipelines.events.find_events import Searched, write_budget, write_events
 from pipelines.events.finder import Found
 from pipelines.events.learning import with_stretches
 from pipelines.events.marked_recordings import _marked
-from pipelines.events.motion_windows import STEP_SECONDS
-from pipelines.inference import recording_commands
-from pipelines.inference.cli import build_parser, main
+from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.settings.datasets import CsvOptions
 from tests.films import greys, write_film
@@ -32,9 +32,7 @@ STATES = ("groom", "rest", "walk", "A", "a")
 @pytest.fixture(autouse=True)
 def in_folder_without_page(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(
-        recording_commands, "_write_budget", lambda *given: write_budget(*given[:4])
-    )
+    monkeypatch.setattr(recordings, "_write_budget", lambda *given: write_budget(*given[:4]))
 
 
 def observation(*events, interval=(0, 0), videos=("day1.mp4",), **more):

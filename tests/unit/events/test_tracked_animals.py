@@ -7,16 +7,16 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pipelines.data.annotations import marked_recordings
+from pipelines.cli.main import build_parser, main
+from pipelines.data.own.csv_adapter import marked_recordings
 from pipelines.events import learn_events
 from pipelines.events.compare_observers import compare, read_pairs
-from pipelines.events.cuts import read_cuts
-from pipelines.events.kept_summaries import KeptSummaries
 from pipelines.events.marked_recordings import read_marked_recordings
+from pipelines.features.step_cache import KeptSummaries
 from pipelines.inference import export_finder
-from pipelines.inference.cli import build_parser, main
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
+from pipelines.tracks.crops import read_cuts
 from pipelines.video.probed_files import ProbedFile, write_probed
 from pipelines.web_pages import build_recording_page
 from tests.benchmarks.drawn_recordings import FPS, draw_dish

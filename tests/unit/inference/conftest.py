@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 import torch
 
-from pipelines.inference import cli
+from pipelines.cli import main
 from pipelines.inference.members import NetworkConfig
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.model_folder import packed, write_model
@@ -81,7 +81,7 @@ def motion(folder, monkeypatch, capsys, tmp_path):
 
     def call(command, *arguments):
         monkeypatch.setattr(sys, "argv", ["motion", command, str(folder), *map(str, arguments)])
-        cli.motion()
+        main.motion()
         return capsys.readouterr().out.splitlines()
 
     return call

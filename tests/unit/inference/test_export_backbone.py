@@ -8,7 +8,7 @@ import torch
 import torchvision
 from torch import nn
 
-from pipelines.inference import cli
+from pipelines.cli import main
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.frameworks import COUNTERPARTS
@@ -30,7 +30,7 @@ def export(folder, name, library, modality="rgb", config=None):
     save_model(folder / "model.pt", ModelMeta(name, modality, 5), model.state_dict(), stamp)
     out = folder / ("out.pt2" if library == "pt2" else "out.pth")
     arguments = ["export", str(folder / "model.pt"), "--format", library, "-o", str(out)]
-    cli.main(cli.build_parser().parse_args(arguments))
+    main.main(main.build_parser().parse_args(arguments))
     return model.backbone, out, json.loads((folder / "out.json").read_text())
 
 

@@ -9,12 +9,12 @@ from safetensors.numpy import load_file
 
 from pipelines import load_model
 from pipelines.classifiers.feature_classifier import TrainingVideos
-from pipelines.classifiers.frozen_encoder import spread
-from pipelines.classifiers.looks import Looks, PictureEncoder, open_frames
 from pipelines.classifiers.methods import fit
-from pipelines.classifiers.motion_volume import SHAPE, frame_size, motion_volume, read_motion
-from pipelines.classifiers.moving_part import read_both
 from pipelines.clips.clip_dataset import ViewDataset
+from pipelines.features.appearance import Looks, PictureEncoder, open_frames
+from pipelines.features.frozen_encoder import spread
+from pipelines.features.motion_crop import read_both
+from pipelines.features.motion_volume import SHAPE, frame_size, motion_volume, read_motion
 from pipelines.inference.members import ENCODER, LooksConfig, MotionConfig, Window
 from pipelines.inference.model import Model, ModelConfig, Unusable, split_recording, video_seconds
 from pipelines.inference.model_folder import write_model

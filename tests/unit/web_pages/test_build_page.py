@@ -8,14 +8,15 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from pipelines.cli.main import build_parser
 from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.data.report_overlap import OVERLAP_SCHEMA
 from pipelines.evaluation.prediction_store import Prediction, write_predictions
-from pipelines.inference.cli import build_parser
 from pipelines.io.parquet import write_table
+from pipelines.labelling import choose_clips
 from pipelines.tables.compare_methods import MethodConfig, compare, write_comparison
 from pipelines.video.probed_files import Problem, write_problems
-from pipelines.web_pages import build_page, choose_clips
+from pipelines.web_pages import build_page
 from pipelines.web_pages.clips import DatasetConfig
 from tests.browser import Browser
 from tests.commands import run_command

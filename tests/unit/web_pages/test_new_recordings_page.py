@@ -4,7 +4,7 @@ from pipelines.events.find_events import Searched
 from pipelines.events.finder import Found
 from pipelines.web_pages.build_new_recordings_page import BuildNewRecordingsPage, main
 from tests.browser import Browser
-from tests.unit.web_pages.conftest import write_clip
+from tests.unit.labelling.conftest import write_clip
 
 
 def test_the_page_shows_ethogram_budget_and_the_least_sure_event_first(tmp_path):

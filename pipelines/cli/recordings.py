@@ -1,0 +1,291 @@
+"""The commands of `motion` for recordings with events."""
+
+import argparse
+import json
+import logging
+import math
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
+
+from pipelines.cli.arguments import output_file, print_line, seconds
+from pipelines.inference.paths import check_model, video_paths
+from pipelines.io.atomic import short_name
+from pipelines.io.errors import ConfigError, PipelineError
+from pipelines.runner import launch
+
+if TYPE_CHECKING:
+    from pipelines.events.find_events import Searched
+
+LEAST_BIN_SECONDS = 1.0
+
+log = logging.getLogger("pipelines")
+
+
+def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+    find = commands.add_parser("find", help="find out what happens when in recordings")
+    find.set_defaults(command=_find)
+    find.add_argument("model", metavar="MODEL", help="model folder")
+    find.add_argument("videos", nargs="+", metavar="VIDEO", help="files or folders")
+    find.add_argument(
+        "-o",
+        "--out",
+        type=output_file(".csv, .boris, .eaf, .json"),
+        help="file to write: .csv, .boris for BORIS, .eaf for ELAN, which has one per recording, "
+        "or .json for FERAL. NAME_budget.csv and NAME_budget.html beside it get the time budget",
+    )
+    _add_bin(find)
+    find.add_argument(
+        "--sensitivity",
+        type=_positive,
+        default=1.0,
+        metavar="FACTOR",
+        help="above 1, such as 1.3, misses fewer events; below 1, such as 0.8, invents fewer",
+    )
+
+    ask = commands.add_parser(
+        "ask", help="answer yes or no to the likeliest moments of a rare class"
+    )
+    ask.set_defaults(command=_ask)
+    ask.add_argument("model_folder", type=Path, metavar="MODEL", help="model folder")
+    ask.add_argument(
+        "root", type=Path, metavar="RECORDINGS", help="the folder that it has learned from"
+    )
+    ask.add_argument("label", nargs="?", default="", metavar="CLASS", help="the rarest by default")
+    ask.add_argument("--table", default="", help="`annotations` of the settings, if they have it")
+
+    compare = commands.add_parser("compare", help="how well two files of events agree")
+    compare.set_defaults(command=_compare)
+    compare.add_argument(
+        "first", type=Path, help="events of one observer: .boris, .eaf, .csv ..., or a folder"
+    )
+    compare.add_argument(
+        "second",
+        type=Path,
+        nargs="?",
+        help="those of another one, or of `motion find` (default: the first file)",
+    )
+    _add_observations(compare, "--first-observations")
+    _add_observations(compare, "--second-observations")
+    _add_reading(compare)
+    compare.add_argument("-o", "--out", type=output_file(".csv"), help="table to write, .csv")
+
+    budget = commands.add_parser("budget", help="the time budget of marked or corrected events")
+    budget.set_defaults(command=_budget)
+    budget.add_argument("events", type=Path, help=".boris, .eaf, .csv ..., or a folder of them")
+    _add_bin(budget)
+    _add_observations(budget, "--observations")
+    _add_reading(budget)
+    budget.add_argument(
+        "-o",
+        "--out",
+        type=output_file(".csv"),
+        help="table to write, with a page beside it (default: NAME_budget.csv beside the events)",
+    )
+
+
+def _add_bin(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--bin",
+        type=_bin_seconds,
+        default="10min",
+        metavar="TIME",
+        help="length of the time bins of the budget (default: %(default)s)",
+    )
+
+
+def _add_observations(parser: argparse.ArgumentParser, option: str) -> None:
+    parser.add_argument(
+        option,
+        nargs="+",
+        default=(),
+        metavar="NAME",
+        help="the observations to read, by their names in BORIS; * stands for any text",
+    )
+
+
+def _add_reading(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--modifiers",
+        action="store_true",
+        help="count each modifier of a behaviour in BORIS as a class of its own",
+    )
+    parser.add_argument(
+        "--videos",
+        dest="video_folders",
+        nargs="+",
+        metavar="FOLDER",
+        help="the recordings, for their lengths, if they are not where the files say",
+    )
+    parser.add_argument(
+        "--frame-rate",
+        type=_positive,
+        default=24.0,
+        help="of a project in Label Studio (default: %(default)s)",
+    )
+
+
+def _bin_seconds(text: str) -> float:
+    if seconds(text) < LEAST_BIN_SECONDS:
+        raise argparse.ArgumentTypeError(f"expected a second or more, such as 5min, found {text}")
+    return seconds(text)
+
+
+def _positive(text: str) -> float:
+    with suppress(ValueError):
+        if 0 < float(text) < math.inf:
+            return float(text)
+    raise argparse.ArgumentTypeError(f"expected a number above 0, found {text}")
+
+
+def _find(args: argparse.Namespace) -> None:
+    """Events by a model of recordings, or by one of clips that judges part by part."""
+    from pipelines.annotations.timed_events import NOTHING
+    from pipelines.events import find_events
+    from pipelines.events.finder import Found
+    from pipelines.inference.event_member import Events
+    from pipelines.inference.model import usable
+    from pipelines.inference.model_folder import load_model
+
+    if args.out:
+        find_events.check_free(args.out, args.videos)
+    model = load_model(args.model, "cpu")
+    member = next((member for member in model.members if isinstance(member, Events)), None)
+    searcher, about = None, {"model": model.config.weights_sha256}
+    if member:
+        finder = member.finder.with_sensitivity(args.sensitivity)
+        searcher = find_events.Searcher(finder, member.encoder, member.cutting, args.videos)
+        files = searcher.tracks.values()
+        about["search"] = str([args.sensitivity, *(path.stat().st_mtime_ns for path in files)])
+    elif args.sensitivity != 1:
+        raise ConfigError(f"--sensitivity needs a model of recordings; {args.model} is of clips")
+    elif NOTHING not in model.classes:
+        log.warning(
+            f"{args.model} has learned from clips, none of them of class {NOTHING}: expect events "
+            "where nothing happens. Clips of such a class teach it, or recordings with a table of "
+            "events"
+        )
+
+    def judge(video: str) -> Iterator[Found]:
+        for part in map(usable, model.results([video], find_events.PART_SECONDS)):
+            yield Found(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
+
+    classes = [name for name in model.classes if name != NOTHING]
+    searched = find_events.find_events(args.videos, args.out, searcher or judge, classes, **about)
+    if args.out:
+        _write_budget(_budget_beside(args.out), searched, classes, args.bin)
+
+
+def _budget(args: argparse.Namespace) -> None:
+    from pipelines.events.find_events import Searched
+    from pipelines.events.finder import Found
+    from pipelines.events.observations import Selection, budget_classes, read_observations
+
+    out = args.out or _budget_beside(args.events if args.events.name else args.events.resolve())
+    _check_has_no_events(out)
+    videos = video_paths(args.video_folders) if args.video_folders else []
+    selection = Selection(args.observations, args.modifiers)
+    recordings = read_observations(args.events, videos, args.frame_rate, selection)
+    searched = [
+        Searched(
+            observations[0].video,
+            observations[0].seconds,
+            observations[0].fps,
+            [
+                Found(e.start, e.end, e.label, 1.0, e.subject)
+                for one in observations
+                for e in one.events
+            ],
+            tuple(dict.fromkeys(subject for one in observations for subject in one.subjects)),
+            observations,
+        )
+        for observations in recordings
+    ]
+    classes = budget_classes([one for observations in recordings for one in observations])
+    _write_budget(out, searched, classes, args.bin, str(args.events))
+
+
+def _check_has_no_events(out: Path) -> None:
+    from pipelines.annotations.event_files import has_answers, is_event_file
+
+    if out.is_file() and (has_answers(out) or is_event_file(out)):
+        raise ConfigError(f"{out} has events, which would be lost. Name another file after -o")
+
+
+def _budget_beside(events: Path) -> Path:
+    return events.with_name(short_name(f"{events.stem}_budget.html")).with_suffix(".csv")
+
+
+def _write_budget(
+    table: Path,
+    searched: Sequence["Searched"],
+    classes: Sequence[str],
+    bin_seconds: float,
+    source: str = "",
+) -> None:
+    """Write the table and the page. A command builds that: pages are a layer above this one."""
+    import msgspec
+
+    from pipelines.events.find_events import write_budget
+
+    write_budget(table, searched, classes, bin_seconds)
+    print_line(str(table))
+    page = table.with_suffix(".html")
+    with TemporaryDirectory() as folder:
+        events, job = Path(folder, "searched.json"), Path(folder, "job.json")
+        events.write_text(json.dumps(msgspec.to_builtins(searched)))
+        settings = {"searched": str(events), "classes": classes, "source": source, "out": str(page)}
+        job.write_text(json.dumps(settings))
+        command = [*launch.START, "pipelines.web_pages.build_new_recordings_page", str(job)]
+        if subprocess.run(command, env=launch.environment(), check=False).returncode:
+            raise PipelineError(f"{table} is written, but not {page}; the reason stands above")
+    print_line(str(page))
+
+
+def _ask(args: argparse.Namespace) -> None:
+    check_model(args.model_folder)
+    if not args.root.is_dir():
+        there = "a file" if args.root.exists() else "nothing there"
+        raise ConfigError(f"{args.root}: expected a folder of recordings, found {there}")
+    options = [f"--model={args.model_folder}", f"--root={args.root}", f"--label={args.label}"]
+    table = [f"--annotations={args.table}"] if args.table else []
+    launch.run_module("pipelines.labelling.ask_about_recordings", *options, *table)
+
+
+def _compare(args: argparse.Namespace) -> None:
+    from pipelines.annotations.intervals import seconds as length
+    from pipelines.events.compare_observers import Compared, compare, read_pairs
+    from pipelines.events.observations import Selection
+    from pipelines.io.csv_rows import write_csv_rows
+
+    if args.out:
+        _check_has_no_events(args.out)
+    videos = video_paths(args.video_folders) if args.video_folders else []
+    selections = (
+        Selection(args.first_observations, args.modifiers),
+        Selection(args.second_observations, args.modifiers),
+    )
+    pairs = read_pairs(args.first, args.second or args.first, videos, args.frame_rate, selections)
+    rows = [
+        (
+            row.label or "all classes",
+            *(
+                "" if math.isnan(value) else f"{value:.{digits}f}"
+                for value, digits in ((row.kappa, 3), (row.time_f1, 1), (row.event_f1, 1))
+            ),
+            *map(str, (row.matched, row.only_first, row.only_second)),
+        )
+        for row in compare(pairs)
+    ]
+    titles = "", "kappa", "F1 of time", "F1 of events", "matched", "only first", "only second"
+    widths = [max(map(len, column)) for column in zip(titles, *rows, strict=True)]
+    for label, *numbers in (titles, *rows):
+        print_line("  ".join([label.ljust(widths[0]), *map(str.rjust, numbers, widths[1:])]))
+    minutes = sum(length(pair.observed) for pair in pairs) / 60
+    print_line(f"Compared {minutes:.1f} minutes; each subject's time counts separately.")
+    if args.out:
+        columns = Compared._fields
+        write_csv_rows(args.out, columns, (dict(zip(columns, row, strict=True)) for row in rows))

@@ -1,0 +1,350 @@
+"""Recordings of one's own with what happens in them, from the files that say so."""
+
+import logging
+import re
+import time
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import lru_cache, reduce
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.answers import Answer, is_answer_table, read_answers
+from pipelines.annotations.event_files import ANSWERS, event_reader
+from pipelines.annotations.intervals import ALWAYS, Span, merged, shared
+from pipelines.annotations.observation import Annotations, Observation, observed_time, spellings
+from pipelines.annotations.other_programs import UNNAMED, Unread, why_not_read
+from pipelines.annotations.recording_table import recording_name
+from pipelines.annotations.timed_events import NOTHING, Event
+from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
+from pipelines.data.manifest import video_id_of
+from pipelines.data.own.annotation_files import (
+    Source,
+    by_recording,
+    possible_files,
+    remarks_on_repeats,
+    what_counts,
+)
+from pipelines.data.own.duplicates import backups
+from pipelines.data.own.recording_tracks import Tracked, match_tracks
+from pipelines.io.errors import DatasetError, listed
+from pipelines.settings.datasets import CsvOptions
+from pipelines.tracks.track_files import without_track_files
+from pipelines.video.video_names import VideoNames
+
+log = logging.getLogger(__name__)
+
+SPLIT = "split1"
+# Times are rounded, and a recording's last frames may be lost.
+SLACK_SECONDS = 2.0
+# A file that was saved so recently may be saved again without a new time.
+TICK_SECONDS = 2.0
+
+
+class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A recording and what somebody has marked in it."""
+
+    path: str  # its file, relative to the root or absolute
+    group: str  # what must stay on one side when something is tested: an animal, or the recording
+    events: tuple[Event, ...]  # what happens in it
+    # Stretches in which nothing else happens, as (start, end); None is the end of the recording.
+    marked: tuple[tuple[float, float | None], ...]
+    counts_frames: bool = False  # whether all these times are numbers of frames, not seconds
+    answers: tuple[Answer, ...] = ()  # to `motion ask`, always in seconds
+    tracks: Tracked | None = None  # the subjects of events and answers are called like them
+    # When each subject was watched for all behaviours, as (subject, start, end) in seconds; "" is
+    # the time in which all were. None if all were watched throughout.
+    observed: tuple[tuple[str, float, float | None], ...] | None = None
+
+    def observed_spans(self, subject: str, seconds: float) -> list[Span]:
+        """Return when a subject was watched, in a recording of so many seconds."""
+        if self.observed is None:
+            return [(0.0, seconds)]
+        names = self.tracks.names if self.tracks else {}
+        rows = [row for row in self.observed if names.get(row[0], row[0]) == subject]
+        rows = rows or [row for row in self.observed if not row[0]]
+        spans = merged((start, seconds if end is None else end) for _, start, end in rows)
+        return shared(spans, [(0.0, seconds)])
+
+    @property
+    def teaches(self) -> bool:
+        return bool(self.events or self.marked or self.answers)
+
+    @property
+    def video_id(self) -> str:
+        """As other lists of videos have it, without the dataset's name."""
+        return video_id_of(self.path)
+
+
+class Marked(NamedTuple):
+    """What annotation files say of a dataset's recordings; without any where it has clips."""
+
+    recordings: Sequence[Recording] = ()
+    sources: Mapping[str, Path] = {}  # recording -> the file that counts for it
+    passed_over: Sequence[tuple[str, Path]] = ()  # recordings, and the other files about them
+    missing: Sequence[str] = ()  # videos that are not there, as the files call them
+    unread: Mapping[Path, Unread] = {}
+    remarks: Sequence[str] = ()  # on what was left out or guessed in those that can
+
+
+class _Saved(NamedTuple):
+    """A file as it was saved last."""
+
+    path: Path
+    nanoseconds: int  # since 1970
+    size: int
+    inode: int
+
+
+def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
+    """What is marked in the recordings of a dataset; files are read again once one has changed."""
+    paths = possible_files(root, options, table)
+    if not paths:
+        return Marked()
+    # Answers count wherever the marks are.
+    if (root / ANSWERS).is_file() and root / ANSWERS not in paths:
+        paths += [root / ANSWERS] if is_answer_table(root / ANSWERS) else []
+    files = []
+    for path in without_track_files(paths):
+        status = path.stat()
+        files.append(_Saved(path, status.st_mtime_ns, status.st_size, status.st_ino))
+    if not files:
+        return Marked()
+    videos = tuple(nameable_files(root)[0])
+    is_settled = max(file.nanoseconds for file in files) / 1e9 < time.time() - TICK_SECONDS
+    read = _read if is_settled else _read.__wrapped__
+    # Recordings have no splits.
+    options = msgspec.structs.replace(options, splits=None)
+    return read(root, options, table, tuple(files), videos)
+
+
+@lru_cache(maxsize=4)
+def _read(
+    root: Path, options: CsvOptions, table: Path, files: Sequence[_Saved], videos: Sequence[str]
+) -> Marked:
+    names = VideoNames({*videos} - backups(root, videos).keys())
+    sources: defaultdict[str, list[Source]] = defaultdict(list)
+    missing: set[str] = set()
+    unread: dict[Path, Unread] = {}
+    errors: list[DatasetError] = []
+    remarks: list[str] = []
+    answer_tables = [file.path for file in files if is_answer_table(file.path)]
+    for file in (file for file in files if file.path not in answer_tables):
+        try:
+            reading = _read_file(file.path, options.frame_rate)
+            if not isinstance(reading, Annotations):
+                if file.path == table:
+                    return Marked()
+                unread |= {file.path: reading} if reading else {}
+                continue
+            named = reading.videos
+            paths = names.find(named, file.path, root)
+        except DatasetError as error:
+            if file.path == table:
+                raise
+            errors.append(error)
+            continue
+        if not paths and named == {recording_name(file.path)}:
+            unread[file.path] = UNNAMED
+        else:
+            missing |= named - paths.keys()
+        remarks += reading.remarks
+        if any(mark.modifiers for mark in reading.marks):
+            remarks.append(f"{file.path}: modifiers are ignored; the model learns the behaviours")
+        observations = reading.observations(paths)
+        for path, source in by_recording(file.path, file.nanoseconds / 1e9, observations).items():
+            sources[path].append(source)
+    if not sources and (errors or missing):
+        raise [*errors, _none_there(root, [file.path for file in files], sorted(missing))][0]
+    counted = {path: what_counts(reading, table) for path, reading in sorted(sources.items())}
+    remarks += remarks_on_repeats(counted)
+    recordings = _recordings(names.paths, counted, options) if counted else []
+    recordings, on_answers = _with_answers(root, recordings, answer_tables, names)
+    recordings, on_tracks = _with_tracks(root, recordings)
+    return Marked(
+        recordings,
+        {path: source.file for path, source in counted.items()},
+        [(path, one.file) for path in counted for one in sources[path] if one is not counted[path]],
+        sorted(missing),
+        unread,
+        [*on_tracks, *on_answers, *(f"Left out: {error}" for error in errors), *remarks],
+    )
+
+
+def _read_file(path: Path, frame_rate: float) -> Annotations | Unread | None:
+    """What a file says, or why it is not read; None for one that hardly has annotations."""
+    read = event_reader(path)
+    return read(frame_rate) if read else why_not_read(path)
+
+
+def _none_there(root: Path, files: Sequence[Path], missing: Sequence[str]) -> DatasetError:
+    return DatasetError(
+        f"{listed([*map(str, files)], 3)}: expected videos below {root}, found none of the "
+        f"{len(missing)} that are named: {listed(missing, 3)}. Move the videos there, or correct "
+        "their names"
+    )
+
+
+def _recordings(
+    videos: Collection[str], sources: Mapping[str, Source], options: CsvOptions
+) -> list[Recording]:
+    """All videos of a dataset, and those elsewhere that have a source."""
+    labels, _ = spellings([one for source in sources.values() for one in source.observations])
+    pattern = re.compile(options.recording) if options.recording else None
+    recordings = []
+    for path in sorted({*videos, *sources}):
+        observations = sources[path].observations if path in sources else []
+        observations = [observation.renamed(labels, {}) for observation in observations]
+        events = [event for observation in observations for event in observation.events]
+        nothing = [(event.start, event.end) for event in events if event.label == NOTHING]
+        if complete := [
+            span
+            for observation in observations
+            if (options.fully_marked or observation.is_complete) and not observation.has_gaps
+            for span in observation.intervals
+        ]:
+            nothing = merged([*nothing, *complete])
+        group = next((one.group for one in reversed(observations) if one.group), "")
+        match = pattern.search(path) if pattern else None
+        recordings.append(
+            Recording(
+                path,
+                group or (match[0] if match else path),
+                tuple(sorted({event for event in events if event.label != NOTHING})),
+                tuple(map(_open_ended, nothing)),
+                any(observation.counts_frames for observation in observations),
+                observed=_observed(observations),
+            )
+        )
+    return recordings
+
+
+def _open_ended(span: Span) -> tuple[float, float | None]:
+    return span[0], None if span[1] == float("inf") else span[1]
+
+
+def _observed(
+    observations: Sequence[Observation],
+) -> tuple[tuple[str, float, float | None], ...] | None:
+    """Return `Recording.observed`. Elsewhere a missing event does not mean background."""
+    if all(list(observation.intervals) == [ALWAYS] for observation in observations):
+        return None
+    spans: dict[str, list[Span]] = {}
+    for subject, label in {(e.subject, e.label) for one in observations for e in one.events}:
+        watched = observed_time(observations, subject, label)
+        spans[subject] = shared(spans.get(subject, [ALWAYS]), watched)
+    spans[""] = reduce(shared, spans.values(), observed_time(observations, None, None))
+    # If there is no such time, background has to be learned from all observed time.
+    return tuple(
+        (subject, *_open_ended(span))
+        for subject in sorted(spans)
+        for span in spans[subject] or observed_time(observations, subject or None, None)
+    )
+
+
+def _with_answers(
+    root: Path, recordings: Sequence[Recording], tables: Sequence[Path], names: VideoNames
+) -> tuple[list[Recording], list[str]]:
+    """Recordings with the answers about marked classes, and what to tell the user of them."""
+    classes = {class_key(event.label): event.label for one in recordings for event in one.events}
+    labels = {event.label for one in recordings for event in one.events}
+    answers, remarks = defaultdict(list), []
+    for table in tables if recordings else ():
+        rows = read_answers(table)
+        paths = names.find((video for video, _ in rows), table, root)
+        usable = [
+            row for row in rows if row[0] in paths and class_key(row[1].event.label) in classes
+        ]
+        for video, (event, is_yes) in usable:
+            is_exact = event.label in labels
+            label = event.label if is_exact else classes[class_key(event.label)]
+            answers[paths[video]].append(Answer(event._replace(label=label), is_yes))
+        remark = f"{table} adds {len(usable)} answers, {sum(row[1].is_yes for row in usable)} yes"
+        if len(usable) < len(rows):
+            remark += f"; {len(rows) - len(usable)} more are about missing videos or classes"
+        remarks.append(remark)
+    replace = msgspec.structs.replace
+    return [replace(one, answers=tuple(answers[one.path])) for one in recordings], remarks
+
+
+def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Recording], list[str]]:
+    """Recordings with their tracks, and what to tell the user of these."""
+    subjects = {
+        one.path: {event.subject for event in (*one.events, *(a.event for a in one.answers))}
+        for one in recordings
+        if one.teaches
+    }
+    tracks, remarks = match_tracks(root, subjects)
+
+    def tracked(recording: Recording) -> Recording:
+        track = tracks.get(recording.path)
+        if track is None or not track.subjects:
+            return msgspec.structs.replace(recording, tracks=track)
+
+        def renamed(event: Event) -> list[Event]:
+            """What has no subject is done by all."""
+            names = [track.names[event.subject]] if event.subject else track.subjects
+            return [event._replace(subject=name) for name in names]
+
+        events = sorted({event for marked in recording.events for event in renamed(marked)})
+        answers = [Answer(event, a.is_yes) for a in recording.answers for event in renamed(a.event)]
+        return msgspec.structs.replace(
+            recording, events=tuple(events), answers=tuple(answers), tracks=track
+        )
+
+    return [*map(tracked, recordings)], remarks
+
+
+def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
+    """Convert frame numbers by the video's timestamps, and check the times against its length."""
+    if recording.counts_frames:
+        from pipelines.video.frame_times import frame_times  # slow to load
+
+        seconds = frame_times(video).seconds
+        recording = msgspec.structs.replace(
+            recording,
+            events=tuple(
+                event._replace(start=seconds(event.start), end=seconds(event.end))
+                for event in recording.events
+            ),
+            marked=tuple(
+                (seconds(start), None if end is None else seconds(end))
+                for start, end in recording.marked
+            ),
+            counts_frames=False,
+        )
+    for event in recording.events:
+        if event.start > length + SLACK_SECONDS:
+            raise DatasetError(
+                f"{recording.path}: expected events in its {length:.0f} s, found {event.label} at "
+                f"{event.start:g} s. Write times in seconds, such as 62.5, or 1:02.5; if these are "
+                "numbers of frames, call the columns start_frame and end_frame"
+            )
+        if length + SLACK_SECONDS < event.end < float("inf"):
+            log.warning(
+                f"{recording.path} lasts {length:.0f} s, and {event.label} at {event.start:g} s is "
+                f"said to end at {event.end:g} s: is that a slip?"
+            )
+    return recording
+
+
+def check_testable(recordings: Iterable[Recording]) -> None:
+    """Raise a DatasetError unless what is learned from some can be tested on others."""
+    num = sum(bool(one.events) for one in recordings)
+    if num < 2:
+        raise DatasetError(
+            "expected events in two recordings or more, so that one can test what was learned from "
+            f"the others; found {num}"
+        )
+
+
+def list_recordings(root: Path, recordings: Sequence[Recording]) -> Listing:
+    """Recordings as videos of a dataset; as a whole they have no class."""
+    entries = [
+        Entry(one.video_id, one.path, None, one.group, {SPLIT: "unlabelled"}, one.path)
+        for one in recordings
+    ]
+    return merge_entries(entries, nameable_files(root)[1])

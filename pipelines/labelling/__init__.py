@@ -1,0 +1,1 @@
+"""The labelling interface in the browser, and active learning."""

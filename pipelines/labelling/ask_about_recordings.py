@@ -1,0 +1,247 @@
+"""Command: `motion ask`, the page that asks whether the likeliest moments show a rare class."""
+
+import os
+import secrets
+import shlex
+import sys
+import threading
+import webbrowser
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+import msgspec
+from werkzeug.exceptions import NotFound
+from werkzeug.wrappers import Response
+
+from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.answers import read_answers, write_answer
+from pipelines.annotations.event_files import ANSWERS
+from pipelines.annotations.timed_events import Event
+from pipelines.data.own.annotation_files import USUAL_TABLE
+from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.recordings import Recording, in_seconds
+from pipelines.events.questions import Question, Questions, question_seconds
+from pipelines.features.step_cache import KeptSummaries
+from pipelines.inference.event_member import Events
+from pipelines.inference.model_folder import load_model
+from pipelines.io.command import Arguments, log, run
+from pipelines.io.errors import ConfigError, PipelineError, did_you_mean, listed
+from pipelines.io.threads import num_processors
+from pipelines.labelling.local_server import HOST, Handler, as_json, decoded, local_server
+from pipelines.settings.datasets import CsvOptions
+from pipelines.tracks.crops import Cut, by_subject, read_cuts, required_tracks
+from pipelines.video.container import video_seconds
+from pipelines.video.decoding import VideoReader
+from pipelines.video.film_strip import encode_strip, spread
+from pipelines.web_pages.clips import rendered
+from pipelines.web_pages.recording_timelines import LEAST_FILM_SECONDS, when
+
+FILM_SIZE = (360, 480)  # height, width in px
+FILM_FPS = 12.5
+MAX_FILMS = 50  # that are kept in memory
+
+
+class Asking:
+    """Looks through all recordings of a folder, and asks while it does."""
+
+    def __init__(
+        self, model: Events, root: Path, recordings: Sequence[Recording], label: str
+    ) -> None:
+        self._model, self._root = model, root
+        self.table = root / ANSWERS
+        if self.table.exists():
+            read_answers(self.table)
+        # What is not marked has most to teach.
+        ordered = sorted(recordings, key=lambda one: bool(one.events or one.marked))
+        self._tracks = required_tracks([root / one.path for one in ordered], model.cutting)
+        self._recordings = [self._in_seconds(one) for one in ordered]
+        marked = [event for one in self._recordings for event in one.events]
+        self.label = _asked_class(label, model.finder.classes, marked)
+        self.seconds = question_seconds(event for event in marked if event.label == self.label)
+        self._questions = Questions(model.finder, self.label, self.seconds)
+        self._cuts: dict[tuple[str, str], Cut] = {}
+        self._numbers: dict[Question, int] = {}  # of those that the page was sent
+        self._num_read, self._lock = 0, threading.Lock()
+        self.film = lru_cache(MAX_FILMS)(self._film)
+
+    def _in_seconds(self, recording: Recording) -> Recording:
+        if not recording.counts_frames:
+            return recording
+        video = self._root / recording.path
+        return in_seconds(recording, video_seconds(video), video)
+
+    def look_through(self) -> None:
+        summaries = KeptSummaries(self._model.encoder, num_processors())
+        for recording in self._recordings:
+            try:
+                self._add(recording, summaries)
+            except PipelineError as error:
+                log.warning("skipped, %s", error)
+            self._num_read += 1
+
+    def _add(self, recording: Recording, summaries: KeptSummaries) -> None:
+        video = self._root / recording.path
+        cuts = read_cuts(self._tracks[video], video, self._model.cutting) if self._tracks else []
+        self._cuts |= {(recording.path, cut.subject): cut for cut in cuts}
+        events = [*recording.events, *(answer.event for answer in recording.answers)]
+        for subject, summary in zip(by_subject(cuts), summaries.of(video, cuts), strict=True):
+            settled = [e for e in events if e.label == self.label and subject in ("", e.subject)]
+            with self._lock:
+                self._questions.add(recording.path, subject, summary, settled)
+
+    def question(self, number: int) -> Question:
+        if number >= len(self._numbers):
+            raise NotFound
+        return [*self._numbers][number]
+
+    def answer(self, number: int, answer: str) -> None:
+        """Take yes, no or skip; anything else takes the answer back."""
+        with self._lock:
+            question, is_yes = self.question(number), {"yes": True, "no": False}.get(answer)
+            if is_yes is not None or self._questions.answers.get(question) is not None:
+                write_answer(self.table, *question, is_yes)
+            self._questions.answers[question] = is_yes
+            if is_yes is None and answer != "skip":
+                del self._questions.answers[question]
+
+    def state(self) -> dict[str, Any]:
+        with self._lock:
+            coming = self._questions.likeliest(3)
+            numbers = [self._numbers.setdefault(one, len(self._numbers)) for one in coming]
+            counts = Counter(self._questions.answers.values())
+        return {
+            "questions": [
+                {"number": number, "where": ", ".join(filter(None, [video, e.subject, when(e)]))}
+                for number, (video, e) in zip(numbers, coming, strict=True)
+            ],
+            "yes": counts[True],
+            "no": counts[False],
+            "read": self._num_read,
+            "recordings": len(self._recordings),
+        }
+
+    def _film(self, number: int) -> bytes:
+        """The stretch of a question; of a tracked animal its cut."""
+        video, (start, end, _, subject) = self.question(number)
+        margin = max(0.0, LEAST_FILM_SECONDS - (end - start)) / 2
+        cut, frames = self._cuts.get((video, subject)), []
+        with VideoReader(self._root / video, min(FILM_SIZE), FILM_FPS, min_frames=1) as reader:
+            if start > margin:
+                reader.skip_to(start - margin)
+            for seconds, pixels in reader.timed():
+                if seconds >= start - margin:
+                    box = cut.box(int(cut.times.shown_at(seconds))) if cut else None
+                    frames.append(box.of(reader.colour(reader.stored_size())) if box else pixels)
+                if seconds >= end + margin:
+                    break
+        return (
+            encode_strip([frames[place] for place in spread(len(frames))], FILM_SIZE)
+            if frames
+            else b""
+        )
+
+
+def _asked_class(label: str, classes: Sequence[str], marked: Sequence[Event]) -> str:
+    """The class of that name, or without one the class with the fewest marked events."""
+    if not label:
+        counts = Counter(event.label for event in marked)
+        return min(classes, key=counts.__getitem__)
+    for name in classes:
+        if class_key(name) == class_key(label):
+            return name
+    raise ConfigError(
+        f"expected a class of the model ({listed(classes)}), found {label}"
+        f"{did_you_mean(label, classes)}"
+    )
+
+
+class GivenAnswer(msgspec.Struct, forbid_unknown_fields=True):
+    """What the page sends."""
+
+    number: Annotated[int, msgspec.Meta(ge=0)]
+    answer: Literal["yes", "no", "skip", "undo"]
+
+
+def ask_answers(asking: Asking) -> dict[str, Handler]:
+    """Answers to that page, see `local_server`."""
+
+    def page() -> Response:
+        content = {
+            "label": asking.label,
+            "seconds": max(asking.seconds, LEAST_FILM_SECONDS),
+            "shape": f"{FILM_SIZE[1]} / {FILM_SIZE[0]}",
+        }
+        return Response(
+            rendered(Path(__file__).with_name("ask_about_recordings.html"), content),
+            mimetype="text/html",
+        )
+
+    def answer(sent: bytes) -> Response:
+        given = decoded(sent, GivenAnswer)
+        asking.answer(given.number, given.answer)
+        return as_json(asking.state())
+
+    return {
+        "GET ": page,
+        "GET film/<int:number>": lambda number: Response(
+            asking.film(number), mimetype="image/webp"
+        ),
+        "GET state": lambda: as_json(asking.state()),
+        "POST answer": answer,
+    }
+
+
+class AskAboutRecordings(Arguments):
+    model: Path
+    root: Path  # folder of recordings, some of which are marked
+    label: str = ""  # the class that is asked about; the rarest if empty
+    annotations: str = USUAL_TABLE  # see `CsvOptions`
+
+
+def prepare(args: AskAboutRecordings) -> Asking:
+    members = load_model(args.model, "cpu").members
+    model = next((member for member in members if isinstance(member, Events)), None)
+    if model is None:
+        raise ConfigError(
+            f"{args.model}: expected a model of recordings, found one of clips. For clips, "
+            "`motion label` offers the most useful ones"
+        )
+    recordings = marked_recordings(CsvOptions(root=str(args.root), annotations=args.annotations))
+    if not recordings:
+        raise ConfigError(
+            f"{args.root}: expected the folder that the model has learned from, found no marked "
+            "recording there. Move new recordings into that folder, so that their answers count"
+        )
+    return Asking(model, args.root, recordings, args.label)
+
+
+def main(args: AskAboutRecordings) -> None:
+    """Answer the browser until Ctrl-C."""
+    asking, word = prepare(args), secrets.token_urlsafe(16)
+    threading.Thread(target=asking.look_through, daemon=True).start()
+    server = local_server(ask_answers(asking), word)
+    address = f"http://{HOST}:{server.port}/{word}/"
+    sys.stdout.write(
+        f"{address}\nOpen this page. It asks about {asking.label}; answers are saved in "
+        f"{asking.table} at once. Ctrl-C ends.\n"
+    )
+    sys.stdout.flush()
+    # Without a screen a browser would open in the terminal.
+    if sys.platform == "darwin" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys():
+        webbrowser.open(address)
+    with suppress(KeyboardInterrupt):
+        server.serve_forever()
+    sys.stdout.write(
+        f"\nTo learn from the answers: {shlex.join(['motion', 'train', str(args.root)])}\n"
+    )
+    sys.stdout.flush()
+    # Python can't stop the thread that computes. All answers are written.
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    run(main, AskAboutRecordings, is_motion=True)

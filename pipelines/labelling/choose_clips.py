@@ -1,0 +1,105 @@
+"""Command: choose the clips that are most worth labelling, as a table and a page."""
+
+import os
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+
+from pipelines.data.own.manual_labels import typed_labels, write_label_table
+from pipelines.io.atomic import write_text
+from pipelines.io.command import Arguments, Output, log, run
+from pipelines.io.errors import DatasetError, listed
+from pipelines.labelling.active_learning import most_useful
+from pipelines.web_pages.clips import Clips, DatasetConfig, rendered, run_again
+
+NUM_CLIPS = 20
+# Clips that are compared with each other.
+MOST_COMPARED = 5000
+SEED = 0
+
+
+class ChooseClips(Arguments):
+    target: str
+    splits: tuple[str, ...]
+    label_options: str  # of `motion label`: where the labels go
+    config_files: tuple[str, ...]  # given by --configfile
+    datasets: tuple[DatasetConfig, ...]  # the one that is labelled, then the sources
+    table: Output
+    page: Output
+
+
+def main(args: ChooseClips) -> None:
+    target_dataset, paths = (
+        args.datasets[0],
+        [p for dataset in args.datasets for p in dataset.embeddings],
+    )
+    clips = Clips(args.datasets)
+    labelled = [
+        video
+        for video in clips.by_dataset[target_dataset.name]
+        if video.label and {"train", "test"} & {video.roles.get(split) for split in args.splits}
+    ]
+    seen = pd.concat([pd.read_parquet(path) for path in paths]).drop_duplicates("video_id")
+    seen = seen[seen["video_id"].isin(clips.videos)]
+    if len(seen) > MOST_COMPARED:
+        seen = seen.sample(MOST_COMPARED, random_state=SEED)
+    # The same file may lie in a source as well.
+    checksums = {video.checksum for video in labelled}
+    is_labelled = np.array([clips.videos[key].checksum in checksums for key in seen["video_id"]])
+    typed = typed_labels(args.table) if args.table.exists() else {}
+    by_file = {os.path.abspath(clips.path(key)): key for key in clips.videos}  # noqa: PTH100
+    kept = [
+        by_file[file]
+        for file in typed
+        if file in by_file and clips.videos[by_file[file]].checksum not in checksums
+    ]
+    if is_labelled.all() and not kept and len(clips.by_dataset) == 1:
+        raise DatasetError(
+            f"{args.target} has no clips without labels; add a folder of them to config.yaml, "
+            "datasets: {pool: {root: FOLDER, labels: none}}, and name it in the target's source"
+        )
+    # The model has learned from these clips, so it is surer of them than it should be.
+    probabilities = np.sqrt(np.stack(seen["probabilities"].tolist()))
+    probabilities /= probabilities.sum(axis=1, keepdims=True)
+    places = most_useful(
+        np.stack(seen["embedding"].tolist()),
+        probabilities,
+        is_labelled | seen["video_id"].isin(kept).to_numpy(),
+        NUM_CLIPS,
+    )
+    guesses = seen.set_index("video_id")["predicted"]
+    keys = [*kept, *guesses.index[places]]
+    files = [os.path.abspath(clips.path(key)) for key in keys]  # noqa: PTH100 - without ..
+    rows = [
+        # Not all clips are compared, so that one with a label may have no guess.
+        {"video": os.path.relpath(file), "guess": str(guesses.get(key, ""))}
+        for key, file in zip(keys, files, strict=True)
+    ]
+    content = {
+        "target": args.target,
+        "label_options": args.label_options,
+        "again": run_again(
+            args.config_files,
+            args.target,
+            target_dataset.root,
+            args.target,
+            f"{args.target}_label_next",
+        ),
+        "classes": sorted({str(video.label) for video in labelled}),
+        "rows": [
+            {**row, "label": typed.get(file, ""), "film": clips.shown(key)["film"]}
+            for row, key, file in zip(rows, keys, files, strict=True)
+        ],
+        "shape": f"{clips.size[1]} / {clips.size[0]}",
+    }
+    write_text(args.page, rendered(Path(__file__).with_name("label_next.html"), content))
+    taken = [file for file, key in by_file.items() if clips.videos[key].checksum in checksums]
+    write_label_table(args.table, rows, taken)
+    if missing := [os.path.relpath(file) for file in typed if file not in by_file]:
+        log.warning("labels of clips that are not there any more: %s", listed(missing))
+    log.info("chose %d of %d clips without a label", len(places), (~is_labelled).sum())
+
+
+if __name__ == "__main__":
+    run(main, ChooseClips)

@@ -1,0 +1,142 @@
+"""What somebody labels in the browser: the clips of a folder, or a recording."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.annotations.annotation_table import COLUMNS, read_annotations
+from pipelines.annotations.timed_events import NOTHING
+from pipelines.data.listing import nameable_files
+from pipelines.data.own.annotation_files import USUAL_TABLE
+from pipelines.data.own.csv_adapter import marked_recordings, table_path
+from pipelines.data.own.event_labels import classes_in, read_events
+from pipelines.data.own.manual_labels import set_label
+from pipelines.data.own.random_splits import update_annotations
+from pipelines.data.own.split_record import DrawnRecord, is_drawn, write_record
+from pipelines.features.motion_volume import (
+    are_few_frames,
+    read_motion,
+)
+from pipelines.io.csv_rows import write_csv_rows
+from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
+from pipelines.labelling.active_learning import Described
+from pipelines.settings.datasets import CsvOptions
+from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.video.container import VideoContainer
+from pipelines.video.video_files import path_cell, path_from
+
+# In a larger folder, the clips with a label and some others are learned from, 0.3 MB each.
+MAX_DESCRIBED = 2000
+
+
+class Clip(NamedTuple):
+    name: str
+    path: Path
+
+
+class ClipFolder:
+    """The clips of a folder with their annotation table, and those of a second one without."""
+
+    usual: Sequence[str] = ()  # classes that can be chosen from the start
+
+    def __init__(
+        self, root: Path, unlabelled: Path | None = None, annotations: str = USUAL_TABLE
+    ) -> None:
+        self._root = root
+        self._options = options = CsvOptions(root=str(root), annotations=annotations)
+        self.table = table_path(root, options)
+        if marked := marked_recordings(options):
+            raise ConfigError(
+                f"{root}: expected clips, found recordings with marked events; name the one to "
+                f"label, such as {root / marked[0].path}"
+            )
+        files, _ = nameable_files(root)
+        more = nameable_files(unlabelled)[0] if unlabelled else []
+        pool = {path_from(root, f"{unlabelled}/{path}"): f"{unlabelled}/{path}" for path in more}
+        if not files and not pool:
+            raise ConfigError(f"{root}: expected videos, found none")
+        self._keep_table(files)
+        self._groups = {
+            clip: row.get("group") or clip
+            for clip, row in read_annotations(root, self.table).by_clip().items()
+        }
+        in_table = (clip for clip in self._groups if (root / clip).is_file())
+        self._paths = sorted({*files, *in_table, *pool})
+        self.clips = [Clip(pool.get(path, path), root / path) for path in self._paths]
+
+    def _keep_table(self, files: Sequence[str]) -> None:
+        """Write or update the table, unless it is the user's own, as a training does."""
+        if self.table.exists() and not is_drawn(self.table):
+            return
+        # There may be too few classes for a training yet.
+        with suppress(DatasetError):
+            options = {"root": str(self._root), "annotations": self._options.annotations}
+            name = self._root.resolve().name
+            update_annotations(name, {"adapter": "csv", **options})
+        if not self.table.exists():
+            rows = {path: {"video": path_cell(path), "label": ""} for path in sorted(files)}
+            record = DrawnRecord()
+            record.add(rows, rows)
+            write_csv_rows(self.table, COLUMNS, rows.values())
+            write_record(self.table, record, COLUMNS)
+
+    def read_labels(self) -> dict[int, str]:
+        """The class of each clip that has one, by its number."""
+        rows = read_annotations(self._root, self.table).by_clip()
+        return {
+            number: rows[path]["label"]
+            for number, path in enumerate(self._paths)
+            if path in rows and rows[path]["label"]
+        }
+
+    def write_label(self, number: int, label: str) -> None:
+        """Give a clip a class, or none by ""."""
+        set_label(self._root, self.table, self._paths[number], label)
+
+    def describe(self) -> Iterator[tuple[int, Described]]:
+        """Motion of the clips that can be read."""
+        labels = self.read_labels()
+        order = sorted(range(len(self.clips)), key=lambda number: number not in labels)
+        for number in order[:MAX_DESCRIBED]:
+            clip = self.clips[number]
+            try:
+                volume = read_motion(clip.path, MOTION_HEIGHT)
+            except UnreadableVideoError:
+                continue
+            yield number, Described(volume, self._groups.get(self._paths[number], clip.name))
+
+
+def labelled_elsewhere(folder: Path) -> Path | None:
+    """The annotation table of a folder, if it has labels."""
+    table = table_path(folder, CsvOptions(root=str(folder)))
+    has_labels = table.exists() and any(
+        row.values["label"] for row in read_annotations(folder, table).rows
+    )
+    return table if has_labels else None
+
+
+class RecordingParts:
+    """A recording that is to be marked, with the annotation table beside it."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        options = CsvOptions(root=str(path.parent))
+        self.table = path.parent / options.annotations
+        marked = {one.path for one in marked_recordings(options) if one.events or one.marked}
+        if path.name in marked and not read_events(self.table, path):
+            raise ConfigError(
+                f"{path.parent} has a file with events of {path.name}, and they would not count "
+                f"any more beside labels in {self.table.name}. Correct them in the program that "
+                f"wrote them, copy a table of `motion find` into {self.table.name}, or move the "
+                "file to another folder"
+            )
+        with closing(VideoContainer(path)) as video:
+            self.seconds = video.seconds
+            if are_few_frames(video.fps, video.seconds):
+                raise ConfigError(
+                    f"{path}: expected a recording or a folder of clips, found a picture or a "
+                    "video of a few frames"
+                )
+        # Classes that any recording of the folder has can be chosen from the start.
+        self.usual = NOTHING, *classes_in(self.table)

@@ -1,0 +1,1 @@
+"""Launch and monitor Snakemake: progress display, locking, cleaning and upgrades."""

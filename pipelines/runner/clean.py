@@ -1,0 +1,65 @@
+"""Command `motion clean`: show, or remove, the folders in results/ that nothing refers to.
+
+A folder is in use if the latest settings of a table, page, model or figure name its address, if a
+documented path links into it, or if a folder in use is made from it.
+"""
+
+import argparse
+import shutil
+import sys
+from contextlib import nullcontext
+from pathlib import Path
+
+from rich.filesize import decimal
+
+from pipelines.io.command import run
+from pipelines.io.errors import ConfigError
+from pipelines.plan.stage import ADDRESS, LAST_ADDRESSES, SETTINGS, SETTINGS_FOLDER, Stage
+from pipelines.runner.machine import hold_for_run
+
+RESULTS = Path("results")
+
+
+def unused_folders() -> list[Path]:
+    stages = {p.parent for p in RESULTS.rglob(SETTINGS) if SETTINGS_FOLDER not in p.parents}
+    folders = {folder.name: folder for folder in stages if ADDRESS.fullmatch(folder.name)}
+    texts = [path.read_text() for path in SETTINGS_FOLDER.rglob(SETTINGS)]
+    # A frozen run would go on with the last addresses.
+    texts += [LAST_ADDRESSES.read_text()] if LAST_ADDRESSES.exists() else []
+    texts += [str(path.readlink()) for path in RESULTS.rglob("*") if path.is_symlink()]
+    for text in texts:
+        for address in folders.keys() & ADDRESS.findall(text):
+            texts.append((folders.pop(address) / SETTINGS).read_text())
+    return sorted(folders.values())
+
+
+def main(args: argparse.Namespace) -> None:
+    if not RESULTS.is_dir():
+        raise ConfigError("expected a folder results here, found none; go to where you trained")
+    with hold_for_run() if args.remove else nullcontext():
+        total, folders = 0, unused_folders()
+        for folder in folders:
+            size = sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
+            sys.stdout.write(
+                f"{decimal(size):>10}  {folder}  {Stage.read(folder / SETTINGS).command}\n"
+            )
+            total += size
+            if args.remove:
+                shutil.rmtree(folder)
+    amount = f"{decimal(total)} in {len(folders)} folders"
+    if not folders:
+        summary = "There is nothing to remove: all of results/ is in use."
+    elif args.remove:
+        summary = f"Removed {amount}."
+    else:
+        summary = (
+            f"{amount} were computed with settings that you have changed since. They only save "
+            "time if you change back. To remove them: motion clean --remove"
+        )
+    sys.stdout.write(f"{summary}\n")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--remove", action="store_true")
+    run(main, parser, is_motion=True)

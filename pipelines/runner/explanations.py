@@ -1,0 +1,244 @@
+"""What a run explains: its results, work that is done again, and files that no rule makes."""
+
+import difflib
+import html
+import json
+import os
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from rich.console import Console
+from rich.table import Table
+from rich.text import Text
+
+from pipelines.io.csv_rows import Table as CsvTable
+from pipelines.io.csv_rows import read_table
+from pipelines.io.errors import ConfigError, did_you_mean, listed
+from pipelines.plan.stage import Stages
+from pipelines.runner.terminal import duration
+from pipelines.tables.scope import shared_remarks, without_remarks
+
+# The terminal leaves out columns with longer cells.
+LONGEST_CELL = 16
+MAX_FILES = 5
+MAX_NAMED_ROWS = 8
+MAIN_COLUMNS = ("measure", "mean", "top1_mean", "published", "published_top1", "status")
+# A page's description lies within this many characters of its start.
+HEAD_LETTERS = 2000
+
+
+def show_results(console: Console, files: Iterable[str]) -> None:
+    """Print each page's summary, or else its table; then the paths and the next command."""
+    made = sorted(map(Path, files))
+    described = {path: text for path in made if (text := _description(path))}
+    for text in described.values():
+        console.print(Text(text, style="bold"), soft_wrap=True)
+    beside = dict.fromkeys(path.with_suffix(".csv") for path in made if path not in described)
+    tables = [path for path in beside if path.is_file()]
+    for table in tables:
+        if len(tables) > 1:
+            console.print(Text(f"{table}:"), soft_wrap=True)
+        content = read_table(table)
+        console.print(_as_text(content, console.width))
+        for line in _remarks(content):
+            console.print(Text(line), soft_wrap=True)
+    said = [str(path) for path in made[:MAX_FILES] if path.suffix != ".html"]
+    if len(made) > MAX_FILES:
+        said.append(f"and {len(made) - MAX_FILES} more files")
+    for stem in dict.fromkeys(path.with_suffix("") for path in made):
+        pages = [stem.with_suffix(suffix) for suffix in (".html", ".md")]
+        said += [f"Open {page}" for page in pages if page.is_file()][:1]
+        model = stem.with_name(f"{stem.name}_model")
+        config = model / "config.json"
+        if config.is_file():
+            kinds = {member["type"] for member in json.loads(config.read_bytes())["members"]}
+            said.append(
+                f"Find out what happens when: motion find {model} RECORDINGS"
+                if "events" in kinds
+                else f"Classify new clips: motion predict {model} VIDEOS"
+            )
+    for line in said:
+        console.print(Text(line, style="bold"), soft_wrap=True)
+
+
+def _description(page: Path) -> str:
+    """The summary in the head of a page; "" for other files."""
+    if page.suffix != ".html":
+        return ""
+    with page.open(encoding="utf-8") as text:
+        written = re.search(r'<meta name="description" content="([^"]*)">', text.read(HEAD_LETTERS))
+    return html.unescape(written[1]) if written else ""
+
+
+def _remarks(table: CsvTable) -> list[str]:
+    """Return the column `reason` as lines, each text once with the rows that have it."""
+    if not {"status", "reason"} <= {*table.columns}:
+        return []
+    rows = [row.values for row in table.rows]
+    shared = shared_remarks([row["reason"] for row in rows if row["status"] == "measured"])
+    names: dict[str, dict[str, None]] = defaultdict(dict)
+    for row in rows:
+        for remark in filter(None, without_remarks(row["reason"], shared).split("; ")):
+            names[remark][row[table.columns[0]]] = None
+    by_rows = defaultdict(list, {"All measured rows": shared} if shared else {})
+    for remark, row_names in names.items():
+        by_rows[listed([*row_names], MAX_NAMED_ROWS)].append(remark)
+    return [f"{row_names}: {'; '.join(remarks)}" for row_names, remarks in by_rows.items()]
+
+
+def _as_text(table: CsvTable, width: int) -> Table:
+    """Return the columns that fit side by side: `MAIN_COLUMNS`, then numbers, then words."""
+    # The reasons are printed below the table.
+    headers = [name for name in table.columns if name != "reason" or "status" not in table.columns]
+    columns = [(name, *(row.values[name] for row in table.rows)) for name in headers]
+    fitting: list[Sequence[str]] = []
+    main = (table.columns[0], *MAIN_COLUMNS)
+    ranks = {cells: 0 if cells[0] in main else 2 - _is_numeric(cells) for cells in columns}
+    # The first column is always shown.
+    for column in sorted(columns, key=ranks.__getitem__):
+        limit = width if column[0] in main else LONGEST_CELL
+        needed = max(map(len, column)) + 2
+        if not fitting or (any(column[1:]) and needed <= min(width, limit + 2)):
+            fitting.append(column)
+            width -= needed
+    in_order = [column for column in columns if column in fitting]
+    shown = Table.grid(padding=(0, 2))
+    for column in in_order:
+        shown.add_column(justify="right" if _is_numeric(column) else "left", no_wrap=True)
+    names, *rows = zip(*in_order, strict=True)
+    shown.add_row(*map(Text, names), style="bold")
+    for row in rows:
+        shown.add_row(*map(Text, row))
+    return shown
+
+
+def _is_numeric(column: Sequence[str]) -> bool:
+    return all(cell.lstrip("+-").replace(".", "", 1).isdigit() for cell in column[1:] if cell)
+
+
+# Repeated work that took less than this is not worth a warning.
+LEAST_SECONDS = 600.0
+
+
+def describe_repeated_work(stages: Stages, jobs: Iterable[Any]) -> str:
+    """A warning with the reason, or "" if Snakemake's jobs repeat little of what was finished."""
+    calls = [call for call in stages.planned if call in stages.last]
+    before = {stages.planned[call]: stages.last[call] for call in calls}
+    seconds, reason = defaultdict[str, float](float), "settings or labels have changed"
+    for job in jobs:
+        address = job.wildcards.get("stage", "")
+        former = before.get(address, address)
+        if former == address and not all(map(os.path.exists, job.output)):
+            continue
+        with suppress(OSError, ValueError, IndexError, ConfigError):
+            measured = Path(str(job.benchmark).replace(address, former)).read_text()
+            seconds[job.rule.name] += float(measured.splitlines()[1].split()[0])
+            if address and stages[former].version != stages[address].version:
+                reason = f"{job.rule.name} gives better results in this release"
+    if sum(seconds.values()) < LEAST_SECONDS:
+        return ""
+    longest = sorted(seconds, key=seconds.__getitem__, reverse=True)[:3]
+    parts = ", ".join(f"{rule} {duration(seconds[rule])}" for rule in longest)
+    return (
+        f"Finished work is made again, because {reason}. It took "
+        f"{duration(sum(seconds.values()))} before ({parts}). To keep using it, stop now (Ctrl-C) "
+        "and add --rerun-triggers mtime input"
+    )
+
+
+# A pattern is a rule's output with wildcards in braces, such as `results/frames/{preset}/...`.
+# The values of these two wildcards may contain slashes.
+SPANNING = ("{run}", "{video}")
+MAX_PATTERNS = 5
+MAX_GUESSES = 3
+
+_WILDCARD = re.compile(r"{(\w+)}")
+
+
+def explain(
+    path: str, patterns: Iterable[str], names: Mapping[str, Sequence[str]], targets: Sequence[str]
+) -> str:
+    """Why there is no such file, with the choices and the one that was likely meant.
+
+    `patterns` are the outputs of all rules. `names` lists the values of the wildcards that have a
+    fixed set, such as all tables for `page`. `targets` leaves out those that table rows derive.
+    """
+    if path.startswith("/"):
+        return f"{path}: files are named from the working folder on, as results/TARGET_TABLE.csv"
+    candidates = sorted(set(_filled(patterns, names)))
+    asked = path.split("/")
+    is_folder = any(pattern.startswith(f"{path}/") for pattern in candidates)
+    if not is_folder and (len(asked) == 1 or (asked[0] == "results" and len(asked) == 2)):
+        results = [file for file in candidates if re.fullmatch(r"results/[^/]+\.(html|csv)", file)]
+        return f"{path}: no such file or rule{_meant(asked[-1], results, targets)}"
+    for depth, name in enumerate(asked):
+        fitting = [pattern for pattern in candidates if _fits(name, pattern.split("/"), depth)]
+        if not fitting:
+            return _no_such_name(asked, depth, candidates)
+        candidates = fitting
+    return _no_such_file(path, candidates)
+
+
+def _meant(name: str, patterns: Iterable[str], targets: Sequence[str]) -> str:
+    """Files of results/ that were likely meant by a name, the best guess first."""
+    stem = name.partition(".")[0]
+    owners = [target for target in targets if f"{stem}_".startswith(f"{target}_")]
+    hint = "" if owners else ". A target of your own needs --configfile"
+    owners = sorted(owners, key=len)[-1:] or difflib.get_close_matches(stem, targets, n=1)
+    files = [file for file in _filled(patterns, {"target": owners or targets}) if "{" not in file]
+    # A target's main results have the shortest names. A page comes before its table.
+    files.sort(key=lambda file: (len(file.partition(".")[0]), not file.endswith(".html"), file))
+    near = difflib.get_close_matches(f"results/{name}", files, n=MAX_GUESSES, cutoff=0.8)
+    guesses = files if stem in owners else [*near, *files] if owners else near
+    if not guesses:
+        return (
+            f"; ask for results/TARGET.csv, where TARGET is one of {', '.join(targets)}; a target "
+            "of your own needs --configfile"
+        )
+    first, *more = list(dict.fromkeys(guesses))[:MAX_GUESSES]
+    return f"; did you mean {first}?" + (
+        f" There are also {', '.join(more)}{hint}" if more else hint.removeprefix(".")
+    )
+
+
+def _no_such_file(path: str, patterns: Sequence[str]) -> str:
+    called = listed(patterns, MAX_PATTERNS)
+    return f"{path}: no rule makes such a file; files there are called {called}"
+
+
+def _no_such_name(asked: Sequence[str], depth: int, patterns: Sequence[str]) -> str:
+    """A message with the valid folder or file names at the place where a path goes wrong."""
+    parts = [pattern.split("/") for pattern in patterns]
+    is_last = depth == len(asked) - 1
+    choices = {p[depth] for p in parts if len(p) > depth and (is_last or len(p) > depth + 1)}
+    path, name = "/".join(asked), asked[depth]
+    if not choices:
+        return _no_such_file(path, patterns)
+    place = "/".join(asked[:depth]) or "the working folder"
+    return (
+        f"{path}: rules make no {name!r} in {place}; choices: {', '.join(sorted(choices))}"
+        f"{did_you_mean(name, choices)}"
+    )
+
+
+def _fits(name: str, pattern: Sequence[str], depth: int) -> bool:
+    """Whether one part of a path matches the part of a pattern at the same depth."""
+    if any(wildcard in part for part in pattern[: depth + 1] for wildcard in SPANNING):
+        return True
+    if depth >= len(pattern):
+        return False
+    texts = _WILDCARD.split(pattern[depth])[::2]
+    return re.fullmatch(".+".join(map(re.escape, texts)), name) is not None
+
+
+def _filled(patterns: Iterable[str], names: Mapping[str, Sequence[str]]) -> list[str]:
+    """The patterns with the wildcards in `names` replaced by each of their values."""
+    paths = [*patterns]
+    for wildcard, values in names.items():
+        mark = f"{{{wildcard}}}"
+        paths = [p.replace(mark, v) for p in paths for v in (values if mark in p else [""])]
+    return paths

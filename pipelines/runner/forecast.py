@@ -1,0 +1,217 @@
+"""The time and disk space that a run needs on this machine, estimated before its first job."""
+
+import functools
+import shutil
+import timeit
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
+from graphlib import TopologicalSorter
+from pathlib import Path
+from statistics import mean
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
+
+from pipelines.io.errors import PipelineError, listed
+from pipelines.io.gpu_slots import visible_gpus
+from pipelines.plan import cost
+from pipelines.plan.plan import Plan
+from pipelines.plan.rules import Job
+from pipelines.runner.terminal import duration, with_start
+from pipelines.settings.sections import Section
+from pipelines.tables import build_plan as costs
+from pipelines.tables.build_plan import Total, TypicalVideo
+
+# A run that takes longer gets a warning.
+LONG_SECONDS = 7 * 86_400
+SMALL_PRESET, FEW_CLASSES = "laptop", 9
+# The headers of this many videos of a dataset are read.
+NUM_SAMPLED = 16
+# A job that asks a cluster for at most this many minutes costs only its start-up.
+QUICK_MINUTES = 60
+# These take little time beside the jobs that make their inputs.
+SMALL_RULES = (
+    *("probe_videos", "fit_clusters", "assign_pseudolabels", "fit_encoder", "classify_vectors"),
+    *("learn_classifiers", "classify_videos", "compare_motion", "predict_videos"),
+)
+# Seconds of one core for each video of a job, and for each second of these videos.
+SECONDS_BY_VIDEO = {
+    "describe_motion": (0.05, 0.05),
+    "describe_looks": (0.3, 0.01),
+    "learn_events": (1.0, 0.2),
+}
+
+
+class Demand(NamedTuple):
+    """What a job asks of the scheduler."""
+
+    threads: int
+    minutes: float
+    dependencies: Collection[Job]  # Those that have yet to run.
+
+
+class Forecast(NamedTuple):
+    seconds: float  # Of the whole run on this machine.
+    seconds_by_rule: Mapping[str, float]  # Mean of one job, without its start-up.
+    unmeasured: Sequence[str]  # Rules that `seconds` leaves out.
+    hardware: str
+    total: Total  # On the reference GPU.
+    free_gb: float
+
+    def __str__(self) -> str:
+        time = f"{self.seconds / 60:.0f} min" if 90 < self.seconds < 600 else duration(self.seconds)
+        bound = "more than" if self.unmeasured else "about"
+        text = f"This will take {bound} {time} on this machine ({self.hardware})"
+        if not self.total.disk_gb:
+            return f"{text}."
+        needed, free = costs.disk_size(self.total.disk_gb), costs.disk_size(self.free_gb)
+        return f"{text} and {needed} of disk space ({free} free)."
+
+    @property
+    def excess(self) -> str:
+        """Why the run is too large for this machine, or ""."""
+        if self.total.disk_gb > self.free_gb:
+            return "The disk is too small for this run."
+        return "That is more than a week." if self.seconds > LONG_SECONDS else ""
+
+
+def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast:
+    """Estimate a run from the settings of its jobs and a sample of its videos."""
+    compute, num_gpus = plan.settings.compute, len(visible_gpus())
+    num_gpus = {"auto": num_gpus, "cpu": 0, "cuda": num_gpus or 1}[compute["device"]]
+    groups = cost.job_groups(plan, jobs)
+    summaries = [summary for summary, _ in groups]
+    samples = {name: sample_videos(plan, name) for name in costs.datasets_of(summaries)}
+    table = costs.estimate_from_samples(summaries, samples)
+    seconds = {job: _seconds_by_video(plan, job) for job in jobs}
+    unmeasured = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
+    unmeasured -= {*cost.WORK, *SECONDS_BY_VIDEO, *SMALL_RULES}
+    gpu_seconds = 0.0
+    for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
+        is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
+        hours = line["gpu_hours"] if is_on_gpu else line["cpu_hours"] * slowness()
+        if pd.isna(hours):
+            unmeasured |= {summary.rule} if summary.work else set()
+            continue
+        gpu_seconds += 3600 * hours * is_on_gpu
+        loading_hours = np.nan_to_num(line["loading_hours"]) * slowness()
+        for job in members:
+            threads = min(jobs[job].threads, num_cores)
+            elapsed = _elapsed(hours, loading_hours, threads, compute, is_on_gpu)
+            seconds[job] += 3600 * elapsed / len(members)
+    by_rule = defaultdict(list)
+    for job in jobs:
+        by_rule[job.name].append(seconds[job])
+    hardware = "1 core" if num_cores == 1 else f"{num_cores} cores"
+    if table["gpu_hours"].notna().any():
+        gpus = f"{num_gpus} GPU{'s' * (num_gpus > 1)}, counted as {costs.REFERENCE_GPU}"
+        hardware += f", {gpus if num_gpus else 'no GPU'}"
+    results = Path("results")
+    return Forecast(
+        max(makespan(jobs, seconds, num_cores), gpu_seconds / max(1, num_gpus)),
+        {rule: mean(values) for rule, values in by_rule.items() if rule not in unmeasured},
+        sorted(unmeasured),
+        hardware,
+        Total.of(table),
+        shutil.disk_usage(results if results.exists() else ".").free / 1e9,
+    )
+
+
+def _elapsed(work: float, loading: float, threads: int, compute: Section, is_on_gpu: bool) -> float:
+    """Return the elapsed time of a job from its time on one device and that of loading clips."""
+    processes = min(threads, compute["num_processes"])
+    loaders = min(threads - 1, processes * compute["num_workers"])
+    if is_on_gpu:
+        return float(max(work / processes, loading / max(processes, loaders)))
+    computing = min(threads, processes * compute["num_threads"])
+    if loaders:
+        return float(max(work / computing, loading / loaders, (work + loading) / threads))
+    return float(work / computing + loading / processes)
+
+
+def makespan(jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], num_cores: int) -> float:
+    """Return the larger of the work per core and the longest chain of dependent jobs."""
+    finished_at: dict[Job, float] = {}
+    graph = {job: demand.dependencies for job, demand in jobs.items()}
+    for job in TopologicalSorter(graph).static_order():
+        start = max((finished_at[other] for other in graph[job]), default=0.0)
+        finished_at[job] = start + with_start(seconds[job])
+    busy = sum(with_start(seconds[job]) * min(jobs[job].threads, num_cores) for job in jobs)
+    return max([busy / num_cores, *finished_at.values()])
+
+
+@functools.cache
+def slowness() -> float:
+    """Return how much slower a core is than the one that the speeds were measured on, at least 1.
+
+    Faster matrix products don't count: units such as Apple's AMX speed up little else.
+    """
+    size = 512
+    matrix = np.ones((size, size), np.float32)
+    with threadpool_limits(1):
+        seconds = min(timeit.repeat(lambda: matrix @ matrix, number=1, repeat=10))
+    per_hour = 3600 * 2 * size**3 / 1e12 / seconds
+    return max(1.0, costs.measured_throughputs()["matrix product", "", "cpu"] / per_hour)
+
+
+@functools.cache
+def sample_videos(plan: Plan, dataset: str) -> list[TypicalVideo]:
+    """Return lengths and sizes from the headers of some videos; a typical one if none opens."""
+    from pipelines.video.container import VideoContainer
+
+    entry, videos = plan.settings.datasets[dataset], plan.datasets.videos(dataset).videos
+    if synthetic := entry.get("demo_videos"):
+        return [TypicalVideo(*(synthetic[name] for name in TypicalVideo._fields))]
+    sample = []
+    for video in videos[:: -(-len(videos) // NUM_SAMPLED)]:
+        path = Path(entry["root"], video.path)
+        with suppress(PipelineError, OSError), closing(VideoContainer(path)) as file:
+            if file.num_declared:
+                sample.append(TypicalVideo(file.num_declared, file.fps, file.height, file.width))
+    return sample or [costs.TYPICAL_VIDEOS.get(entry["adapter"], costs.OTHER_VIDEO)]
+
+
+def _seconds_by_video(plan: Plan, job: Job) -> float:
+    if job.name not in SECONDS_BY_VIDEO:
+        return 0.0
+    per_video, per_second = SECONDS_BY_VIDEO[job.name]
+    dataset = job.wildcards.get("dataset") or job.stage.made_from["dataset"]
+    num_videos = len(job.stage.settings.get("ids", plan.datasets.videos(dataset).videos))
+    length = mean(video.duration_seconds for video in sample_videos(plan, dataset))
+    return num_videos * (per_video + per_second * length) * slowness()
+
+
+def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
+    """Return advice on the settings that would make a run smaller."""
+    targets = sorted({job.wildcards.get("target", "") for job in jobs} & {*plan.settings.targets})
+    if not targets:
+        return f"The preset {SMALL_PRESET} is much smaller than the papers'."
+    target, dataset, lines = targets[0], plan.dataset(targets[0]), []
+    if plan.preset(target) != SMALL_PRESET or plan.datasets.in_target(target) != [dataset]:
+        lines.append(f"targets: {{{target}: {{preset: {SMALL_PRESET}, source: [{dataset}]}}}}")
+    if len({video.label for video in plan.datasets.videos(dataset).videos} - {None}) > FEW_CLASSES:
+        lines.append(f"datasets: {{{dataset}: {{classes: {FEW_CLASSES}}}}}")
+    if not lines:
+        return "Fewer seeds, splits or methods make it smaller."
+    return "\n  ".join(["For a smaller run, write in config.yaml:", *lines])
+
+
+def dry_run_lines(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Iterator[str]:
+    """Yield the end of a dry run: its cost here and on a GPU, and the rows that tables lack."""
+    tables = [job for job in jobs if job.name.startswith(("build_table", "build_leaderboard"))]
+    if any(job.name in cost.WORK or job.name in SECONDS_BY_VIDEO for job in jobs):
+        estimate = forecast(plan, jobs, num_cores)
+        yield str(estimate)
+        if estimate.unmeasured:
+            yield f"The time of {', '.join(estimate.unmeasured)} is unknown here and not counted."
+        if estimate.total.gpu_hours:
+            yield f"With an {costs.REFERENCE_GPU}: {estimate.total.times()}."
+        if estimate.excess:
+            yield f"{estimate.excess} {smaller_run(plan, jobs)}"
+        if details := {f"results/{job.wildcards['target']}_plan.csv" for job in tables}:
+            yield f"For details, make {listed(sorted(details))}."
+    for table_and_reason, rows in plan.missing_rows.items() if tables else ():
+        yield f"Not measured in {table_and_reason} ({', '.join(rows)})"

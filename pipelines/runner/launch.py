@@ -1,0 +1,103 @@
+"""The workflow from any folder: `motion make` is `snakemake` with this project's Snakefile."""
+
+import argparse
+import importlib.metadata
+import os
+import shlex
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NoReturn
+
+from pipelines.io.errors import ConfigError
+from pipelines.io.provenance import NAME, is_installed, origin, project_folder
+
+START = (sys.executable, "-m", "pipelines.runner.start")
+
+
+def run_here(options: Sequence[str], variables: dict[str, str]) -> NoReturn:
+    """Become the process that runs the workflow, so that Ctrl-C and `kill` reach it."""
+    arguments = command(options)
+    sys.stdout.flush()
+    os.execve(arguments[0], arguments, variables | environment())
+
+
+def run_module(module: str, *arguments: str) -> NoReturn:
+    """Become the process that runs a command of this project."""
+    check_packages()
+    command = [*START, module, *arguments]
+    os.execve(command[0], command, environment())
+
+
+def command(options: Sequence[str]) -> list[str]:
+    """The program that runs the workflow, and its arguments."""
+    check_packages()
+    from pipelines.settings.config_file import check_config_file
+
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument("--configfile", "--configfiles", nargs="+", type=Path, default=[])
+    for path in parser.parse_known_args(options)[0].configfile:
+        check_config_file(path)
+    folder = project_folder() / "workflow"
+    # Of an option that is given twice the last counts.
+    usual = ["--snakefile", folder / "Snakefile", "--workflow-profile", folder / "profiles/default"]
+    return [*START, "snakemake", *map(str, usual), *options]
+
+
+def environment() -> dict[str, str]:
+    """Variables of that program: a folder of the user's may be called like a module."""
+    return os.environ | {"PYTHONSAFEPATH": "1"}
+
+
+def check_packages() -> None:
+    """Raise a ConfigError if a package that every run needs has a version that does not work."""
+    if unfit := unfit_packages(has_extras=False):
+        raise ConfigError(unfit)
+
+
+def unfit_packages(has_extras: bool = True) -> str:
+    """Which packages are of a version that this does not work with, and what to do; "" if none.
+
+    pip only warns where another program that is installed later brings an older one.
+    """
+    from packaging.requirements import Requirement
+
+    unfit = {}
+    for line in importlib.metadata.requires(NAME) or ():
+        wanted = Requirement(line)
+        if wanted.marker and not has_extras:
+            continue
+        with suppress(importlib.metadata.PackageNotFoundError):
+            version = importlib.metadata.version(wanted.name)
+            if not wanted.specifier.contains(version, prereleases=True):
+                unfit[f"{wanted.name} {version}"] = f"{wanted.name}{wanted.specifier}"
+    if not unfit:
+        return ""
+    return (
+        f"expected {', '.join(unfit.values())}, found {', '.join(unfit)}. Run: pip install "
+        f"{shlex.join(unfit.values())}, or install this program into an environment of its own"
+    )
+
+
+def missing_packages(error: ModuleNotFoundError) -> str:
+    """What to do where a package is missing that `[train]` adds."""
+    if str(error.name).startswith("pipelines"):
+        raise error
+    return (
+        f"this needs {error.name}, which the small installation leaves out. For networks, "
+        f"published encoders, ONNX and the papers' tables (7 GB), {install_command()}"
+    )
+
+
+def install_command() -> str:
+    """How to install what `[train]` adds, from where this came."""
+    if not is_installed():
+        return "run `make setup` in the project's folder, and `. .venv/bin/activate`"
+    source = origin()
+    url = source.get("url", "FOLDER_OR_ADDRESS_OF_THE_PROJECT")
+    version = source.get("vcs_info")
+    # pip before 24.1 refuses git+file: with a name.
+    if version and not url.startswith("file:"):
+        url = f"{version['vcs']}+{url}@{version['commit_id']}"
+    return f'run: pip install "{NAME}[train] @ {url}"'

@@ -1,0 +1,42 @@
+"""Command: list the results that edits of code or settings have made stale, and run nothing.
+
+    python -m pipelines.runner.list_stale results/ucf101_table5.csv -- --configfile mine.yaml
+
+It is meant for the profile `frozen`, with which such edits re-run nothing.
+"""
+
+import argparse
+import re
+import subprocess
+
+from pipelines.io.command import log, run
+from pipelines.io.errors import PipelineError
+from pipelines.runner.launch import command, environment
+
+# This is how a dry run prints a job: its rule, its first output, and Snakemake's reason.
+JOB = re.compile(
+    r"^(?:local)?rule (\w+):\n(?:    .*\n)*?    output: ([^,\n]*).*\n"
+    r"(?:    .*\n)*?    reason: (.*)",
+    re.MULTILINE,
+)
+
+
+def main(args: argparse.Namespace) -> None:
+    triggers = ["--rerun-triggers", "mtime", "params", "input", "software-env"]
+    arguments = command([*args.targets, "--dry-run", "--nocolor", *triggers])
+    answer = subprocess.run(
+        arguments, env=environment(), capture_output=True, text=True, check=False
+    )
+    text = answer.stdout + answer.stderr
+    if answer.returncode:
+        raise PipelineError(f"snakemake's dry run failed:\n{text.strip()}")
+    jobs = JOB.findall(text)
+    for rule, path, reason in jobs:
+        log.info("%s  %s  (%s)", path, rule, reason)
+    log.info("%d artifacts are stale or missing", len(jobs))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("targets", nargs="+", help="files; after --, any options of snakemake")
+    run(main, parser)

@@ -1,0 +1,1 @@
+"""Animal tracks: readers for tracker files, alignment with the video, and crops."""

@@ -1,0 +1,197 @@
+"""Tracks in the pixels and frame numbers of their video, checked against it.
+
+A animals, F frames.
+"""
+
+import warnings
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from pipelines.io.arrays import FloatArray, IntArray
+from pipelines.io.errors import DatasetError, listed
+from pipelines.tracks.track_alignment import settings_hint
+from pipelines.tracks.track_check import Change, sample_changes, share_on_motion
+from pipelines.tracks.track_files import read_tracks
+from pipelines.tracks.tracks import Tracks
+from pipelines.video.decoding import VideoReader
+from pipelines.video.frame_times import FrameTimes, frame_times
+from pipelines.video.video_names import VideoNames, names_of_video, videos_in
+
+# The body length that is assumed for single points, as a share of the frame's height.
+USUAL_BODY = 0.08
+# Gaps up to this length are interpolated linearly.
+MAX_GAP_SECONDS = 1.0
+# Tracks may have this share of frames more than their video, and a second.
+MAX_SURPLUS = 0.05
+# Below this share of boxes on motion, the user is warned.
+MIN_ON_MOTION = 0.5
+MAX_GUESSED_STRIDE = 30
+# Another stride than the likeliest must put this much more of the boxes on motion.
+STRIDE_MARGIN = 0.3
+
+
+class AlignedTracks(NamedTuple):
+    subjects: tuple[str, ...]
+    boxes: FloatArray  # as in `Tracks`, in px of the video, and without short gaps
+    is_fixed: bool
+    frame_size: IntArray  # width and height in px
+    times: FrameTimes
+    remarks: Sequence[str]  # warnings for the user
+
+    def at(self, seconds: Sequence[float]) -> FloatArray:
+        """Return the boxes (A, T, 4) in the frames that are shown at T times."""
+        frames = self.times.shown_at(seconds) * (not self.is_fixed)
+        boxes = self.boxes[:, frames.clip(max=self.boxes.shape[1] - 1)]
+        boxes[:, frames >= self.boxes.shape[1]] = np.nan
+        return boxes
+
+
+def read_aligned_tracks(path: Path, video: Path) -> AlignedTracks:
+    """Read tracks; raise a DatasetError if they can't be of this video, and remark on doubts."""
+    tracks, times = read_tracks(path, video), frame_times(video)
+    with VideoReader(video, (2, 2), min_frames=1) as reader:
+        next(iter(reader))
+        size = np.array(reader.stored_size()[::-1])
+    boxes = _in_pixels(tracks, size, path, video)[:, _frames_of_video(tracks, path, video)]
+    _check_in_frame(boxes, size, path, video)
+    remarks = [*tracks.remarks]
+    if tracks.is_fixed:
+        return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks)
+    stride = tracks.alignment.stride
+    _check_length(boxes.shape[1] * (stride or 1), times, path, video)
+    changes = sample_changes(video, times)
+    # Of the trackers, only Ultralytics skips frames without a trace.
+    if tracks.is_relative and not stride:
+        stride = _guess_stride(boxes, size, times, changes)
+        if stride > 1:
+            remarks.append(
+                f"{path}: the {boxes.shape[1]} tracked frames are spread over the "
+                f"{times.num_frames} of {video.name}, assuming vid_stride={stride}. To confirm or "
+                f"correct that, {settings_hint(video, stride=stride)}"
+            )
+    boxes = _in_every_frame(boxes, stride or 1, times, is_last_of_stride=tracks.is_relative)
+    if not stride and 1.9 * boxes.shape[1] < times.num_frames:
+        remarks.append(
+            f"{path} ends after {boxes.shape[1]} of the {times.num_frames} frames of {video.name}. "
+            f"If only every Nth frame was tracked, {settings_hint(video, stride='N')}"
+        )
+    share = share_on_motion(boxes, body_length(boxes, size), size, changes)
+    if share is not None and share < MIN_ON_MOTION:
+        remarks.append(
+            f"{path}: the boxes are not where things move in {video.name} ({100 * share:.0f} % of "
+            "those sampled contain motion); look at them with `motion label`. They may be the "
+            "tracks of another video, or of a trimmed copy. For a cropped, resized or subsampled "
+            f"copy, {settings_hint(video, offset_x='X', offset_y='Y', scale='S', stride='N')}"
+        )
+    return AlignedTracks(tracks.subjects, boxes, False, size, times, remarks)
+
+
+def body_length(boxes: FloatArray, frame_size: IntArray) -> float:
+    """Return the 90th percentile of the longer side of the boxes, in px."""
+    with warnings.catch_warnings(action="ignore", category=RuntimeWarning):
+        side = np.nanquantile((boxes[..., 2:] - boxes[..., :2]).max(axis=-1), 0.9)
+    return float(side if side > 0 else USUAL_BODY * frame_size[1])
+
+
+def _in_pixels(tracks: Tracks, size: IntArray, path: Path, video: Path) -> FloatArray:
+    offset_x, offset_y, stated_scale, _ = tracks.alignment
+    scale = np.full(2, stated_scale or 1.0) * (size if tracks.is_relative else 1)
+    if tracks.unit and not stated_scale:
+        raise DatasetError(
+            f"{path}: expected positions in px, found them in {tracks.unit}. Save them before "
+            f"scaling, or with S px per {tracks.unit} {settings_hint(video, scale='S')}"
+        )
+    if tracks.frame_size and not (stated_scale or offset_x or offset_y):
+        ratios = size / tracks.frame_size
+        # With another aspect ratio, the copy was cropped or rotated.
+        scale = ratios if ratios.max() < 1.02 * ratios.min() else scale
+    boxes = tracks.boxes * np.tile(scale, 2).astype("f4")
+    boxes += np.array([offset_x, offset_y] * 2, "f4")
+    boxes[~np.isfinite(boxes).all(axis=2)] = np.nan
+    return boxes
+
+
+def _frames_of_video(tracks: Tracks, path: Path, video: Path) -> slice:
+    """Locate a video in a session of idtracker.ai that runs through several."""
+    if len(tracks.videos) < 2:
+        return slice(None)
+    names = names_of_video(tracks.videos, video, path)
+    index = next((index for index, name in enumerate(tracks.videos) if name in names), None)
+    earlier = tracks.videos[:index]
+    files = VideoNames(videos_in(video.parent)).find(earlier, video, video.parent)
+    if index is None or len(files) < len(earlier):
+        raise DatasetError(
+            f"{path} runs through {listed(tracks.videos, 5)}. To tell where {video.name} starts, "
+            "put them all into its folder, under these names"
+        )
+    first = sum(frame_times(video.with_name(name)).num_frames for name in files.values())
+    return slice(first, first + frame_times(video).num_frames)
+
+
+def _guess_stride(
+    boxes: FloatArray, size: IntArray, times: FrameTimes, changes: Sequence[Change]
+) -> int:
+    """Choose the stride with which the tracks end with the video, unless motion shows another."""
+    num_tracked = boxes.shape[1]
+    strides = range(1, min(MAX_GUESSED_STRIDE, (times.num_frames + 1) // num_tracked) + 1)
+    if len(strides) < 2:
+        return 1
+    ends_with_video = abs(times.num_frames // strides[-1] - num_tracked) <= 1
+    likeliest, body = strides[-1] if ends_with_video else 1, body_length(boxes, size)
+    shares = {
+        stride: share_on_motion(_in_every_frame(boxes, stride, times, True), body, size, changes)
+        for stride in strides
+    }
+    best = max(strides, key=lambda stride: shares[stride] or 0)
+    least = max(MIN_ON_MOTION, (shares[likeliest] or 0) + STRIDE_MARGIN)
+    return best if shares[likeliest] is not None and (shares[best] or 0) >= least else likeliest
+
+
+def _in_every_frame(
+    boxes: FloatArray, stride: int, times: FrameTimes, is_last_of_stride: bool
+) -> FloatArray:
+    """Spread boxes over the frames of the video, and interpolate short gaps."""
+    num_frames = boxes.shape[1] * stride
+    spread = np.full((len(boxes), num_frames, 4), np.nan, np.float32)
+    spread[:, (stride - 1) * is_last_of_stride :: stride] = boxes
+    max_gap = max(round(MAX_GAP_SECONDS * times.fps), stride - 1)
+    return np.stack([_without_gaps(track, max_gap) for track in spread])
+
+
+def _check_length(num_tracked: int, times: FrameTimes, path: Path, video: Path) -> None:
+    """Refuse the tracks of a copy with more frames; they would lag behind the animals."""
+    if times.num_frames < (num_tracked - times.fps) / (1 + MAX_SURPLUS):
+        raise DatasetError(
+            f"{path}: expected tracks of the {times.num_frames} frames of {video.name}, found "
+            f"{num_tracked}. Track this very file, not a copy with another frame rate or length"
+        )
+
+
+def _check_in_frame(boxes: FloatArray, size: IntArray, path: Path, video: Path) -> None:
+    centres = ((boxes[..., :2] + boxes[..., 2:]) / 2)[~np.isnan(boxes[..., 0])]
+    if not len(centres):
+        raise DatasetError(f"{path}: expected the positions of animals, found none in any frame")
+    is_outside = ((centres < -0.05 * size) | (centres > 1.05 * size)).any(axis=1)
+    if is_outside.mean() > 0.1 or centres.max() <= 1:
+        right, down = centres.max(axis=0)
+        raise DatasetError(
+            f"{path}: expected positions in the {size[0]} x {size[1]} px of {video.name}, found "
+            f"them up to {right:g}, {down:g}. Track this very file, or with S px of it per unit of "
+            f"the tracks {settings_hint(video, scale='S')}"
+        )
+
+
+def _without_gaps(track: FloatArray, max_frames: int) -> FloatArray:
+    """Interpolate the short gaps of a track (F, 4)."""
+    is_lost = np.isnan(track[:, 0])
+    seen, lost = np.flatnonzero(~is_lost), np.flatnonzero(is_lost)
+    if not len(seen):
+        return track
+    borders = np.concatenate([[-1], seen, [len(track)]])
+    short = lost[np.diff(borders)[np.searchsorted(seen, lost)] <= max_frames + 1]
+    filled = track.copy()
+    filled[short] = np.stack([np.interp(short, seen, side) for side in track[seen].T], axis=1)
+    return filled

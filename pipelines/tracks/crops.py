@@ -1,0 +1,135 @@
+"""The parts of a recording's picture that are looked at: one that follows each tracked animal.
+
+A animals, F frames.
+"""
+
+import logging
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Literal, NamedTuple, TypeVar
+
+import numpy as np
+
+from pipelines.io.arrays import FloatArray
+from pipelines.io.errors import DatasetError, listed
+from pipelines.tracks.aligned_tracks import body_length, read_aligned_tracks
+from pipelines.tracks.track_files import find_track_files, read_tracks
+from pipelines.tracks.tracks import boxes_around
+from pipelines.video.frame_times import FrameTimes
+
+log = logging.getLogger(__name__)
+
+# What a model looks at: the whole picture, a cut around each animal, or one around all of them.
+Cutting = Literal["whole", "each", "together"]
+Picture = TypeVar("Picture", bound=np.ndarray)
+
+# The height of a cut in lengths of a body, and its least height in px.
+BODY_LENGTHS, LEAST_PX = 3.0, 24
+# The user is warned of animals that are lost for more of the time.
+MOST_LOST = 0.2
+
+
+class Box(NamedTuple):
+    """A part of a picture, in px."""
+
+    left: int
+    top: int
+    width: int
+    height: int
+
+    def of(self, picture: Picture) -> Picture:
+        return picture[self.top : self.top + self.height, self.left : self.left + self.width]  # type: ignore[return-value]
+
+
+class Cut(NamedTuple):
+    """A part of the picture that has one size and may move."""
+
+    subject: str
+    # Left and top in each frame, (F, 2), not a number where the animal is lost; (2,) if fixed.
+    corners: FloatArray
+    size: tuple[int, int]  # width and height in px
+    times: FrameTimes
+
+    def box(self, frame: int) -> Box | None:
+        if self.corners.ndim == 2 and frame >= len(self.corners):
+            return None
+        left, top = (self.corners[frame] if self.corners.ndim == 2 else self.corners).tolist()
+        return None if np.isnan(left + top) else Box(round(left), round(top), *self.size)
+
+    def covering(self, start: float, end: float) -> Box | None:
+        """The box around all of its places between two times; None if it has none."""
+        first, last = self.times.first_from([start, end]).tolist()
+        frames = slice(first, last + 1)
+        corners = self.corners[frames] if self.corners.ndim == 2 else self.corners[None]
+        corners = corners[~np.isnan(corners).any(axis=1)]
+        if not len(corners):
+            return None
+        first, last = corners.min(axis=0).round(), corners.max(axis=0).round()
+        return Box(*map(int, (*first, *(last - first + self.size))))
+
+
+def by_subject(cuts: Sequence[Cut]) -> Mapping[str, Cut | None]:
+    """What the summaries of a recording are of: the cuts, or else the whole picture."""
+    return {cut.subject: cut for cut in cuts} if cuts else {"": None}
+
+
+def required_tracks(videos: Sequence[Path], cutting: Cutting) -> dict[Path, Path]:
+    """The file of tracks of each recording, if a model needs them; a DatasetError if one lacks."""
+    if cutting == "whole":
+        return {}
+    tracks = find_track_files(videos)
+    if untracked := [video for video in videos if video not in tracks]:
+        raise DatasetError(
+            "the model has learned from tracked animals: expected their tracks beside each "
+            f"recording, called like it, such as {untracked[0].stem}_boxes.csv; found none for "
+            f"{listed([*map(str, untracked)], 3)}"
+        )
+    for video in videos:
+        read_tracks(tracks[video], video, max_rows=1)
+    return tracks
+
+
+def read_cuts(
+    tracks_path: Path, video: Path, cutting: Cutting, subjects: Sequence[str] | None = None
+) -> list[Cut]:
+    """The cuts of a recording: one for each of the `subjects`, or of all, or one around all."""
+    tracks = read_aligned_tracks(tracks_path, video)
+    for remark in tracks.remarks:
+        log.warning("%s", remark)
+    names, boxes, picture = tracks.subjects, tracks.boxes, tracks.frame_size
+    body = body_length(boxes, picture)
+    height = BODY_LENGTHS * body
+    if cutting == "together" and len(names) == 1:
+        names = ("",)
+    elif cutting == "together":
+        corners = boxes.swapaxes(0, 1).reshape(boxes.shape[1], -1, 2)
+        names, boxes = ("",), boxes_around(corners)[None]
+        height = max(height, body_length(boxes, picture) + body)
+    cuts = []
+    for name, track in zip(names, boxes, strict=True):
+        if subjects is not None and name not in subjects:
+            continue
+        if tracks.is_fixed:
+            first, last = track[0].reshape(2, 2).round().clip([0, 0], [picture - 2, picture])
+            width, height = np.maximum(last - first, 2).astype(int).tolist()
+            cuts.append(Cut(name, first, (width, height), tracks.times))
+            continue
+        size = np.minimum(np.round(max(height, LEAST_PX) * np.array([4 / 3, 1])), picture)
+        # At the edge the cut stays inside the picture.
+        corners = ((track[:, :2] + track[:, 2:] - size) / 2).clip(0, picture - size)
+        cuts.append(
+            Cut(name, corners.astype(np.float32), (int(size[0]), int(size[1])), tracks.times)
+        )
+        _warn_if_lost(video, cuts[-1])
+    return cuts
+
+
+def _warn_if_lost(video: Path, cut: Cut) -> None:
+    """Warn if the tracks lack an animal for much of a recording; no events are found then."""
+    durations = np.diff(cut.times.starts, append=cut.times.duration)[: len(cut.corners)]
+    lost = 1 - durations[~np.isnan(cut.corners[: len(durations), 0])].sum() / cut.times.duration
+    if lost > MOST_LOST:
+        log.warning(
+            f"{video}: the tracks lack {cut.subject or 'the animal'} for {100 * lost:.0f} % of "
+            "the time, in which it has no events"
+        )

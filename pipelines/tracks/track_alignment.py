@@ -1,0 +1,125 @@
+"""The crop offset, scale and frame stride that relate a tracker's output to the video.
+
+Users state them in `track_settings.csv`. DeepLabCut records its crop only in `*_meta.pickle`
+(`_generate_metadata` in deeplabcut/pose_estimation_pytorch/apis/videos.py, 3.0).
+"""
+
+import math
+import pickletools
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from pipelines.annotations.time_cells import parse_numbers
+from pipelines.io.csv_rows import read_table
+from pipelines.io.errors import DatasetError, did_you_mean
+from pipelines.tracks.tracks import Alignment
+from pipelines.video.video_names import names_of_video
+
+TRACK_SETTINGS = "track_settings.csv"
+MAX_METADATA_BYTES = 1 << 24
+_METADATA = re.compile(r"(.+)(?:_meta|includingmetadata)\.pickle")
+# Opcodes that only group the literals around them.
+_STRUCTURE = frozenset({"FRAME", "MARK", "APPEND"})
+
+
+def read_alignment(tracks: Path, video: Path) -> Alignment:
+    """Return the user's settings for a video, with DeepLabCut's crop where they give no offset."""
+    settings = _read_settings(video)
+    if not {"offset_x", "offset_y"} & settings.keys():
+        settings["offset_x"], settings["offset_y"] = _deeplabcut_offset(tracks, video)
+    stride = settings.get("stride")
+    return Alignment(
+        settings.get("offset_x", 0.0),
+        settings.get("offset_y", 0.0),
+        settings.get("scale"),
+        int(stride) if stride else None,
+    )
+
+
+def settings_hint(video: Path, **values: object) -> str:
+    """Tell the user how to state values of `Alignment`."""
+    return (
+        f"write {video.with_name(TRACK_SETTINGS)} with the header video,{','.join(values)} and the "
+        f"row {video.name},{','.join(map(str, values.values()))}"
+    )
+
+
+def _read_settings(video: Path) -> dict[str, float]:
+    """Read the row of a video, on top of any row that names no video."""
+    path = video.with_name(TRACK_SETTINGS)
+    if not path.is_file():
+        return {}
+    table = read_table(path, ["video"], lambda titles: [title.casefold() for title in titles])
+    columns = [name for name in table.columns if name != "video" and name[0] != "\t"]
+    if unknown := [name for name in columns if name not in Alignment._fields]:
+        raise DatasetError(
+            f"{path}: expected the columns video, {', '.join(Alignment._fields)}, found "
+            f"{unknown[0]}{did_you_mean(unknown[0], Alignment._fields)}"
+        )
+    names = {"", *names_of_video((row.values["video"] for row in table.rows), video, path)}
+    rows = [row for row in table.rows if row.values["video"] in names]
+    settings = {}
+    for line, cells in sorted(rows, key=lambda row: bool(row.values["video"])):
+        for name in columns:
+            (value,) = parse_numbers([cells[name]], path, [line], name).tolist()
+            if math.isnan(value):
+                continue
+            is_valid = {"scale": value > 0, "stride": value >= 1 and value.is_integer()}
+            if not (is_valid.get(name, True) and abs(value) < 1e6):
+                raise DatasetError(
+                    f"{path} line {line}: expected offsets in px, a scale above 0 and a whole "
+                    f"stride from 1, found {name} {cells[name]}"
+                )
+            settings[name] = value
+    return settings
+
+
+def _deeplabcut_offset(tracks: Path, video: Path) -> tuple[float, float]:
+    """Return the top left corner of the crop, from which DeepLabCut counts its coordinates."""
+    # Tracking and filtering append to the name of the analysis: _el, _filtered.
+    candidates = [
+        path
+        for path in tracks.parent.glob("*meta*.pickle")
+        if (match := _METADATA.fullmatch(path.name))
+        and re.match(rf"{re.escape(match[1])}\D", tracks.name)
+    ]
+    if not candidates:
+        return 0.0, 0.0
+    metadata = max(candidates, key=lambda path: len(path.name))
+    with metadata.open("rb") as file, suppress(ValueError):
+        literals = [*_literals(file.read(MAX_METADATA_BYTES))]
+        # The model's configuration comes first, and may have the same keys.
+        values = {
+            key: literals[index + 1 : index + 6]
+            for index, key in enumerate(literals)
+            if key in ("cropping", "cropping_parameters")
+        }
+        if values.get("cropping", [False])[0] is False:
+            return 0.0, 0.0
+        match [value for value in values.get("cropping_parameters", ()) if value != ()][:4]:
+            case [int() | float() as left, int() | float(), int() | float() as top, _]:
+                return float(left), float(top)
+    raise DatasetError(
+        f"{metadata}: expected to learn whether DeepLabCut cropped {video.name}, but that would "
+        f"need unpickling. With x1 and y1 of the crop, or 0 and 0 if there was none, "
+        f"{settings_hint(video, offset_x='X1', offset_y='Y1')}"
+    )
+
+
+def _literals(pickled: bytes) -> Iterator[object]:
+    """Yield the strings, numbers and booleans in a pickle; () starts a list, None is the rest.
+
+    This only lists opcodes. Unlike unpickling, it imports nothing and calls nothing.
+    """
+    memo: dict[object, object] = {}
+    literal: object = None
+    for opcode, argument, _ in pickletools.genops(pickled):
+        if opcode.name == "MEMOIZE" or opcode.name.endswith("PUT"):
+            memo[len(memo) if argument is None else argument] = literal
+        elif opcode.name not in _STRUCTURE:
+            constants = {"NEWTRUE": True, "NEWFALSE": False, "EMPTY_LIST": (), "LIST": ()}
+            is_reference = opcode.name.endswith("GET")
+            literal = memo.get(argument) if is_reference else constants.get(opcode.name, argument)
+            yield literal

@@ -1,0 +1,190 @@
+"""Find the tracks of each recording among the files that trackers leave beside it, and read them.
+
+File names follow deeplabcut/utils/auxiliaryfunctions.py (3.0), sleap/io/convert.py (1.6),
+idtrackerai/session.py (6.0) and ultralytics/engine/predictor.py (8.4).
+"""
+
+import csv
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from pipelines.io.errors import DatasetError
+from pipelines.tracks import track_tables
+from pipelines.tracks.track_alignment import TRACK_SETTINGS, read_alignment
+from pipelines.tracks.tracks import TrackHeader, Tracks
+from pipelines.video.video_files import ULTRALYTICS_FOLDER, ULTRALYTICS_RUNS
+from pipelines.video.video_names import Fit, VideoNames, videos_in
+
+# Fixed regions, such as cages, for all recordings of a folder that have no tracks.
+FOLDER_BOXES = "boxes.csv"
+# Files that were copied together have nearly one modification time, whose order means nothing.
+SAME_TIME_SECONDS = 2.0
+_ULTRALYTICS_FILE = re.compile(r"(.+)_(\d+)\.txt")
+_STORES = (".h5", ".hdf5", ".nc")
+_TABLES = (".csv", ".tsv")
+_IDTRACKER_FILES = ("trajectories.h5", "trajectories_tidy.csv", "*/trajectories.csv")
+# PROJECT.000_VIDEO.analysis; the project is often named after its first video.
+_SLEAP_VIDEO = re.compile(r"\.\d{3,}_(?=(.+)\.analysis)")
+# DeepLabCut appends the name of its network to that of the video, without a separator.
+_SCORER = re.compile(r"(?<![._\- ])(DLC|DeepCut)")
+_NAME_END = re.compile(r"DLC|DeepCut|[._\- ]|$")
+_MALFORMED = (ValueError, KeyError, IndexError, TypeError, AttributeError, csv.Error, OSError)
+
+
+def find_track_files(videos: Iterable[Path]) -> dict[Path, Path]:
+    """Return the tracks of the recordings that have any: a file, or Ultralytics' folder."""
+    by_folder = defaultdict(list)
+    for video in videos:
+        by_folder[video.parent].append(video)
+    tracks = {}
+    for folder, in_folder in by_folder.items():
+        candidates = _candidates(folder, in_folder) if folder.is_dir() else {}
+        for video in in_folder:
+            if video.stem in candidates:
+                tracks[video] = _preferred(candidates[video.stem])
+            elif (folder / FOLDER_BOXES).is_file():
+                tracks[video] = folder / FOLDER_BOXES
+    return tracks
+
+
+def _candidates(folder: Path, videos: Sequence[Path]) -> Mapping[str, dict[Path, TrackHeader]]:
+    """Return the track files of a folder by the stem of their video."""
+    stems = {Path(name).stem for name in videos_in(folder)} | {video.stem for video in videos}
+    # Tracks name no extension, and belong to day1.mp4 as much as to day1.avi.
+    names = VideoNames(f"{stem}.mp4" for stem in stems)
+
+    def stem_of(readings: Iterable[str], file: Path) -> str | None:
+        fits: list[Fit] = []
+        for reading in filter(None, readings):
+            with suppress(DatasetError):  # several videos fit
+                fits += filter(None, [names.nearest(reading, file, folder)])
+        best = min(fits, key=lambda fit: (-len(fit.path), fit.form), default=None)
+        return best and best.path.removesuffix(".mp4")
+
+    by_stem: defaultdict[str, dict[Path, TrackHeader]] = defaultdict(dict)
+    for path, readings in _named_files(folder):
+        named = stem_of((f"{reading}.mp4" for reading in readings), path)
+        # Tables beside the videos say nothing about them inside.
+        is_unrelated = not named and path.parent == folder and path.suffix.lower() in _TABLES
+        if is_unrelated or not (header := _header(path)):
+            continue
+        recorded = [*filter(None, (stem_of([name], path) for name in header.videos))]
+        # SLEAP's default name stays right when the videos and their exports are renamed together.
+        is_named = named and (_SLEAP_VIDEO.search(path.stem) or not recorded)
+        for stem in filter(None, [named] if is_named else recorded):
+            by_stem[stem][path] = header
+    with_files = {*by_stem}
+    for run in (folder, *folder.glob(ULTRALYTICS_RUNS)):
+        labels = run / ULTRALYTICS_FOLDER
+        for stem in (_ultralytics_files(labels).keys() & stems) - with_files:
+            by_stem[stem][labels] = TrackHeader()
+    return by_stem
+
+
+def _named_files(folder: Path) -> Iterator[tuple[Path, list[str]]]:
+    """Yield the files that may hold tracks, each with the video stems that its name may mean."""
+    for path in sorted(folder.iterdir()):
+        if path.name.startswith("session_") and path.is_dir():
+            # idtracker.ai numbers later sessions of a video.
+            name = path.name.removeprefix("session_")
+            for pattern in _IDTRACKER_FILES:
+                for file in (path / "trajectories").glob(pattern):
+                    yield file, [name, re.sub(r"_\d+$", "", name)]
+        elif path.suffix.lower() in (*_TABLES, *_STORES) and path.name[0] != "." and path.is_file():
+            yield path, _video_stems(path.stem)
+
+
+def _video_stems(name: str) -> list[str]:
+    """Return the stems that the name of a track file may mean.
+
+    >>> _video_stems("a.001_b.analysis"), _video_stems("a_2DLC_el"), _video_stems("a_boxes")
+    (['b'], ['a_2', 'a_2DLC', 'a_2DLC_el'], ['a', 'a_boxes'])
+    """
+    if exported := _SLEAP_VIDEO.findall(name):
+        return exported
+    scorer = _SCORER.search(name)
+    starts = [0, *(match.end() for match in re.finditer(r"\.\d{3}_", name))]
+    ends = [match.start() for match in _NAME_END.finditer(name, scorer.start() if scorer else 0)]
+    return [name[start:end] for start in starts for end in ends if start < end]
+
+
+def _preferred(headers: Mapping[Path, TrackHeader]) -> Path:
+    """Choose the newest file in pixel coordinates, which is usually the corrected one."""
+    paths = [path for path, header in headers.items() if header.is_in_pixels] or [*headers]
+    times = {path: path.stat().st_mtime for path in paths}
+    recent = [path for path in paths if times[path] > max(times.values()) - SAME_TIME_SECONDS]
+    # Processing appends to a name: _el, _filtered.
+    final = [
+        path
+        for path in recent
+        if not any(other.stem.startswith(f"{path.stem}_") for other in recent)
+    ]
+    return min(final, key=lambda path: (-times[path], path))
+
+
+def _header(path: Path) -> TrackHeader | None:
+    """Return None for a file without positions, such as DeepLabCut's bone lengths."""
+    # A file named *boxes.csv always counts, so that its errors are reported.
+    if path.name.lower().endswith(FOLDER_BOXES):
+        return TrackHeader()
+    with suppress(*_MALFORMED, DatasetError):
+        if path.suffix.lower() in _STORES:
+            from pipelines.tracks import track_store
+
+            return track_store.read_header(path)
+        return track_tables.read_header(path)
+    return None
+
+
+def _ultralytics_files(folder: Path) -> Mapping[str, dict[int, Path]]:
+    """Return the files of each recording by their numbers, if the first has boxes."""
+    files: defaultdict[str, dict[int, Path]] = defaultdict(dict)
+    for path in folder.iterdir() if folder.is_dir() else ():
+        if match := _ULTRALYTICS_FILE.fullmatch(path.name):
+            files[match[1]][int(match[2])] = path
+    return {stem: frames for stem, frames in files.items() if _has_boxes(frames[min(frames)])}
+
+
+def _has_boxes(path: Path) -> bool:
+    with path.open("rb") as file:
+        return bool(re.match(rb"\d+( [\d.e-]+){4}", file.read(200)))
+
+
+def without_track_files(paths: Iterable[Path]) -> list[Path]:
+    """Drop files that have no events: Ultralytics' thousands, cages and track settings."""
+    paths = [path for path in paths if path.name not in (FOLDER_BOXES, TRACK_SETTINGS)]
+    folders = {path.parent for path in paths if path.parent.name == ULTRALYTICS_FOLDER}
+    of_recordings = (files for folder in folders for files in _ultralytics_files(folder).values())
+    left_out = {path for files in of_recordings for path in files.values()}
+    return [path for path in paths if path not in left_out]
+
+
+def files_of(tracks: Path, video: Path) -> list[Path]:
+    """Return the files with the positions that `read_tracks` reads."""
+    return sorted(_ultralytics_files(tracks)[video.stem].values()) if tracks.is_dir() else [tracks]
+
+
+def read_tracks(path: Path, video: Path, max_rows: int | None = None) -> Tracks:
+    """Read what `find_track_files` has found; for the names of the animals one row is enough.
+
+    The boxes are as the tracker wrote them. `events.aligned_tracks` applies their alignment.
+    """
+    try:
+        if path.is_dir():
+            tracks = track_tables.read_ultralytics(path, _ultralytics_files(path)[video.stem])
+        elif path.suffix.lower() in _STORES:
+            from pipelines.tracks.track_store import read_store
+
+            tracks = read_store(path, video, max_rows)
+        else:
+            tracks = track_tables.read_table(path, video, max_rows)
+    except _MALFORMED as error:
+        raise DatasetError(
+            f"{path}: expected the positions of the animals in {video.name}, found "
+            f"{'no ' * isinstance(error, KeyError)}{error}"
+        ) from error
+    source = path.parent / (tracks.converted_from or path.name)
+    return tracks._replace(alignment=read_alignment(source, video))

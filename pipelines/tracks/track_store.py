@@ -1,0 +1,219 @@
+"""Tracks in HDF5 files: of DeepLabCut, SLEAP's analysis files, idtracker.ai and movement (netCDF).
+
+Sources: deeplabcut/pose_estimation_pytorch/apis/videos.py (3.0), sleap_io/io/analysis_h5.py (0.9),
+idtrackerai/utils/trajectories_io.py (6.0) and movement/validators/datasets.py (0.15).
+"""
+
+import json
+import pickletools
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path, PureWindowsPath
+
+import h5py
+import numpy as np
+
+from pipelines.tracks.tracks import (
+    MIN_LIKELIHOOD,
+    TrackHeader,
+    Tracks,
+    boxes_around,
+    boxes_at,
+    by_frame,
+    deeplabcut_boxes,
+    deeplabcut_header,
+    has_low_score,
+    with_idtracker_attributes,
+)
+from pipelines.video.frame_times import frame_times
+
+# Frames that are in memory with all their points.
+CHUNK = 50_000
+_PIXELS = ("", "px", "pixel", "pixels")
+
+
+def read_header(path: Path) -> TrackHeader | None:
+    """Return None for a file without tracks."""
+    with h5py.File(path, "r", locking=False) as file:
+        if "track_names" in file:
+            return TrackHeader(tuple(_texts(np.ravel(file.get("video_path", ())))))
+        if "trajectories" in file and isinstance(file["trajectories"], h5py.Dataset):
+            return TrackHeader(tuple(_texts(file.attrs.get("video_paths", ()))))
+        if "position" in file and "time" in file:
+            is_planar = len(file.get("space", "xy")) == 2
+            return TrackHeader(is_in_pixels=is_planar and not _space_unit(file))
+        group = _pose_table(file)
+        return None if group is None else deeplabcut_header(_columns(group))
+
+
+def read_store(path: Path, video: Path, max_rows: int | None) -> Tracks:
+    with h5py.File(path, "r", locking=False) as file:
+        if "track_names" in file:
+            return _sleap(path, file, max_rows)
+        if "position" in file and "time" in file:
+            return _movement(path, file, video, max_rows)
+        if (group := _pose_table(file)) is not None:
+            return _deeplabcut(path, group, max_rows)
+        return _idtracker(path, file, max_rows)
+
+
+def _attribute(node: h5py.HLObject, name: str) -> str:
+    value = node.attrs.get(name, "")
+    return "" if isinstance(value, h5py.Empty) else "".join(_texts(np.ravel(value)))
+
+
+def _texts(values: Iterable[bytes | str]) -> list[str]:
+    return [value.decode() if isinstance(value, bytes) else str(value) for value in values]
+
+
+def _chunks(num_rows: int, max_rows: int | None) -> Iterator[slice]:
+    end = min(num_rows, max_rows or num_rows)
+    return (slice(first, min(first + CHUNK, end)) for first in range(0, end, CHUNK))
+
+
+def _sleap(path: Path, file: h5py.File, max_rows: int | None) -> Tracks:
+    def read(name: str, default_axes: list[str], rows: slice) -> np.ndarray:
+        """Read a dataset by track, frame, node and, if it has that, xy."""
+        axes = json.loads(_attribute(file[name], "dims") or "null") or default_axes
+        order = [axes.index(axis) for axis in ("track", "frame", "node", "xy") if axis in axes]
+        return np.asarray(file[name][*(slice(None),) * order[1], rows].transpose(order))
+
+    def boxes_in(rows: slice) -> np.ndarray:
+        points = read("tracks", ["track", "xy", "node", "frame"], rows).astype(np.float32)
+        if "point_scores" in file:
+            points[has_low_score(read("point_scores", ["track", "node", "frame"], rows))] = np.nan
+        return boxes_around(points)
+
+    axes = json.loads(_attribute(file["tracks"], "dims") or "null")
+    num_frames = file["tracks"].shape[axes.index("frame") if axes else -1]
+    boxes = np.hstack([boxes_in(rows) for rows in _chunks(num_frames, max_rows)])
+    subjects = _texts(file["track_names"]) or [""]
+    if len(subjects) != len(boxes):
+        raise ValueError("several animals without tracks; track them in SLEAP")
+    return by_frame(path, subjects, np.arange(boxes.shape[1]), boxes)
+
+
+def _idtracker(path: Path, file: h5py.File, max_rows: int | None) -> Tracks:
+    centres = file["trajectories"][:max_rows].swapaxes(0, 1)
+    subjects = [str(number + 1) for number in range(len(centres))]
+    tracks = by_frame(path, subjects, np.arange(centres.shape[1]), boxes_at(centres, 0.0))
+    lists = {
+        name: _texts(file.attrs.get(name, ())) for name in ("identities_labels", "video_paths")
+    }
+    return with_idtracker_attributes(tracks, {**file.attrs, **lists})
+
+
+def _space_unit(file: h5py.File) -> str:
+    unit = _attribute(file["position"], "space_unit") or _attribute(file, "space_unit")
+    return "" if unit.casefold() in _PIXELS else unit
+
+
+def _movement(path: Path, file: h5py.File, video: Path, max_rows: int | None) -> Tracks:
+    def read(name: str, rows: slice) -> np.ndarray:
+        """Read a variable by individual, time, keypoint and space; missing axes have length 1."""
+        # Their names lost the plural after version 0.15.
+        axes = [axis[0].name.strip("/").removesuffix("s") for axis in file[name].dims]
+        wanted = ("individual", "time", "keypoint", "space")
+        values = file[name][*(slice(None),) * axes.index("time"), rows]
+        values = values.transpose([axes.index(axis) for axis in wanted if axis in axes])
+        return np.expand_dims(values, [n for n, axis in enumerate(wanted) if axis not in axes])
+
+    log = _attribute(file["position"], "log")
+    has_likelihoods = "shape" not in file and _attribute(file, "source_software") != "SLEAP"
+
+    def boxes_in(rows: slice) -> np.ndarray:
+        position = read("position", rows)
+        if position.shape[-1] != 2:
+            raise ValueError("points in space; use the file of this camera")
+        # Whoever filtered has chosen a threshold, and may have interpolated the gaps since.
+        if "confidence" in file and "filter_by_confidence" not in log:
+            scores = read("confidence", rows)
+            is_unseen = scores < MIN_LIKELIHOOD if has_likelihoods else has_low_score(scores)
+            position = np.where(is_unseen, np.nan, position)
+        if "shape" in file:
+            return boxes_at(position, read("shape", rows))[:, :, 0]
+        return boxes_around(position)
+
+    times = file["time"][()]
+    # Arithmetic in xarray may drop the attributes, and a variable that is saved alone has none.
+    time_unit = _attribute(file, "time_unit") or ("seconds" if (times % 1).any() else "frames")
+    if time_unit == "seconds":
+        # movement's seconds are frame numbers divided by the rate that it was given.
+        times = times * float(_attribute(file, "fps") or frame_times(video).fps)
+    names = next((file[name][()] for name in ("individual", "individuals") if name in file), "")
+    boxes = np.hstack([boxes_in(rows) for rows in _chunks(len(times), max_rows)])
+    tracks = by_frame(path, _texts(np.atleast_1d(names)), np.rint(times[:max_rows]), boxes)
+    is_scaled = '"scale"' in log and not _attribute(file["position"], "space_unit")
+    return tracks._replace(
+        unit=_space_unit(file),
+        converted_from=PureWindowsPath(_attribute(file, "source_file")).name,
+        remarks=(f"{path}: the positions were scaled without a unit; they are taken for px",)
+        * is_scaled,
+    )
+
+
+def _pose_table(file: h5py.File) -> h5py.Group | None:
+    """Find a DataFrame in DeepLabCut's layout, under whichever key pandas has saved it."""
+    for key in sorted(file, key=lambda key: key not in ("df_with_missing", "tracks")):
+        with suppress(KeyError, TypeError):
+            if isinstance(file[key], h5py.Group) and deeplabcut_header(_columns(file[key])):
+                return file[key]
+    return None
+
+
+def _blocks(group: h5py.Group) -> list[str]:
+    """Name the blocks of columns, in either of pandas' formats, "table" and "fixed"."""
+    if "table" in group:
+        return [name for name in group["table"].dtype.names if name.startswith("values_block_")]
+    return [f"block{number}" for number in range(group.attrs["nblocks"])]
+
+
+def _columns(group: h5py.Group) -> list[tuple[str, ...]]:
+    if "table" in group:
+        kinds = (group["table"].attrs[f"{block}_kind"] for block in _blocks(group))
+        return [name for kind in kinds for name in _tuples(kind)]
+    return [name for block in _blocks(group) for name in _multi_index(group, f"{block}_items")]
+
+
+def _deeplabcut(path: Path, group: h5py.Group, max_rows: int | None) -> Tracks:
+    columns, blocks = _columns(group), _blocks(group)
+    if "table" in group:
+        table = group["table"]
+        frames, values = table.fields("index")[:max_rows], [table.fields(b) for b in blocks]
+    else:
+        frames, values = group["axis1"][:max_rows], [group[f"{b}_values"] for b in blocks]
+    parts = [
+        deeplabcut_boxes(columns, np.hstack([block[rows] for block in values]))
+        for rows in _chunks(len(frames), max_rows)
+    ]
+    return by_frame(path, parts[0][0], frames, np.hstack([boxes for _, boxes in parts]))
+
+
+def _multi_index(group: h5py.Group, name: str) -> Iterator[tuple[str, ...]]:
+    levels = [
+        np.array(_texts(group[f"{name}_level{level}"]))[group[f"{name}_label{level}"][()]].tolist()
+        for level in range(group.attrs[f"{name}_nlevels"])
+    ]
+    return zip(*levels, strict=True)
+
+
+def _tuples(pickled: bytes) -> Iterator[tuple[str, ...]]:
+    r"""The tuples of texts in a list that PyTables has pickled.
+
+    Nothing is unpickled, which could run code: the texts are picked from the list of instructions.
+
+    >>> [*_tuples(b"(lp0\n(Vnose\np1\nVx\np2\ntp3\na(g1\nVy\np4\ntp5\na.")]
+    [('nose', 'x'), ('nose', 'y')]
+    """
+    texts: list[str] = []
+    remembered: dict[object, str] = {}
+    for instruction, argument, _ in pickletools.genops(bytes(pickled)):
+        if instruction.name in ("UNICODE", "STRING"):
+            texts.append(str(argument))
+        elif instruction.name == "PUT" and texts:
+            remembered[argument] = texts[-1]
+        elif instruction.name == "GET":
+            texts.append(remembered[argument])
+        elif instruction.name == "TUPLE":
+            yield tuple(texts)
+            texts = []

@@ -1,0 +1,332 @@
+"""Tracks in text files: of DeepLabCut, SLEAP, idtracker.ai and Ultralytics, and plain tables.
+
+Sources, beside those of `track_store`: sleap_io/io/csv.py (0.9), and `save_txt` in
+ultralytics/engine/results.py (8.4).
+"""
+
+import json
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from itertools import chain, islice, takewhile
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from pipelines.annotations.annotation_table import one_spelling
+from pipelines.annotations.cells import is_missing
+from pipelines.annotations.event_files import beginning_of
+from pipelines.annotations.time_cells import parse_numbers
+from pipelines.io.arrays import DoubleArray, FloatArray
+from pipelines.io.csv_rows import cell_text, composed, has_columns, stream_rows
+from pipelines.io.errors import DatasetError, listed
+from pipelines.tracks.tracks import (
+    MIN_LIKELIHOOD,
+    TrackHeader,
+    Tracks,
+    boxes_around,
+    boxes_at,
+    by_frame,
+    by_row,
+    deeplabcut_boxes,
+    deeplabcut_header,
+    has_low_score,
+    with_idtracker_attributes,
+)
+from pipelines.video.video_names import names_of_video
+
+CHUNK = 5_000  # rows that are in memory as text
+DEEPLABCUT_HEADER = ("scorer", "individuals", "bodyparts", "coords")
+SIDES = ("left", "top", "right", "bottom")
+# Titles of the columns, in order of preference.
+_SYNONYMS = {
+    "frame": ("frame", "frame_idx"),
+    "subject": ("subject", "track", "individual", "individuals"),
+    "keypoint": ("keypoint", "keypoints", "node", "bodypart"),
+    "video": ("video", "video_path"),
+}
+# Each layout has one of these sets of columns.
+_LAYOUTS = (("scorer",), ("frame",), SIDES, ("x1", "y1"), ("trajectories1",), ("individuals",))
+
+
+class _Chunk(NamedTuple):
+    """Consecutive rows of a table."""
+
+    path: Path
+    titles: Sequence[str]
+    lines: Sequence[int]
+    columns: Sequence[Sequence[str]]
+
+    def numbers(self, index: int) -> DoubleArray:
+        return parse_numbers(self.columns[index], self.path, self.lines, self.titles[index])
+
+    def frames(self, index: int) -> DoubleArray:
+        # sleap-io's DeepLabCut export names an image for each frame.
+        texts = [re.sub(r".*\bimg(\d+)\.png$", r"\1", text) for text in self.columns[index]]
+        frames = parse_numbers(texts, self.path, self.lines, "frame", is_count=True)
+        for row in np.flatnonzero(~(frames >= 0) | (frames != frames.round())).tolist():
+            raise DatasetError(
+                f"{self.path} line {self.lines[row]}: expected a frame number from 0, found "
+                f"{texts[row]!r}"
+            )
+        return frames
+
+    def texts(self, title: str) -> list[str]:
+        if title not in self.titles:
+            return [""] * len(self.lines)
+        column = self.columns[self.titles.index(title)]
+        cleaned = {cell: composed(cell_text(cell)) for cell in {*column}}
+        return [cleaned[cell] for cell in column]
+
+
+class _Table(NamedTuple):
+    path: Path
+    needed: Sequence[str]  # the columns by which its header was found
+    head: Sequence[Sequence[str]]  # the cells of the header and the next rows
+
+    @property
+    def titles(self) -> list[str]:
+        return _titles(self.head[0])
+
+    def chunks(self, num_header_rows: int = 1, max_rows: int | None = None) -> Iterator[_Chunk]:
+        with closing(stream_rows(self.path, self.needed, _titles)) as stream:
+            rows = islice(stream, num_header_rows, max_rows and num_header_rows + max_rows)
+            if not (chunk := [*islice(rows, CHUNK)]):
+                raise ValueError("no rows")
+            while chunk:
+                lines, cells = zip(*chunk, strict=True)
+                yield _Chunk(self.path, self.titles, lines, [*zip(*cells, strict=True)])
+                chunk = [*islice(rows, CHUNK)]
+
+
+def _titles(cells: Sequence[str]) -> list[str]:
+    titles = [cell.casefold() for cell in cells]
+    # In DeepLabCut's header, "individuals" is followed by names.
+    for name, synonyms in _SYNONYMS.items() if {*titles} & {*_SYNONYMS["frame"], *SIDES} else ():
+        if title := next((title for title in synonyms if title in titles), None):
+            titles[titles.index(title)] = name
+    return titles
+
+
+def read_header(path: Path) -> TrackHeader | None:
+    """Return None for a table without tracks."""
+    try:
+        table = _open(path)
+    except DatasetError:
+        # Tracks in a wrong encoding or with a bad row count, so that the error is reported.
+        layouts = (("frame", "x", "y"), SIDES, DEEPLABCUT_HEADER[:1])
+        has_tracks = any(has_columns(beginning_of(path), needed, _titles) for needed in layouts)
+        return TrackHeader() if has_tracks else None
+    if table and _reader(table) is _deeplabcut:
+        return deeplabcut_header(_deeplabcut_columns(table))
+    return table and TrackHeader(tuple(_idtracker_attributes(path).get("video_paths", ())))
+
+
+def read_table(path: Path, video: Path, max_rows: int | None) -> Tracks:
+    """Read tracks; `max_rows` limits only the tables whose header names the animals."""
+    if not (table := _open(path)) or not (read := _reader(table)):
+        raise ValueError(f"no header such as frame,subject,{','.join(SIDES)}")
+    tracks, attributes = read(table, video, max_rows), _idtracker_attributes(path)
+    if attributes and read is _rows:  # idtracker.ai's tidy table numbers the animals from 0
+        labels = attributes["identities_labels"]
+        attributes["identities_labels"] = [labels[int(name)] for name in tracks.subjects]
+    return with_idtracker_attributes(tracks, attributes)
+
+
+def _open(path: Path) -> _Table | None:
+    for needed in _LAYOUTS:
+        with closing(stream_rows(path, needed, _titles)) as rows:
+            _, header = next(rows, (0, []))
+            if _reader(table := _Table(path, needed, [header or [""]])):
+                # Errors in other rows are reported when the tracks are read.
+                below = islice(rows, len(DEEPLABCUT_HEADER) * (_reader(table) is _deeplabcut))
+                return table._replace(head=[header, *([*map(cell_text, row)] for _, row in below)])
+    return None
+
+
+def _reader(table: _Table) -> Callable[[_Table, Path, int | None], Tracks] | None:
+    titles = table.titles
+    if titles[0] in DEEPLABCUT_HEADER:
+        return _deeplabcut
+    # With one animal idtracker.ai takes x and y for two of something.
+    if {"x1", "y1"} <= {*titles} or titles[-2:] == ["trajectories1", "trajectories2"]:
+        is_plain = all(re.fullmatch(r"time|(x|y|trajectories)\d+|", name) for name in titles)
+        return _idtracker if is_plain else None
+    has_points = "frame" in titles and _point_columns(titles)
+    return _rows if has_points or {*SIDES} <= {*titles} else None
+
+
+def _point_columns(titles: Sequence[str]) -> list[tuple[int, int]]:
+    """Return the indices of x and y, of nose.x and nose.y, and so on."""
+    return [
+        (index, titles.index(f"{name[:-1]}y"))
+        for index, name in enumerate(titles)
+        if re.fullmatch(r"(.+[._])?x", name) and f"{name[:-1]}y" in titles
+    ]
+
+
+def _deeplabcut_columns(table: _Table) -> list[tuple[str, ...]]:
+    header = takewhile(lambda row: row[0].casefold() in DEEPLABCUT_HEADER, table.head)
+    return [*takewhile(any, [*zip(*header, strict=True)][1:])]
+
+
+def _deeplabcut(table: _Table, _: Path, max_rows: int | None) -> Tracks:
+    columns = _deeplabcut_columns(table)
+    num_header_rows = len(columns[0])
+    # pandas writes the name of the index in a row of its own.
+    first, *rest = table.head[num_header_rows]
+    num_header_rows += not first.isdigit() and not any(rest)
+    frames, boxes, subjects = [], [], list[str]()
+    titles = ["frame", *(" ".join(name[-2:]) for name in columns)]
+    for rows in table.chunks(num_header_rows, max_rows):
+        chunk = rows._replace(titles=titles)
+        values = np.column_stack([chunk.numbers(index + 1) for index in range(len(columns))])
+        subjects, in_chunk = deeplabcut_boxes(columns, values)
+        frames.append(chunk.frames(0))
+        boxes.append(in_chunk)
+    return by_frame(table.path, subjects, np.concatenate(frames), np.hstack(boxes))
+
+
+def _idtracker(table: _Table, _: Path, max_rows: int | None) -> Tracks:
+    indices = [index for index, title in enumerate(table.titles) if title not in ("time", "")]
+    chunks = table.chunks(max_rows=max_rows)
+    values = np.concatenate([np.column_stack([*map(chunk.numbers, indices)]) for chunk in chunks])
+    centres = values.reshape(len(values), -1, 2).swapaxes(0, 1)
+    subjects = [str(number + 1) for number in range(len(centres))]
+    return by_frame(table.path, subjects, np.arange(len(values)), boxes_around(centres[:, :, None]))
+
+
+def _idtracker_attributes(path: Path) -> dict[str, Any]:
+    beside = path.with_name(f"attributes{'_tidy' * path.stem.endswith('_tidy')}.json")
+    is_described = beside.is_file() and "trajectories" in path.stem
+    return dict(json.loads(beside.read_bytes())) if is_described else {}
+
+
+def _rows(table: _Table, video: Path, _: int | None) -> Tracks:
+    """Read a row for each animal or keypoint in each frame; without frames the boxes are fixed."""
+    path, titles = table.path, table.titles
+    is_fixed = "frame" not in titles
+    parts = [
+        (
+            chunk.lines,
+            np.zeros(len(chunk.lines)) if is_fixed else chunk.frames(titles.index("frame")),
+            _row_boxes(chunk, is_fixed),
+            np.array(chunk.texts("subject"), object),
+            np.array(chunk.texts("video"), object),
+        )
+        for chunk in table.chunks()
+    ]
+    lines, frames, boxes, names, videos = map(np.concatenate, zip(*parts, strict=True))
+    is_kept = np.ones(len(lines), bool)
+    if len({*videos}) > 1 or (is_fixed and any(videos)):
+        is_kept = np.isin(videos, ["", *names_of_video(videos, video, path)])
+        if not is_kept.any():
+            raise ValueError(f"only rows of {listed(sorted({*videos}), 3)}")
+    spelling = {
+        name: "" if is_missing(name) else spelt for name, spelt in one_spelling(names).items()
+    }
+    subjects = np.array([spelling[name] for name in names], object)
+    remarks = []
+    if any(subjects[is_kept]):
+        # SLEAP also lists instances that belong to no track.
+        unnamed = lines[is_kept & (subjects == "") & ~np.isnan(boxes[:, 0])]
+        if len(unnamed) and is_fixed:
+            raise DatasetError(f"{path} line {unnamed[0]}: expected a subject, found none")
+        if len(unnamed):
+            remarks = [
+                f"{path}: left out {len(unnamed)} rows without a subject, from line {unnamed[0]}"
+            ]
+        is_kept &= subjects != ""
+    # Rows of keypoints, or a prediction and its correction in SLEAP, are merged.
+    if "keypoint" not in titles and not (any(subjects) and "instance.score" in titles):
+        is_seen = is_kept & ~np.isnan(boxes[:, 0])
+        _check_unique(path, *(array[is_seen] for array in (lines, subjects, frames, boxes)))
+    tracks = by_row(path, subjects[is_kept].tolist(), frames[is_kept], boxes[is_kept])
+    return tracks._replace(is_fixed=is_fixed, remarks=tuple(remarks))
+
+
+def _row_boxes(chunk: _Chunk, is_fixed: bool) -> FloatArray:
+    titles = chunk.titles
+    if {*SIDES} <= {*titles}:
+        sides = np.column_stack([chunk.numbers(titles.index(side)) for side in SIDES])
+        for row, side in np.argwhere(np.isnan(sides) & is_fixed):
+            raise DatasetError(
+                f"{chunk.path} line {chunk.lines[row]}: expected all four sides of a fixed box, "
+                f"found no number in column {SIDES[side]}"
+            )
+        # A box needs all its sides, but a body not all its keypoints.
+        sides[np.isnan(sides).any(axis=1)] = np.nan
+        return boxes_around(sides.reshape(-1, 2, 2))
+    points = []
+    for x, y in _point_columns(titles):
+        point, keypoint = np.column_stack([chunk.numbers(x), chunk.numbers(y)]), titles[x][:-1]
+        for index, title in enumerate(titles):
+            if title in (f"{keypoint}likelihood", f"{keypoint}confidence"):
+                point[chunk.numbers(index) < MIN_LIKELIHOOD] = np.nan
+            elif title == f"{keypoint}score":
+                point[has_low_score(chunk.numbers(index))] = np.nan
+        points.append(np.where(np.isnan(point).any(axis=1, keepdims=True), np.nan, point))
+    return boxes_around(np.stack(points, axis=1))
+
+
+def _check_unique(
+    path: Path, lines: np.ndarray, subjects: np.ndarray, frames: np.ndarray, boxes: FloatArray
+) -> None:
+    """Refuse two different boxes of one animal in one frame."""
+    ids = {name: index for index, name in enumerate({*subjects})}
+    keys = frames * len(ids) + [ids[name] for name in subjects]
+    order = np.argsort(keys, kind="stable")
+    differs = (np.diff(keys[order]) == 0) & np.diff(boxes[order], axis=0).any(axis=1)
+    for first, second in zip(order[:-1][differs], order[1:][differs], strict=True):
+        raise DatasetError(
+            f"{path} line {lines[second]}: expected one position of "
+            f"{subjects[first] or 'the animal'} at a time, found another in line {lines[first]}. "
+            "Give each animal its own name in a column subject, or track them"
+        )
+
+
+def read_ultralytics(folder: Path, files: Mapping[int, Path]) -> Tracks:
+    """Read a file for each processed frame, from 1, with a line for each detection.
+
+    A line has the class; then centre and size with any keypoints, or four corners, or a polygon;
+    then the confidence if it was asked for, and the track id if the detection has one.
+    """
+    lines = [
+        (frame - 1, line.split())
+        for frame, path in sorted(files.items())
+        for line in path.read_text(encoding="utf-8").splitlines()
+        if line.strip()
+    ]
+    lengths = {len(cells) for _, cells in lines}
+    is_polygon = min(lengths) > 6 and (
+        max(lengths) - min(lengths) > 1
+        or folder.parent.parent.name in ("segment", "obb")
+        or all(_is_rotated_box(cells) for _, cells in lines)
+    )
+    # Detections without an id are one cell shorter; of polygons the length says nothing.
+    lines = [line for line in lines if is_polygon or len(line[1]) == max(lengths)]
+    with_id = [line for line in lines if re.fullmatch(r"[1-9]\d*", line[1][-1])]
+    has_ids = max(lengths) > 5 and len(with_id) >= len(lines) * (0.5 if is_polygon else 1)
+    lines = with_id if has_ids else lines
+    frames = [frame for frame, _ in lines]
+    if not has_ids and len({*frames}) < len(frames):
+        raise ValueError("several boxes in a frame without tracks; use `yolo track`")
+    if is_polygon:
+        # An odd number that is left over is the confidence.
+        polygons = (cells[1:][: (len(cells) - 1 - has_ids) // 2 * 2] for _, cells in lines)
+        corners = (np.array(polygon, np.float32).reshape(-1, 2) for polygon in polygons)
+        boxes = np.array([[*chain(xy.min(axis=0), xy.max(axis=0))] for xy in corners], np.float32)
+    else:
+        values = np.array([cells[1:5] for _, cells in lines], np.float32)
+        boxes = boxes_at(values[:, :2], values[:, 2:])
+    subjects = [cells[-1] if has_ids else "" for _, cells in lines]
+    return by_row(folder, subjects, frames, boxes)._replace(is_relative=True)
+
+
+def _is_rotated_box(cells: Sequence[str]) -> bool:
+    """Tell four corners from a box with keypoints: the diagonals bisect each other."""
+    if len(cells) not in (9, 10, 11):
+        return False
+    x1, y1, x2, y2, x3, y3, x4, y4 = map(float, cells[1:9])
+    return abs(x1 + x3 - x2 - x4) + abs(y1 + y3 - y2 - y4) < 1e-3

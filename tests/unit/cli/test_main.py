@@ -1,0 +1,91 @@
+import subprocess
+import sys
+
+import pandas as pd
+import pytest
+
+from pipelines.cli import main
+from pipelines.io.errors import ConfigError
+
+
+def test_help_needs_no_pytorch():
+    code = "import sys; from pipelines.cli import main; main.build_parser()"
+    code += "; sys.exit('torch' in sys.modules or 'pandas' in sys.modules)"
+
+    assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+def test_loading_a_model_needs_no_slow_imports():
+    code = "import sys, pipelines.inference.model_folder; print(*sys.modules)"
+
+    modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
+
+    assert not {"torch", "pandas", "sklearn", "scipy.linalg", "scipy.special"} & {*modules}
+
+
+def test_folders_and_files_are_classified_and_bad_ones_named(motion, videos, tmp_path, caplog):
+    (tmp_path / "notes.txt").write_text("no video")
+
+    lines = motion("predict", videos, tmp_path / "notes.txt", videos / "1.avi")
+    motion("predict", videos, "notes.txt", "-o", "found/all.csv")
+
+    assert len(lines) == 5
+    assert lines[1] == lines[4]
+    assert ["notes.txt" in text for text in caplog.messages if text.startswith("skipped")] == [
+        True
+    ] * 2
+    assert len(pd.read_csv("found/all.csv")) == 4
+
+
+def test_recordings_are_judged_part_by_part(motion, videos):
+    motion("predict", videos / "0.avi", "--every", "500ms", "-o", "parts.parquet")
+
+    assert pd.read_parquet("parts.parquet")["end"].tolist() == [0.5, 1.0, 1.5, 2.0]
+
+
+def test_similar_videos_are_found_and_shown(motion, videos, tmp_path):
+    (tmp_path / "copy.avi").write_bytes((videos / "2.avi").read_bytes())
+    motion("embed", videos, "-o", "all.parquet")
+
+    query, first, *others, page = motion("search", "copy.avi", "--in", "all.parquet", "-n", 3)
+
+    assert "copy.avi" in query
+    assert "1.000" in first
+    assert "2.avi" in first
+    assert len(others) == 2
+    assert (tmp_path / "search.html").read_text().count("data:image/webp;base64") == 4
+    assert "search.html" in page
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ["predict"],
+        ["predict", "none.avi"],
+        ["predict", "."],
+        ["predict", "none.avi", "-o", "table.txt"],
+        ["predict", "none.avi", "--every", "soon"],
+        ["search", "none.avi", "--in", "none.parquet"],
+    ],
+)
+def test_what_cannot_be_done_ends_with_a_message(motion, arguments):
+    with pytest.raises(SystemExit) as ended:
+        motion(*arguments)
+
+    assert ended.value.code not in (0, None)
+
+
+def test_a_wrong_option_shows_the_usage_of_its_command(capsys):
+    with pytest.raises(SystemExit):
+        main.build_parser().parse_args(["train", "clips", "--nmae", "x"])
+
+    said = capsys.readouterr().err
+    assert "usage: motion train" in said
+    assert "--nmae" in said
+
+
+def test_a_model_after_the_videos_is_named(folder, videos):
+    args = main.build_parser().parse_args(["predict", str(videos / "0.avi"), str(folder)])
+
+    with pytest.raises(ConfigError, match="model first"):
+        main.main(args)

@@ -1,0 +1,225 @@
+import shutil
+
+import pytest
+
+from pipelines.data.catalog import list_videos
+from pipelines.data.own.random_splits import update_annotations
+from pipelines.io.errors import ConfigError, DatasetError
+from tests.unit.annotations.test_annotation_table import add
+
+
+def classes(root, **keys):
+    """Clips, class and recording of each, and what was said."""
+    stanza = {"adapter": "csv", "root": str(root), **keys}
+    said = "\n".join(update_annotations("mine", stanza))
+    videos = list_videos("mine", stanza).videos
+    return {(video.label, video.group) for video in videos}, said
+
+
+def nested(root, outer, inner):
+    add(root, *(f"{one}/{other}/{n}.mp4" for one in outer for other in inner for n in range(2)))
+
+
+@pytest.mark.parametrize(
+    "outer",
+    [
+        ["mouse1", "mouse2", "mouse3"],
+        ["monday", "Tuesday"],
+        ["2024-01-05", "2024-01-06"],
+        ["cageA", "cageB"],
+    ],
+)
+def test_a_folder_of_classes_in_each_of_a_row_is_noticed(tmp_path, outer):
+    nested(tmp_path, outer, ["groom", "rear"])
+
+    found, said = classes(tmp_path)
+
+    assert found == {(label, name) for label in ("groom", "rear") for name in outer}
+    assert "Folder 2 of each path is taken for the class" in said
+    assert "class_folder" in said
+
+
+def test_animals_and_days_may_both_stand_above_the_class(tmp_path):
+    nested(tmp_path, ["mouse1/day1", "mouse1/day2", "mouse2/day1"], ["groom", "rear"])
+
+    assert {label for label, _ in classes(tmp_path)[0]} == {"groom", "rear"}
+
+
+@pytest.mark.parametrize("inner", [["day1", "day2"], ["monday", "tuesday"]])
+def test_recordings_below_a_class_are_no_classes(tmp_path, inner):
+    nested(tmp_path, ["wave", "point"], inner)
+
+    found, said = classes(tmp_path)
+
+    assert found == {(label, name) for label in ("wave", "point") for name in inner}
+    assert "class_folder" not in said
+
+
+def test_where_either_may_be_the_class_the_run_says_which_it_took(tmp_path):
+    nested(tmp_path, ["anna", "ben"], ["wave", "point"])
+
+    found, said = classes(tmp_path)
+    assert {label for label, _ in found} == {"anna", "ben"}
+    assert "1 is anna, ben; 2 is point, wave" in said
+
+    # The table was drawn by the outer folders, and is drawn anew.
+    found, said = classes(tmp_path, class_folder=2)
+    assert found == {(label, name) for label in ("wave", "point") for name in ("anna", "ben")}
+    assert classes(tmp_path, class_folder=2)[1] == ""
+    with pytest.raises(ConfigError, match="class_folder"):
+        classes(tmp_path, class_folder=3)
+
+
+def test_corrected_classes_outlive_another_class_folder(tmp_path):
+    nested(tmp_path, ["anna", "ben"], ["wave", "point"])
+    classes(tmp_path)
+    table = tmp_path / "annotations.csv"
+    table.write_text(table.read_text().replace("anna/wave/0.mp4,anna", "anna/wave/0.mp4,jump"))
+
+    assert "jump" in {label for label, _ in classes(tmp_path, class_folder=2)[0]}
+
+
+def test_a_table_that_was_drawn_keeps_its_classes(tmp_path):
+    """version 0.1 always took the outermost folder."""
+    nested(tmp_path, ["mouse1", "mouse2"], ["groom", "rear"])
+    classes(tmp_path, class_folder=1)
+    record = tmp_path / ".annotations.csv.drawn"
+    header, *rows = [line.split(",") for line in record.read_text().splitlines()]
+    place = header.index("class_folder")
+    record.write_text("\n".join(",".join([*r[:place], *r[place + 1 :]]) for r in [header, *rows]))
+    add(tmp_path, "mouse1/groom/new.mp4")
+
+    found, said = classes(tmp_path)
+
+    assert {label for label, _ in found} == {"mouse1", "mouse2"}
+    assert "class_folder" in said
+
+
+def test_folders_that_differ_in_capitals_are_one_class(tmp_path):
+    add(tmp_path, *(f"{name}/{name}{n}.mp4" for name in ("Wave", "wave", "point") for n in "12"))
+
+    found, said = classes(tmp_path)
+
+    assert {label for label, _ in found} == {"wave", "point"}
+    assert "Wave and wave are taken for one name" in said
+
+
+def test_a_table_of_ones_own_is_found_beside_the_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    nested(tmp_path / "clips", ["monday"], ["morning", "noon"])
+    rows = [f"monday/{day}/{n}.mp4,{'ab'[n]}" for day in ("morning", "noon") for n in (0, 1)]
+    (tmp_path / "labels").mkdir()
+    (tmp_path / "labels/mine.csv").write_text("\n".join(["video,label", *rows, ""]))
+
+    found, _ = classes("clips", annotations="labels/mine.csv")
+    assert {label for label, _ in found} == {"a", "b"}
+
+    with pytest.raises(DatasetError, match=r"labels/mine\.csv"):
+        classes("clips", annotations="labels/mien.csv")
+    assert not (tmp_path / "clips/labels").exists()
+
+
+def test_a_table_that_nobody_has_named_is_told(tmp_path):
+    nested(tmp_path, ["wave", "point"], ["a"])
+    (tmp_path / "labels.csv").write_text("video,label\nwave/a/0.mp4,jump\n")
+
+    _, said = classes(tmp_path)
+
+    assert "labels.csv is not read" in said
+
+
+def test_the_folder_above_the_one_that_was_meant_is_refused(tmp_path):
+    nested(tmp_path, ["clips", "new"], ["hug", "kick"])
+
+    with pytest.raises(ConfigError, match=f"give {tmp_path}/clips"):
+        classes(tmp_path)
+    found, _ = classes(tmp_path, class_folder=1)
+    assert {label for label, _ in found} == {"clips", "new"}
+
+
+def test_the_folder_above_is_noticed_whatever_it_is_called(tmp_path):
+    nested(tmp_path, ["Sommer"], ["hug", "kick"])
+    (tmp_path / "unlabelled").mkdir()
+    (tmp_path / "unlabelled/a.mp4").touch()
+
+    with pytest.raises(ConfigError, match=f"give {tmp_path}/Sommer"):
+        classes(tmp_path)
+
+    # Two classes, perhaps.
+    (tmp_path / "neu").mkdir()
+    for name in "ab":
+        (tmp_path / f"neu/{name}.mp4").touch()
+    assert f"give {tmp_path}/Sommer" in classes(tmp_path)[1]
+
+
+@pytest.mark.parametrize("part", ["train", "unlabelled"])
+def test_folders_of_a_part_are_no_reason_to_doubt(tmp_path, part):
+    nested(tmp_path, [part], ["hug", "kick"])
+    if part == "unlabelled":
+        nested(tmp_path, ["hug", "kick"], ["1"])
+
+    found, said = classes(tmp_path)
+
+    assert {label for label, _ in found} - {None} == {"hug", "kick"}
+    assert "give" not in said
+
+
+def test_a_class_alone_may_have_folders_of_recordings(tmp_path):
+    nested(tmp_path, ["hug"], ["day 1", "day 2"])
+    (tmp_path / "kick").mkdir()
+    for name in "ab":
+        (tmp_path / f"kick/{name}.mp4").touch()
+
+    found, _ = classes(tmp_path)
+
+    assert {label for label, _ in found} == {"hug", "kick"}
+
+
+def test_labels_in_a_workbook_are_told(tmp_path):
+    nested(tmp_path, ["a"], ["b"])
+    (tmp_path / "Classes.xlsx").write_bytes(b"PK\x03\x04")
+
+    with pytest.raises(DatasetError, match=r"Classes\.xlsx is not read; .* 'CSV UTF-8'"):
+        classes(tmp_path)
+
+
+def test_a_clip_that_is_gone_is_named_and_left_out_of_the_draw(tmp_path):
+    names = [f"{label}{number}" for label in "ab" for number in range(5)]
+    add(tmp_path, *(f"{name}.mp4" for name in names if name != "b0"))
+    rows = [f"{name}.mp4,{name[0]}" for name in names]
+    (tmp_path / "annotations.csv").write_text("\n".join(["video,label", *rows, ""]))
+
+    _, said = classes(tmp_path)
+
+    assert "b0.mp4" in said
+    lines = (tmp_path / "annotations.csv").read_text().splitlines()
+    assert lines[0].endswith("split5")
+    assert lines[6] == "b0.mp4,b,,,,,,"
+    tested = [[row.split(",")[3 + split] for row in lines[1:]] for split in range(5)]
+    assert min(column.count("test") for column in tested) == 1
+
+
+def test_a_backup_within_the_folder_is_left_out(tmp_path):
+    nested(tmp_path, ["wave", "point"], ["a"])
+    shutil.copytree(tmp_path, tmp_path / "2025/backup", ignore=lambda *_: ["2025"])
+
+    found, said = classes(tmp_path)
+
+    assert {label for label, _ in found} == {"wave", "point"}
+    assert "4 copies of other clips, in 2025/backup" in said
+
+
+def test_classes_that_hold_the_same_clips_are_told(tmp_path):
+    nested(tmp_path, ["wave"], ["a"])
+    shutil.copytree(tmp_path / "wave", tmp_path / "Kopie von wave")
+
+    with pytest.raises(DatasetError, match=r"two classes: .*Kopie von wave/a/0\.mp4 and wave/a"):
+        classes(tmp_path)
+
+
+@pytest.mark.parametrize("name", ["wave/1.tif", "wave.zip"])
+def test_what_lies_in_the_place_of_clips_is_told(tmp_path, name):
+    add(tmp_path, name)
+
+    with pytest.raises(DatasetError, match=rf"found no video: .*{name}"):
+        classes(tmp_path)

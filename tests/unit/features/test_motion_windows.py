@@ -1,0 +1,39 @@
+import numpy as np
+import pytest
+
+from pipelines.events.views import MOTION
+from pipelines.features.motion_volume import MIRRORED
+from pipelines.features.motion_windows import (
+    NUM_SUMMARY,
+    mirrored,
+    summaries,
+    summary_blocks,
+)
+
+rng = np.random.default_rng(0)
+STEPS = rng.random((60, 12, 16, 16)).astype(np.float32)
+
+
+def describe_moments(summary):
+    return np.concatenate([*MOTION.of_moments(summary, np.arange(len(summary)))])
+
+
+@pytest.mark.parametrize("size", [7, 20, 55, 60, 100])
+def test_a_recording_is_summed_up_alike_in_blocks(size):
+    blocks = [*summary_blocks(iter(STEPS), size, lambda steps: summaries(np.stack(steps)))]
+    np.testing.assert_allclose(np.concatenate(blocks), summaries(STEPS), rtol=1e-5, atol=1e-6)
+
+
+@pytest.mark.parametrize(
+    "describe", [describe_moments, lambda one: MOTION.of_events(one, [(2, 7)])]
+)
+def test_a_mirrored_recording_has_mirrored_features(describe):
+    features = describe(summaries(STEPS))
+    other = describe(summaries(STEPS[:, :, ::-1][..., MIRRORED]))
+    np.testing.assert_allclose(features[:, mirrored(features.shape[1])], other, atol=1e-4)
+
+
+def test_events_have_the_mean_motion_of_their_quarters():
+    summary = np.repeat(np.float32([1, 4, 9, 16])[:, None], NUM_SUMMARY, axis=1)
+    (features,) = MOTION.of_events(np.repeat(summary, 5, axis=0), [(0, 4)])
+    assert features[: 4 * 8].reshape(4, 8)[:, 0].tolist() == [1, 2, 3, 4]

@@ -1,0 +1,78 @@
+from types import SimpleNamespace
+
+import pytest
+
+from pipelines.plan import cost
+from pipelines.plan.evaluation import finetune
+from pipelines.plan.video import decode_frames
+from pipelines.runner.forecast import Demand, forecast, makespan, sample_videos
+from pipelines.runner.terminal import with_start
+
+
+class FakeJob(SimpleNamespace):
+    __hash__, __eq__ = object.__hash__, object.__eq__
+
+
+def job_at(plan, name, address, **wildcards):
+    return FakeJob(name=name, stage=plan.stages[address], wildcards={"stage": address, **wildcards})
+
+
+@pytest.fixture
+def training(make_plan, monkeypatch):
+    """Forecast one fine-tuning of the demo with some changed settings."""
+    monkeypatch.setattr("pipelines.runner.forecast.slowness", lambda: 1.0)
+
+    def estimate(changes="", device="cpu"):
+        plan = make_plan(set=changes, compute={"device": device})
+        job = job_at(
+            plan, "finetune", finetune(plan, "demo", "random", "split1", 0), split="split1"
+        )
+        return forecast(plan, {job: Demand(1, 2880, [])}, 2)
+
+    return estimate
+
+
+def test_the_time_follows_steps_network_and_device(training):
+    usual = training()
+    longer = training("evaluation.methods.random.schedule.length=2000000")
+    unmeasured_network = training("backbones.appearance=r3d-34")
+    steps = longer.seconds_by_rule["finetune"] / usual.seconds_by_rule["finetune"]
+
+    assert steps == pytest.approx(1000, rel=0.02)
+    assert unmeasured_network.seconds > 10 * usual.seconds > 10 * training(device="cuda").seconds
+    assert not unmeasured_network.unmeasured
+
+
+def test_weeks_and_a_full_disk_are_too_much(training):
+    usual = training()
+
+    assert not usual.excess
+    assert usual._replace(seconds=14 * 86_400).excess
+    assert usual._replace(free_gb=usual.total.disk_gb / 2).excess
+
+
+def test_only_the_waiting_shards_count(make_plan):
+    plan = make_plan()
+    address = decode_frames(plan, "demo")
+    job = job_at(plan, "decode_frames", address, dataset="demo", shard="0002-of-0004")
+
+    ((group, _),) = cost.job_groups(plan, [job])
+
+    assert group.repeats == 0.25
+
+
+def test_more_cores_do_not_shorten_a_chain():
+    seconds = dict.fromkeys("abcd", 100.0)
+    jobs = {name: Demand(1, 0, "a" if name == "b" else "") for name in seconds}
+
+    times = [makespan(jobs, seconds, cores) / with_start(100.0) for cores in (1, 2, 16)]
+
+    assert times == pytest.approx([4, 2, 2])
+
+
+def test_lengths_come_from_the_files_that_open(make_plan, make_video, tmp_path):
+    make_video(tmp_path / "pool/a.avi", num_frames=12)
+    (tmp_path / "pool/b.avi").write_text("no video")
+    plan = make_plan(datasets={"pool": {"root": "pool", "labels": "none"}})
+
+    assert [video.num_frames for video in sample_videos(plan, "pool")] == [12]

@@ -1,0 +1,23 @@
+import importlib.util
+
+import pytest
+
+from pipelines.io.errors import ConfigError
+from pipelines.runner.installation import check_commands
+
+DEFAULT_MODEL = (
+    *("features.describe_looks", "classifiers.classify_videos", "inference.export_model"),
+    *("events.learn_events", "web_pages.build_page", "labelling.label_clips"),
+)
+
+
+def test_only_commands_with_networks_are_refused_without_torch(monkeypatch):
+    find_spec = importlib.util.find_spec
+    absent = ("torch", "matplotlib", "faiss", "transformers")
+    monkeypatch.setattr(
+        importlib.util, "find_spec", lambda name: None if name in absent else find_spec(name)
+    )
+
+    check_commands(f"pipelines.{name}" for name in DEFAULT_MODEL)
+    with pytest.raises(ConfigError, match="needs torch"):
+        check_commands(["pipelines.web_pages.build_page", "pipelines.figures.draw_clusters"])

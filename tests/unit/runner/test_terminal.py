@@ -1,0 +1,187 @@
+import io
+import logging
+from unittest.mock import Mock
+
+import pytest
+from rich.console import Console
+
+from pipelines.runner import terminal as module
+from pipelines.runner.terminal import (
+    HEAVY_START_SECONDS,
+    START_SECONDS,
+    Terminal,
+    last_words,
+    reason_in,
+    seconds_left,
+)
+
+FINETUNE = {"rule_name": "finetune", "wildcards": {"method": "mers", "split": "split1"}}
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    now = [100.0]
+    monkeypatch.setattr(module.time, "monotonic", lambda: now[0])
+    return now
+
+
+@pytest.fixture
+def log(tmp_path):
+    return tmp_path / "job.log"
+
+
+class Run:
+    """A run of two jobs, told to a terminal as Snakemake tells it."""
+
+    def __init__(self, width, log):
+        self.running, self.log, self.out = set(), log, io.StringIO()
+        console = Console(file=self.out, width=width or 80, height=20, force_terminal=bool(width))
+        self.terminal = Terminal(console, lambda: self.running)
+        self.tell("run_info", stats={"finetune": 2, "all": 1, "total": 3})
+
+    def tell(self, event, **fields):
+        record = {"msg": "Snakemake's words", "levelno": logging.INFO, "event": event, **fields}
+        self.terminal.emit(logging.makeLogRecord(record))
+
+    def begin(self, number):
+        self.running.add(number)
+        self.tell("job_info", jobid=number, log=[str(self.log)], output=["x"], **FINETUNE)
+
+    def lines(self):
+        """What stands below all that has been printed."""
+        console = Console(file=io.StringIO(), width=self.terminal.console.width, height=20)
+        console.print(self.terminal._now())
+        return console.file.getvalue().splitlines()
+
+
+def test_a_running_job_has_its_own_progress_carried_on_between_lines_of_its_log(clock, log):
+    log.write_text("12:00:00 INFO finetune: 500 of 500 steps in 9.0 s, 55.6 steps/s\n")
+    run = Run(120, log)
+    run.begin(1)
+    clock[0] += 20
+    # The log is that of an earlier run.
+    assert "20 s so far" in run.lines()[0]
+
+    log.write_text("12:00:00 INFO finetune: 100 of 500 steps, 4.0 steps/s, 100 s left\n")
+    assert "1 min 40 s left" in run.lines()[0]
+    clock[0] += 10
+
+    (job, whole) = run.lines()
+    assert job.startswith("fine-tune mers, split1 ")
+    assert "140 of 500 steps" in job
+    assert "1 min 30 s left" in job
+    assert whole == "0 of 2 jobs done, 30 s so far"
+
+
+def test_without_a_terminal_a_line_where_a_job_begins_and_one_where_it_ends(
+    monkeypatch, clock, log
+):
+    log.write_text("12:00:00 ERROR DatasetError: no video; add one\n")
+    later = []
+    monkeypatch.setattr(
+        module, "Timer", lambda _, call, about: Mock(start=lambda: later.append((call, about)))
+    )
+    run = Run(None, log)
+    with run.terminal:
+        run.begin(3)
+        clock[0] += 1
+        run.tell("job_finished", job_id=3)
+        run.begin(1)
+        run.begin(2)
+        clock[0] += 8
+        for call, about in later:
+            call(*about)
+        run.tell("job_finished", job_id=1)
+        run.tell("error", exception="RuleException", msg="a command of 2000 characters failed")
+        run.tell("job_error", jobid=2, log=[str(log)])
+
+    begun, _, done, failed = run.out.getvalue().splitlines()
+    assert begun.endswith(" begin  fine-tune mers, split1")
+    assert done.endswith(" done   fine-tune mers, split1 in 8 s, 2 of 2 jobs done")
+    assert "failed fine-tune mers" in failed
+    assert failed.endswith(": no video; add one")
+
+
+def test_warnings_of_a_finished_job_are_shown(log):
+    run = Run(None, log)
+    run.begin(1)
+    lines = [f"12:00:00 WARNING skipped {name}.mp4: not a video\n" for name in "abcde"]
+    log.write_text("12:00:00 INFO begun\n" + "".join(lines))
+    run.tell("job_finished", job_id=1)
+
+    shown = run.out.getvalue()
+    assert "skipped a.mp4: not a video" in shown
+    assert "skipped e.mp4" not in shown
+    assert f"2 more in {log}" in shown
+
+
+# --- failed jobs ----------------------------------------------------------------------------------
+
+REASON = "no video"
+REFUSAL = f"12:00:00 ERROR DatasetError: {REASON}"
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (f"12:00:00 INFO begun\n{REFUSAL}\nwhat to do\n", REASON),
+        # torchrun says more after the process that failed has.
+        (f"{REFUSAL}\nE1126 ChildFailedError:\n=====\n", REASON),
+        ("Traceback (most recent call last):\n  x\nValueError: 3\n", "ValueError: 3"),
+        ("step 1\nstep 2\n\n======\n", "step 2"),
+        (
+            "12:00:00 INFO begun\n12:00:01 INFO step 300 of 700\n",
+            "it was probably killed for lack of memory or time after: "
+            "12:00:01 INFO step 300 of 700",
+        ),
+        (
+            "",
+            "it was probably killed for lack of memory or time, before it has logged anything",
+        ),
+        ("x" * 4000, "x" * 2000 + " ..."),
+        (None, "no log was written"),
+    ],
+)
+def test_the_reason_is_the_last_line_that_tells_one(tmp_path, text, reason):
+    log = tmp_path / "job.log"
+    if text is not None:
+        log.write_text(text)
+
+    assert reason_in(log) == reason
+
+
+def test_jobs_that_fail_alike_share_their_reason(tmp_path):
+    jobs = []
+    for name, text in [("a", "no video"), ("b", "no disk"), ("c", "no video")]:
+        log = tmp_path / f"{name}.log"
+        log.write_text(f"12:00:00 ERROR DatasetError: {text}\n")
+        jobs.append(("build_manifest", {"dataset": name}, [str(log)]))
+
+    message = last_words(jobs)
+
+    assert message.startswith("3 jobs failed:")
+    assert message.count("no video") == message.count("no disk") == 1
+    assert message.index("videos, a") < message.index("videos, c") < message.index("no video")
+
+
+# --- time left ------------------------------------------------------------------------------------
+
+PLANNED = {"train": 100.0, "table": 0.0}
+
+
+def test_a_run_takes_its_planned_work_divided_among_jobs_at_once():
+    left = seconds_left(PLANNED, {"train": 4, "table": 1}, [], {}, 2)
+
+    assert left == pytest.approx((4 * (100 + HEAVY_START_SECONDS) + START_SECONDS) / 2)
+
+
+def test_jobs_that_have_ended_tell_how_long_others_take():
+    assert seconds_left(PLANNED, {"train": 2}, [], {"train": [50.0, 70.0]}, 1) == 120
+
+    ended = {"describe": [10 * (20 + HEAVY_START_SECONDS)], "table": [1000.0]}
+    slow = seconds_left(PLANNED | {"describe": 20.0}, {"train": 1}, [], ended, 1)
+    assert slow == pytest.approx(10 * (100 + HEAVY_START_SECONDS))
+
+
+def test_a_run_takes_no_less_than_its_longest_job():
+    assert seconds_left(PLANNED, {}, [("train", 10.0, 500.0), ("table", 1.0, 0.0)], {}, 2) == 500

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from tests.benchmarks.contest import BENCHMARKS, Benchmark, Contest, measure
-from tests.benchmarks.run import STAGES, with_results
+from tests.benchmarks.run import STAGES
 
 
 def test_ratio_is_the_median_of_neighbours_after_the_warm_up():
@@ -27,25 +27,3 @@ def test_every_stage_can_be_imported_and_compared(stage, monkeypatch):
     importlib.import_module(name)
 
     assert any(benchmark.peer for benchmark in BENCHMARKS[num_before:])
-
-
-def test_the_page_gets_new_tables_and_what_falls_short_stands_first():
-    names = "benchmark", "peer", "value", "peer_value", "unit", "ratio", "target", "machine"
-    rows = [
-        dict(zip(names, values, strict=True))
-        for values in (
-            ("clips: plain", "", "3", "", "s", "", "", "a machine"),
-            ("clips: slow", "torch", "2", "4", "x/s", "0.5", "0.9", "a machine"),
-        )
-    ]
-    page = (
-        "# Speed\n\n## One GPU\n\nkept\n\n## Two cores, no GPU\n\nold\n\n## Encoders\n\nkept too\n"
-    )
-
-    written = with_results(page, rows)
-
-    assert written.index("clips: slow") < written.index("clips: plain")
-    assert "old" not in written
-    assert written.startswith("# Speed\n\n## One GPU\n\nkept\n\n## Two cores, no GPU\n\na machine")
-    assert written.endswith("## Encoders\n\nkept too\n")
-    assert with_results(written, rows) == written

@@ -13,7 +13,7 @@ datasets:
     num_shards: 1
 
 presets:
-  cpu: {clips: {horizontal_flip: true}} # who meets from the left does the same as from the right
+  cpu: {clips: {horizontal_flip: true}} # the classes are invariant to mirroring
 
 targets:
   ut_interaction: # all training labels
@@ -23,7 +23,7 @@ targets:
     source: [unlabelled, ut_interaction]
     teacher_labels: {dataset: ut_interaction, split: same}
     methods: [random, appearance, motionfit]
-  ut_interaction_few: # labels of three training sequences, the others train without labels
+  ut_interaction_few: # labels of three training sequences, the others are unlabelled
     dataset: ut_interaction
     splits: [few1, few2, few3]
     seeds: [0, 1, 2]

@@ -1,5 +1,5 @@
-# Clips whose classes are told by how they look. Put them into data/yoga/ with an annotations.csv of the
-# columns video, label, group (the person) and one for each split, where clips are train, test or
+# Clips whose classes differ in appearance. Put them into data/yoga/ with an annotations.csv of the
+# columns video, label, group (the person) and one per split, with the values train, test or
 # unlabelled. Then:
 #   motion make results/yoga.csv results/yoga_few.csv --configfile docs/examples/yoga.yaml
 datasets:

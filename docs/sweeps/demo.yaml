@@ -1,4 +1,4 @@
-# Settings of the preset demo are tried so:
+# Hyperparameter sweeps for the preset demo:
 #   snakemake results/demo_sweep.csv --configfile docs/sweeps/demo.yaml
 # Two of the four recording groups are held out (40 of the 80 labels); random initialisation gets at least as many trials
 # of fine-tuning as every other row. No test video is read.
@@ -24,7 +24,7 @@ sweeps:
       motionfit:
         training.self_training.schedule.length: [1000, 2000]
         evaluation.methods.motionfit.optimizer.learning_rate: [0.001, 0.003]
-  # The best rates stood at the grid's edge: higher ones.
+  # Higher learning rates, because the best ones were at the edge of the grid.
   demo_rate:
     target: demo
     seeds: [0]
@@ -49,8 +49,8 @@ sweeps:
       mosi: {evaluation.methods.mosi.schedule.length: [500, 2000]}
       modist: {evaluation.methods.modist.schedule.length: [500, 2000]}
       video_ir: {evaluation.methods.video_ir.schedule.length: [500, 2000]}
-  # Rates of pretraining, fine-tuned for half as long; of vcop the best stood at the grid's edge, so
-  # 0.01 was tried, too. Chosen where more than one video better than what the preset had.
+  # Pretraining learning rates, with half the fine-tuning steps. vcop also has 0.01, because its best rate was at the edge
+  # of the grid. A value was adopted if it beat the preset's by more than one validation video.
   demo_pretraining:
     target: demo
     seeds: [0]
@@ -74,8 +74,8 @@ sweeps:
         pretraining.rgb_contrast.optimizer.learning_rate: [0.0015, 0.004]
         pretraining.rgb_contrast.options.momentum: [0.99, 0.999]
         evaluation.methods.rgb_contrast.schedule.length: [1000]
-  # Rates of local aggregation, and its number of clusters, fine-tuned for half as long; chosen alike. Of
-  # two rates of joint tuning that tie the lower one was taken.
+  # Learning rate and number of clusters for local aggregation, selected in the same way. For joint tuning, two rates
+  # tied and the lower one was adopted.
   demo_aggregation:
     target: demo
     seeds: [0]

@@ -1,10 +1,10 @@
-# The real clips' sweeps: overlay on docs/examples/ut_interaction.yaml (pass both files):
+# Hyperparameter sweeps on real clips. This file extends docs/examples/ut_interaction.yaml (pass both files):
 #   snakemake --cores all results/few_random_sweep.csv results/few_motionfit_sweep.csv \
 #     results/full_random_sweep.csv \
 #     --configfile docs/examples/ut_interaction.yaml docs/sweeps/ut_interaction.yaml
 # No test video is read. Three quarters of the training sequences of each split are held out, which
 # leaves three or four sequences to train on, as in the few-label target; one fifth for all labels.
-# Record: docs/sweeps/ut_interaction.csv.
+# Results: docs/sweeps/ut_interaction.csv.
 sweeps:
   few_random: # 174 validation videos
     target: ut_interaction
@@ -35,9 +35,9 @@ sweeps:
       motionfit:
         training.self_training.optimizer.learning_rate: [0.004, 0.01]
         evaluation.methods.motionfit.optimizer.learning_rate: [0.01, 0.02]
-  # After the first tables: fine-tuning of pseudo-label rows, 300 steps, was too short. Stopped when
-  # the time was over: the record has split2 alone of few_length and two splits of one trial of
-  # full_length. One more trial with 1200 steps (few, 0.01, warm-up 360) stands under few_motionfit.
+  # Longer fine-tuning for the pseudo-label rows, for which 300 steps are too few. These sweeps are incomplete: the
+  # results have only split2 of few_length, and two splits of one trial of full_length. One more trial with 1200 steps
+  # (few labels, learning rate 0.01, warm-up 360) is listed under few_motionfit.
   few_length: # 61 videos of split2
     target: ut_interaction
     seeds: [0]

@@ -7,6 +7,7 @@ SHELL := bash
 PYTHON ?= python3
 BIN := .venv/bin
 UV := $(BIN)/uv
+MKDOCS := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs
 
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 # One thread per process: two training processes side by side use two cores best, and busy
@@ -15,7 +16,7 @@ export OMP_NUM_THREADS := 1
 export MKL_NUM_THREADS := 1
 export OMP_WAIT_POLICY := passive
 
-.PHONY: help setup demo test lint bench pins
+.PHONY: help setup demo test lint docs bench pins
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
@@ -41,7 +42,7 @@ demo: setup ## generated videos to results/demo.html, a page to look at
 test: lint ## all checks and the whole test suite
 	$(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder
 
-lint: setup ## ruff, mypy, import layers, generated docs, snakefmt, snakemake --lint, codespell
+lint: setup ## ruff, mypy, import layers, generated docs, snakefmt, snakemake --lint, codespell, the docs site
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
@@ -51,6 +52,10 @@ lint: setup ## ruff, mypy, import layers, generated docs, snakefmt, snakemake --
 	$(BIN)/snakefmt --check workflow/Snakefile rules
 	$(BIN)/snakemake --lint
 	$(BIN)/codespell
+	$(MKDOCS) build
+
+docs: setup ## build the documentation site, site/index.html
+	$(MKDOCS) build
 
 bench: setup ## every benchmark, to results/benchmarks.csv (about 30 minutes on 2 cores)
 	$(BIN)/python -m tests.benchmarks.run

@@ -1,0 +1,39 @@
+# `make docs` builds the site in site/. `mkdocs serve` previews it, with search.
+site_name: Motion pipelines
+strict: true
+use_directory_urls: false # so that site/index.html works without a server
+hooks: [docs/scripts/site_hooks.py]
+validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}
+
+nav:
+  - Home: index.md
+  - Clips: [training.md, labelling.md, inference.md, encoders.md, leaderboard.md]
+  - Recordings: [recordings.md, marks.md, animals.md, budgets.md]
+  - The papers: [results.md, tables.md, papers.md, datasets.md, figures.md, gpu.md, cluster.md]
+  - Reference: [methods.md, api.md, settings.md, artifacts.md, speed.md, CHANGELOG.md, CONTRIBUTING.md]
+
+theme:
+  name: material
+  font: false
+  features: [navigation.sections, content.code.copy]
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences:
+      custom_fences:
+        - {name: mermaid, class: mermaid, format: !!python/name:pymdownx.superfences.fence_code_format ""}
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # the same anchors as on GitHub
+
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          options:
+            show_root_heading: true
+            show_source: false
+            members_order: source
+            separate_signature: true
+            show_signature_annotations: true

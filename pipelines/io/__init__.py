@@ -1,1 +1,1 @@
-"""How every stage reads, writes and reports: atomic files, typed config, provenance."""
+"""Shared I/O: atomic writes, file formats, command arguments, errors and provenance."""

@@ -1,4 +1,4 @@
-"""Unpack ZIP, tar and RAR archives, and verify their own checksums on the way."""
+"""Extraction of ZIP, tar and RAR archives, with verification of their checksums."""
 
 import gzip
 import shutil
@@ -16,9 +16,9 @@ SUFFIXES = (".zip", ".rar", ".tar.gz", ".tgz")
 
 _BSDTAR = ("-x", "-f", "{archive}")
 _SEVEN_ZIP = ("x", "-y", "{archive}")
-# Program -> arguments that unpack into the working directory, and for programs of which only some
-# builds read RAR, an argument that prints a text which proves it. `tar` is bsdtar on macOS and
-# Windows; Debian's 7-Zip comes without the RAR codecs.
+# Program -> (extraction arguments, optional check for RAR support). The check is an argument and a
+# string that its output must contain: `tar` is bsdtar only on macOS and Windows, and Debian's 7-Zip
+# lacks the RAR codecs.
 RAR_PROGRAMS: dict[str, tuple[tuple[str, ...], tuple[str, str] | None]] = {
     "unrar": (("x", "-y", "{archive}"), None),
     "unar": (("-quiet", "-force-overwrite", "-no-directory", "-no-recursion", "{archive}"), None),
@@ -34,14 +34,14 @@ INSTALL_RAR = (
 
 
 class DamagedArchiveError(PipelineError):
-    """A ZIP or tar archive is cut or corrupt."""
+    """A ZIP or tar archive is truncated or corrupt."""
 
 
 def rar_programs() -> list[str]:
     """Return the installed programs that unpack RAR archives."""
     programs = []
-    for name, (_, proof) in RAR_PROGRAMS.items():
-        if shutil.which(name) and (not proof or proof[1] in _run([name, proof[0]]).stdout):
+    for name, (_, check) in RAR_PROGRAMS.items():
+        if shutil.which(name) and (not check or check[1] in _run([name, check[0]]).stdout):
             programs.append(name)
     return programs
 
@@ -59,7 +59,7 @@ def unpack(archive: Path, folder: Path) -> None:
     members = _zip_members if archive.suffix == ".zip" else _tar_members
     try:
         for name, content in members(archive):
-            # Windows paths split at both kinds of slash, and know drives.
+            # PureWindowsPath recognises both separators and drive letters.
             relative = PureWindowsPath(name)
             if relative.anchor or ".." in relative.parts:
                 raise DamagedArchiveError(f"{archive}: {name} would be outside of its folder")
@@ -80,7 +80,7 @@ def _zip_members(archive: Path) -> Iterator[tuple[str, IO[bytes]]]:
 
 
 def _tar_members(archive: Path) -> Iterator[tuple[str, IO[bytes]]]:
-    """Yield the regular files; links and devices are left out."""
+    """Yield the regular files, skipping links and devices."""
     with archive.open("rb") as file:
         # One of Kinetics' .tar.gz files was published without compression.
         stream = gzip.GzipFile(fileobj=file) if file.peek(2)[:2] == b"\x1f\x8b" else file
@@ -94,7 +94,7 @@ def _tar_members(archive: Path) -> Iterator[tuple[str, IO[bytes]]]:
 
 
 def _unpack_rar(archive: Path, folder: Path) -> None:
-    """Try each program in turn: not all of them know all of RAR's compression methods."""
+    """Try each program in turn, since not all support every RAR compression method."""
     failures = []
     for name in rar_programs():
         arguments = [word.format(archive=archive.absolute()) for word in RAR_PROGRAMS[name][0]]

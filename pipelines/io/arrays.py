@@ -1,4 +1,4 @@
-"""Arrays by what they hold."""
+"""Array type aliases and small array helpers."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cache
@@ -18,32 +18,32 @@ Arrays = Mapping[str, NDArray[np.generic]]
 
 
 def below(start: str, arrays: Mapping[str, Item]) -> dict[str, Item]:
-    """Arrays or tensors whose names begin so, without that."""
+    """Select the entries whose names start with a prefix, and strip the prefix."""
     return {name[len(start) :]: array for name, array in arrays.items() if name.startswith(start)}
 
 
 def gathered(arrays: Iterable[FloatArray], size: int) -> Iterator[FloatArray]:
-    """Join arrays (N, D) until they have `size` numbers or more; the last may have fewer.
+    """Concatenate (N, D) arrays into batches of at least `size` elements, except the last.
 
-    Small ones are too few for a fast matrix product.
+    Matrix products are inefficient on small arrays.
     """
-    waiting: list[FloatArray] = []
+    batch: list[FloatArray] = []
     for array in arrays:
-        waiting.append(array)
-        if sum(part.size for part in waiting) >= size:
-            yield np.concatenate(waiting)
-            waiting = []
-    if waiting:
-        yield np.concatenate(waiting)
+        batch.append(array)
+        if sum(part.size for part in batch) >= size:
+            yield np.concatenate(batch)
+            batch = []
+    if batch:
+        yield np.concatenate(batch)
 
 
 @cache
 def fill_buffer(product: Callable[[FloatArray, FloatArray], object]) -> None:
-    """Compute one wide product, after which narrow ones are up to three times as fast.
+    """Warm up OpenBLAS with one wide product, making narrow ones up to three times faster.
 
-    Seen on virtual machines: OpenBLAS has a buffer, of which narrow products write only a part and
-    seem to read ahead in the rest. That is slow as long as the rest is not in memory. numpy and
-    faiss each have an OpenBLAS of their own.
+    Observed on virtual machines: narrow products write only part of OpenBLAS's buffer but seem to
+    prefetch from the rest, which is slow until its pages are mapped. NumPy and faiss each bundle
+    their own OpenBLAS.
     """
     wide = np.ones((512, 512), np.float32)
     product(wide[:256], wide)

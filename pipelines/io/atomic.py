@@ -1,4 +1,4 @@
-"""A file appears whole or not at all, also where several processes edit it."""
+"""Atomic writes, locked updates and encoding detection for files."""
 
 import codecs
 import errno
@@ -21,38 +21,37 @@ _CAUSES = {
     errno.EROFS: "the file system is read-only; make it writable or choose another folder",
     errno.EACCES: "permission denied; make the folder writable or choose another one",
     errno.EPERM: "permission denied; make the folder writable or choose another one",
-    errno.EEXIST: "a file stands where its folder should be; choose another place",
-    errno.ENOTDIR: "a file stands where its folder should be; choose another place",
+    errno.EEXIST: "one of its parent folders is a file; choose another path",
+    errno.ENOTDIR: "one of its parent folders is a file; choose another path",
 }
 
 
-# Of a file's name in bytes; a Chinese letter has three.
+# Maximum length of a file name in bytes, not characters.
 LONGEST_NAME = 255
 
 
 def short_name(name: str) -> str:
-    """A name that a file may have: one that is too long gets a digest in place of its middle."""
+    """Shorten a name that exceeds the limit by replacing its middle with a hash."""
     if len(os.fsencode(name)) <= LONGEST_NAME:
         return name
-    mark = f"~{hashlib.sha256(os.fsencode(name)).hexdigest()[:8]}~"
+    marker = f"~{hashlib.sha256(os.fsencode(name)).hexdigest()[:8]}~"
     start, end = name[: len(name) // 2], name[len(name) // 2 :]
-    while len(os.fsencode(start + mark + end)) > LONGEST_NAME:
+    while len(os.fsencode(start + marker + end)) > LONGEST_NAME:
         start, end = start[:-1], end[1:]
-    return start + mark + end
+    return start + marker + end
 
 
 @contextmanager
 def atomic_path(final: Path) -> Iterator[Path]:
-    """Yield a sibling path that becomes `final` only if the block succeeds.
+    """Yield a temporary sibling path that is renamed to `final` only if the block succeeds.
 
-    Readers see either no file or a whole one, also after a crash or `kill -9`. The partial file's
-    name carries the ids of process and thread: an orphan of a killed run and its successor, or
-    threads that work on copies of one clip, never write the same file. It has the same suffix.
-    The folder is made.
+    Readers never see a partial file, even after a crash or `kill -9`. The temporary name keeps the
+    suffix and contains the process and thread ids, so concurrent writers (an orphaned job and its
+    successor, or threads processing duplicate clips) do not collide. Parent folders are created.
 
     Raises:
-        PipelineError: If the folder is full, read-only or not ours; names the path. What the
-            block could not read is its own error.
+        PipelineError: If the disk is full or the folder is not writable. Read errors inside the
+            block propagate unchanged.
     """
     writer = f"{os.getpid()}-{threading.get_native_id()}"
     partial = final.with_name(short_name(f".partial-{writer}-{final.name}"))
@@ -71,7 +70,7 @@ def atomic_path(final: Path) -> Iterator[Path]:
 
 
 def remove_partial_files(folder: Path) -> None:
-    """Remove what killed writers left, in all folders below; no other machine may be writing."""
+    """Remove temporary files of dead writers recursively. No other machine may be writing."""
     for partial in folder.rglob(".partial-[0-9]*"):
         if not _is_alive(int(partial.name.split("-")[1])):
             with suppress(OSError):
@@ -79,22 +78,21 @@ def remove_partial_files(folder: Path) -> None:
 
 
 def write_bytes(final: Path, content: bytes) -> None:
-    """Publish `content` as `final`, see `atomic_path`.
+    """Write bytes atomically; see `atomic_path`.
 
-    torch.save reports a full disk as a RuntimeError about positions in its archive; writing its
-    bytes from memory keeps the cause readable.
+    Serialise with torch.save to memory first: on a full disk it raises an obscure RuntimeError.
     """
     with atomic_path(final) as partial:
         partial.write_bytes(content)
 
 
 def write_text(final: Path, content: str) -> None:
-    """Likewise, as UTF-8."""
+    """Write UTF-8 text atomically."""
     write_bytes(final, content.encode())
 
 
 def open_to_append(path: Path) -> IO[str]:
-    """Open a file that grows line by line, to read and to write; its folder is made."""
+    """Open a text file for reading and appending, creating its folder."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         return path.open("a+", encoding="utf-8", errors="surrogateescape")
@@ -105,7 +103,7 @@ def open_to_append(path: Path) -> IO[str]:
 
 @contextmanager
 def explained_full_disk() -> Iterator[None]:
-    """Say in plain words that the disk is full, whatever was being written."""
+    """Convert "disk full" and "quota exceeded" errors to a PipelineError."""
     try:
         yield
     except OSError as error:
@@ -118,15 +116,14 @@ def explained_full_disk() -> Iterator[None]:
 def _explain(error: OSError, final: Path, partial: Path) -> None:
     cause = _CAUSES.get(error_number(error) or 0)
     if cause and _is_about(error, partial):
-        raise PipelineError(
-            f"cannot write {final}: {cause}. What was finished before is kept"
-        ) from error
+        raise PipelineError(f"cannot write {final}: {cause}. Finished results are kept") from error
 
 
 def _is_about(error: OSError, partial: Path) -> bool:
-    """Whether an error concerns a partial file or a folder that it stands in."""
+    """Return whether an error concerns the temporary file or one of its parent folders."""
     if error.filename is None:
-        # Writes to an open file name none; h5py and pyarrow quote what they cannot open.
+        # Errors from writing to an open file have no filename; h5py and pyarrow quote it in the
+        # message.
         is_denied = error.errno in (errno.EACCES, errno.EPERM)
         return not is_denied or "'" not in str(error) or str(partial) in str(error)
     named = Path(os.fsdecode(error.filename))
@@ -144,58 +141,55 @@ def _is_alive(process_id: int) -> bool:
 
 Result = TypeVar("Result")
 
-# Somebody would have to save the file as often while it is read.
+# Attempts to update a file that is being edited concurrently.
 MAX_TRIES = 20
 
 
 class EditedMeanwhileError(Exception):
-    """A file is no longer as it was read."""
+    """A file has changed since it was read."""
 
 
 def update_file(path: Path, update: Callable[[], Result]) -> Result:
-    """Read, change and write a file while no other process does the same with it.
+    """Run a read-modify-write function under a lock on the file's folder.
 
-    `update` does all of it. It begins anew where it raises an `EditedMeanwhileError`, as it would
-    write over changes that it has not read.
+    `update` is retried if it raises an `EditedMeanwhileError`.
     """
     with _locked(next(folder for folder in path.absolute().parents if folder.is_dir())):
         for _ in range(MAX_TRIES):
             with suppress(EditedMeanwhileError):
                 return update()
-    raise PipelineError(
-        f"{path} changes all the time; save it once, and run the same command again"
-    )
+    raise PipelineError(f"{path} keeps changing; save it once, and run the same command again")
 
 
 def digest_of(content: bytes) -> str:
-    """SHA-256, 64 hexadecimal digits: it changes with every edit of a file."""
+    """Return the SHA-256 in hexadecimal."""
     return hashlib.sha256(content).hexdigest()
 
 
 def check_unedited(path: Path, digest: str) -> None:
-    """Call just before a file is written, with the digest of what was read; "" if there was none.
+    """Check just before writing that a file still has `digest`, which is "" for a missing file.
 
     Raises:
-        EditedMeanwhileError: If somebody has saved it since.
-        DatasetError: If it is open in LibreOffice, which would write over the changes.
+        EditedMeanwhileError: If it has changed.
+        DatasetError: If it is open in LibreOffice, which would overwrite the changes.
     """
     if digest != (digest_of(path.read_bytes()) if path.exists() else ""):
         raise EditedMeanwhileError
-    mark = path.with_name(f".~lock.{path.name}#")
-    if mark.exists():
+    marker = path.with_name(f".~lock.{path.name}#")
+    if marker.exists():
         raise DatasetError(
-            f"{path} is open in LibreOffice, and saving it there would undo what is written now. "
-            "Save and close it, then run the same command again. If LibreOffice has crashed, open "
-            "the table there and close it"
+            f"{path} is open in LibreOffice, which would overwrite this update when saving. Save "
+            "and close it, then run the same command again. If LibreOffice has crashed, reopen "
+            "the table in it and close it"
         )
 
 
 @contextmanager
 def _locked(folder: Path) -> Iterator[None]:
-    """Hold the kernel's lock of a folder: it leaves no file, and ends with its process."""
+    """Hold an flock on a folder, which needs no lock file and is released if the process dies."""
     handle = os.open(folder, os.O_RDONLY)
     try:
-        # Some network drives know no locks.
+        # Some network drives do not support locks.
         with suppress(OSError):
             fcntl.flock(handle, fcntl.LOCK_EX)
         yield
@@ -203,10 +197,8 @@ def _locked(folder: Path) -> Iterator[None]:
         os.close(handle)
 
 
-# Text files as people's programs save them: UTF-8 or UTF-16, with a byte-order mark or without.
-
-# Those of UTF-32 first: one of them begins like one of UTF-16.
-_MARKS = {
+# UTF-32 comes first, because its little-endian byte-order mark starts like UTF-16's.
+_BYTE_ORDER_MARKS = {
     codecs.BOM_UTF32_LE: "utf-32",
     codecs.BOM_UTF32_BE: "utf-32",
     codecs.BOM_UTF16_LE: "utf-16",
@@ -216,10 +208,13 @@ _MARKS = {
 
 
 def encoding_of(beginning: bytes) -> str:
-    """Tell the encoding of a text file from its first four bytes."""
-    encoding = next((name for mark, name in _MARKS.items() if beginning.startswith(mark)), "utf-8")
+    """Detect UTF-8, UTF-16 or UTF-32 from a file's first four bytes."""
+    encoding = next(
+        (name for marker, name in _BYTE_ORDER_MARKS.items() if beginning.startswith(marker)),
+        "utf-8",
+    )
     if encoding == "utf-8" and b"\0" in beginning[:2]:
-        # UTF-16 without its mark: every other byte of Latin letters is 0.
+        # UTF-16 without a byte-order mark: every other byte of ASCII text is 0.
         return "utf-16-be" if beginning[:1] == b"\0" else "utf-16-le"
     return encoding
 
@@ -227,15 +222,15 @@ def encoding_of(beginning: bytes) -> str:
 def decoded(
     path: Path, content: bytes, error: type[PipelineError] = PipelineError
 ) -> tuple[str, str]:
-    """The text of a file, its line ends as they are, and the encoding that writes it as it was.
+    """Return a file's text, with line endings unchanged, and its encoding.
 
-    An `error` is raised if the file has another encoding. Which one can't be known.
+    Raises `error` for non-Unicode encodings, which cannot be detected reliably.
     """
     encoding = encoding_of(content)
     try:
         return content.decode(encoding), encoding
     except UnicodeDecodeError as failure:
-        # Of bytes `splitlines` knows no other line ends than editors do.
+        # Unlike str.splitlines, bytes.splitlines splits only at CR and LF, as editors do.
         number = len((content[: failure.start] + b"_").splitlines())
         line = content.splitlines()[number - 1].decode("cp1252", "replace")
         raise error(

@@ -1,4 +1,4 @@
-"""The frame of every command: what it takes, logging, readable failures, exit codes."""
+"""Shared entry point of commands: argument parsing, logging, error reporting and exit codes."""
 
 import argparse
 import inspect
@@ -20,49 +20,48 @@ from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, P
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import git_revision, library_versions, module_of, results_version
 
-# What commands tell of their work.
 log = logging.getLogger("pipelines")
 
-# Each command declares its arguments as a structure, which is filled from the command line:
+# Each command declares its arguments as a structure that is parsed from the command line:
 #
 #     python -m pipelines.flow.extract_flow results/motion/flow/1a2b3c4d5e6f/settings.json \
 #         --frames shard.h5 --out flow.h5
 #
-# Options are named like the fields, and replace what the settings file says. That file is a stage's
-# (see `pipelines.plan.stage`), or holds nothing but fields as JSON.
+# Options are named after the fields and override the settings file, which is either a stage's
+# settings.json (see `pipelines.plan.stage`) or a JSON object of fields.
 
-# A file or folder that the command writes; other paths are read.
+# An output file or folder. All other paths are inputs.
 Output = Annotated[Path, msgspec.Meta(description="written")]
-# Files to read, in order.
+# Ordered input files.
 Files = tuple[Path, ...]
 
 
 class Arguments(msgspec.Struct, forbid_unknown_fields=True):
-    """What a command takes: paths to read, `Output` paths to write, and settings."""
+    """Base class of a command's arguments: input paths, `Output` paths and settings."""
 
     def inputs(self) -> list[Path]:
-        """Files to read, without the folders that they are in."""
+        """Return the input files, excluding folders."""
         return [path for path in self.paths() if not path.is_dir()]
 
     def paths(self) -> list[Path]:
-        """Files to read, and folders."""
+        """Return the input files and folders."""
         all_paths: list[Path] = []
         for field in msgspec.structs.fields(self):
-            value = getattr(self, field.name) if _is_read(field.type) else ()
+            value = getattr(self, field.name) if _is_input(field.type) else ()
             all_paths += [value] if isinstance(value, Path) else value or ()
         return all_paths
 
     def settings(self) -> str:
-        """All that is no path, as canonical JSON."""
-        chosen = {
+        """Return all arguments other than paths as canonical JSON."""
+        settings = {
             field.name: getattr(self, field.name)
             for field in msgspec.structs.fields(self)
-            if field.type != Output and not _is_read(field.type)
+            if field.type != Output and not _is_input(field.type)
         }
-        return msgspec.json.encode(chosen, order="sorted").decode()
+        return msgspec.json.encode(settings, order="sorted").decode()
 
     def stamp(self) -> dict[str, str]:
-        """Describe how the command makes an artifact with these, as texts to embed."""
+        """Return the provenance to embed in an artifact; see `provenance.Stamp`."""
         seed = getattr(self, "seed", None)
         return self.fixed_stamp() | {
             "inputs": json.dumps([str(path) for path in self.inputs()]),
@@ -72,13 +71,13 @@ class Arguments(msgspec.Struct, forbid_unknown_fields=True):
         }
 
     def fixed_stamp(self) -> dict[str, str]:
-        """The part of `stamp` that only code and settings change, for files that are compared."""
+        """Return the provenance that depends only on code and settings, for reproducible files."""
         module = module_of(self)
         return {"module": module, "code": results_version(module), "config": self.settings()}
 
 
-def _is_read(kind: Any) -> bool:  # noqa: ANN401 - any annotation
-    """Whether a field of this type names files to read."""
+def _is_input(kind: Any) -> bool:  # noqa: ANN401 - any annotation
+    """Return whether a field of this type holds input paths."""
     return kind != Output and Path in (kind, *get_args(kind))
 
 
@@ -86,54 +85,54 @@ A = TypeVar("A", bound=Arguments)
 
 
 def read_arguments(kind: type[A], given: Sequence[str]) -> A:
-    """What a command line says: a job file, options, or both."""
-    is_asked = not {"-h", "--help"}.isdisjoint(given)
-    options = vars(_parser(kind, field_comments(kind) if is_asked else {}).parse_args(given))
+    """Parse a command line consisting of a settings file, options, or both."""
+    wants_help = not {"-h", "--help"}.isdisjoint(given)
+    options = vars(_parser(kind, field_comments(kind) if wants_help else {}).parse_args(given))
     path = options.pop("job")
     values = json.loads(path.read_text()) if path else {}
     types = {field.name: field.type for field in msgspec.structs.fields(kind)}
     if "made_from" in values:
-        # Several commands may share a stage, and each takes its part of the settings.
+        # Several commands may share a stage; each takes only the settings that it declares.
         values = {name: value for name, value in values["settings"].items() if name in types}
     for name, text in options.items():
         if text is not None:
-            values[name] = text if types[name] == Output or _is_read(types[name]) else _value(text)
+            values[name] = text if types[name] == Output or _is_input(types[name]) else _value(text)
     arguments = filled(kind, values)
     missing = [path for path in arguments.paths() if not path.exists()]
     if missing:
         raise ContractError(
-            f"expected {listed([*map(str, missing)], 3)}, found nothing there; if you have moved "
-            "or deleted it, put it back"
+            f"missing input: {listed([*map(str, missing)], 3)}; if you moved or deleted it, put "
+            "it back"
         )
     return arguments
 
 
 def filled(kind: type[A], values: Mapping[str, Any]) -> A:
-    """A structure with values as JSON has them; texts may stand for numbers and paths."""
+    """Convert JSON values to a structure, parsing numbers and paths from strings."""
     try:
         return msgspec.convert(values, kind, strict=False, dec_hook=_path)
     except msgspec.ValidationError as error:
         raise ConfigError(f"{kind.__name__}: {error}") from error
 
 
-def _parser(kind: type[Arguments], about: Mapping[str, str]) -> argparse.ArgumentParser:
-    about_all = inspect.getdoc(sys.modules[kind.__module__]) or ""
+def _parser(kind: type[Arguments], help_texts: Mapping[str, str]) -> argparse.ArgumentParser:
+    description = inspect.getdoc(sys.modules[kind.__module__]) or ""
     parser = argparse.ArgumentParser(
-        description=about_all.removeprefix("Command: "),
+        description=description.removeprefix("Command: "),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("job", nargs="?", type=Path, help="file with settings, as JSON")
+    parser.add_argument("job", nargs="?", type=Path, help="JSON file with settings")
     for field in msgspec.structs.fields(kind):
         option = f"--{field.name.replace('_', '-')}"
-        # A rule leaves an option without a value where it has no such input.
-        nargs = {Files: "*", Path | None: "?"}.get(field.type) if _is_read(field.type) else None
-        text = about.get(field.name, "").replace("%", "%%")
+        # Rules pass the option without a value if an optional input is absent.
+        nargs = {Files: "*", Path | None: "?"}.get(field.type) if _is_input(field.type) else None
+        text = help_texts.get(field.name, "").replace("%", "%%")
         parser.add_argument(option, dest=field.name, nargs=nargs, help=text)
     return parser
 
 
 def field_comments(kind: type) -> dict[str, str]:
-    """What the comments above and beside each field of a class, or of its bases, say."""
+    """Return the comments above and after each field of a class and its bases."""
     comments: dict[str, str] = {}
     for base in filter(inspect.get_annotations, reversed(kind.__mro__)):
         above: list[str] = []
@@ -148,7 +147,7 @@ def field_comments(kind: type) -> dict[str, str]:
 
 
 def _value(text: str | list[str]) -> Any:  # noqa: ANN401 - any JSON value
-    """A section or a list is given as JSON."""
+    """Parse a mapping or list from JSON; return other values unchanged."""
     return json.loads(text) if isinstance(text, str) and text[:1] in ("{", "[") else text
 
 
@@ -163,25 +162,25 @@ def run(
     takes: type[Arguments] | argparse.ArgumentParser,
     is_motion: bool = False,
 ) -> None:
-    """Read what a command takes from the command line, run `main` with it and exit.
+    """Parse the command line and call `main` with the arguments.
 
-    A `PipelineError` becomes one readable line and exit code 1. Anything else is a bug and
-    keeps its traceback. A command that `is_motion` writes to a person's terminal, not to a log.
+    A `PipelineError` is logged as one line and exits with code 1. Any other exception is a bug and
+    keeps its traceback. With `is_motion`, messages are formatted for a terminal instead of a log.
     """
     exit_quickly()
     if opencv := sys.modules.get("cv2"):
-        # The pipeline runs several processes instead.
+        # The pipeline parallelises over processes instead.
         opencv.setNumThreads(1)
     if WORKFLOW_VARIABLE in os.environ:
         end_with(int(os.environ[WORKFLOW_VARIABLE]))
     num_processes = int(os.environ.get("WORLD_SIZE", "1"))
     rank = int(os.environ.get("RANK", "0")) if num_processes > 1 else 0
-    place = f"process {rank} of {num_processes}: " if num_processes > 1 else ""
+    prefix = f"process {rank} of {num_processes}: " if num_processes > 1 else ""
     logging.basicConfig(
-        # All processes that torchrun starts do the same: one tells of it, all tell of trouble.
+        # Under torchrun, only rank 0 logs progress; all ranks log warnings.
         level=logging.WARNING if rank else logging.INFO,
         stream=sys.stderr,
-        format="%(message)s" if is_motion else f"%(asctime)s %(levelname)s {place}%(message)s",
+        format="%(message)s" if is_motion else f"%(asctime)s %(levelname)s {prefix}%(message)s",
         datefmt="%H:%M:%S",
     )
     try:
@@ -193,17 +192,16 @@ def run(
     except PipelineError as error:
         log.error("%s: %s", "motion" if is_motion else type(error).__name__, error)
         logging.shutdown()
-        # Not sys.exit: after a write that failed on a full disk HDF5 crashes while Python frees
-        # its objects. Partial files are already gone.
+        # Not sys.exit: after a failed write to a full disk, HDF5 crashes during interpreter
+        # shutdown. Temporary files are already removed.
         os._exit(1)
 
 
 def end_with(process_id: int) -> None:
-    """End this process at once when another one ends.
+    """Exit this process as soon as another one exits.
 
-    `kill -9` of snakemake leaves its jobs running. Were the config edited then, such a job could
-    publish an old artifact over a new one. Where the system has no process handles, the job
-    runs on.
+    `kill -9` of Snakemake leaves its jobs running, and after a configuration change such a job
+    could overwrite a new artifact with a stale one. Does nothing on systems without pidfd.
     """
     if not hasattr(os, "pidfd_open"):
         return

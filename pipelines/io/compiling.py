@@ -1,4 +1,4 @@
-"""Functions compiled by numba, whose machine code later processes take over."""
+"""Numba compilation with an on-disk cache."""
 
 import hashlib
 import logging
@@ -15,33 +15,32 @@ Function = TypeVar("Function", bound=Callable[..., object])
 
 log = logging.getLogger(__name__)
 
-# All cached machine code depends on this file and on the loops of `vectors`.
+# Editing this file or `vectors` invalidates all cached machine code.
 _SHARED = hashlib.sha256(
     b"".join(Path(__file__).with_name(name).read_bytes() for name in ("compiling.py", "vectors.py"))
 ).digest()
 
 
 def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 - numba's own
-    """Decorate a function to be compiled at its first call, or taken from an earlier process.
+    """Decorate a function with `numba.njit(cache=True, **options)`.
 
-    numba keeps machine code below NUMBA_CACHE_DIR, else beside the function's file, else in the
-    user's cache folder, and notices edits of that file, of this one and of `vectors` alone: a
-    compiled function must hold no constant of another module, and call no compiled function of one.
-    Options are `numba.njit`'s.
+    The cache is in NUMBA_CACHE_DIR, else next to the source file, else in the user's cache folder.
+    It is invalidated only by edits to the function's file, this file and `vectors`, so a compiled
+    function must not use constants or compiled functions from other modules.
     """
 
     def decorate(function: Function) -> Function:
         try:
             dispatcher = njit(cache=True, **options)(function)
-            # These names are private. If numba changes them, its cache works in the usual way.
+            # This uses numba's private API. If that changes, the default cache still works.
             with suppress(AttributeError):
                 _adapt_cache(dispatcher._cache)
             return cast(Function, dispatcher)
         except RuntimeError as error:
-            # It refuses where none of the places can be written.
+            # No cache location is writable.
             log.warning(
-                "%s: every process compiles anew, some seconds each; set NUMBA_CACHE_DIR to a "
-                "folder that can be written",
+                "%s: every process will spend a few seconds recompiling; set NUMBA_CACHE_DIR to "
+                "a writable folder",
                 error,
             )
             return cast(Function, njit(**options)(function))
@@ -50,10 +49,10 @@ def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 
 
 
 def _adapt_cache(cache: Any) -> None:  # noqa: ANN401 - numba's own
-    """Make the cache notice edits of the shared files, and load without starting the compiler.
+    """Invalidate the cache on edits to the shared files, and load it without the compiler.
 
-    Before it loads machine code, numba imports all that it could ever compile, which takes half a
-    second in every process. Machine code only needs numba's memory management.
+    Before loading cached code, numba imports its whole compiler, which takes half a second per
+    process. The cached code needs only numba's runtime.
     """
     index = cache._cache_file
     index._source_stamp = index._source_stamp, _SHARED
@@ -72,7 +71,7 @@ def _adapt_cache(cache: Any) -> None:  # noqa: ANN401 - numba's own
 
 
 class _DistinctArguments(Compiler):
-    """Declares that array arguments do not overlap; numba has no option for it."""
+    """A compiler that marks array arguments as noalias, for which numba has no option."""
 
     def define_pipelines(self) -> list[object]:
         """Set the flag before numba lowers anything."""
@@ -80,17 +79,17 @@ class _DistinctArguments(Compiler):
         return cast(list[object], super().define_pipelines())  # type: ignore[no-untyped-call]
 
 
-# For loops that the processor's vector instructions are to take over: array arguments must not
-# overlap. Without `fastmath`, on purpose: where sums may be reordered, code just compiled and code
-# from the cache differ in the last bits, and a first run gives another result than the second.
+# Options for SIMD-vectorised kernels, whose array arguments must not overlap. `fastmath` is off on
+# purpose: with reordered sums, freshly compiled and cached code differ in the last bits, so the
+# first run would differ from the second.
 _LOOPS: dict[str, Any] = {
     "error_model": "numpy",
     "boundscheck": False,
     "nogil": True,
-    "no_cfunc_wrapper": True,  # Nothing in C calls them.
+    "no_cfunc_wrapper": True,  # Never called from C.
     "pipeline_class": _DistinctArguments,
 }
 compiled_loops = compiled(**_LOOPS)
-# Only compiled code may call these. They are compiled sooner, and cached as a part of their caller.
+# For kernels called only from compiled code. They compile faster and are cached with their caller.
 _INNER: dict[str, Any] = _LOOPS | {"no_cpython_wrapper": True}
 inner_loops = cast(Callable[[Function], Function], njit(**_INNER))

@@ -1,6 +1,6 @@
-"""Tables that people edit: CSV with named columns, in the forms in which spreadsheets save it.
+"""Reading and writing user-edited CSV tables, in the dialects that spreadsheets save.
 
-The first row with the names that are needed is the header; what stands above it is kept.
+The header is the first row that has the required columns. Lines above it are preserved.
 """
 
 import csv
@@ -17,20 +17,20 @@ from pipelines.io.atomic import decoded, digest_of, encoding_of, write_bytes
 from pipelines.io.errors import DatasetError, did_you_mean
 
 TABLE_ENDINGS = frozenset({".csv", ".tsv", ".txt"})
-# Spreadsheets separate by semicolons where the comma is the decimal mark, and copied cells by tabs.
+# Spreadsheets use semicolons in locales with a decimal comma, and tabs for copied cells.
 SEPARATORS = ",;\t|"
-# Titles, dates of an export and the like may take so many lines above the header.
+# Maximum number of lines above the header, such as titles and export dates.
 MAX_ABOVE = 30
-# A line with more letters, or with a cell that is a decimal number, is no header.
+# A longer line, or one with a decimal number in a cell, cannot be the header.
 MAX_HEADER = 10_000
 _DECIMAL = re.compile(rf"(^|[{SEPARATORS}])\"?-?\d+\.\d+\"?([{SEPARATORS}]|$)")
-# Spreadsheets compute what begins so. An apostrophe before it makes it text, for them and here.
+# Spreadsheets treat cells that start like this as formulas. A leading apostrophe escapes them.
 _FORMULA = re.compile(r"'*[=+\-@\t\r]")
-# Blanks, and what nobody sees: NUL, marks of byte order and of direction, blanks of no width.
+# Whitespace and invisible characters: NUL, byte-order and direction marks, zero-width spaces.
 _INVISIBLE = "".join(filter(str.isspace, map(chr, range(0x3001)))) + (
     "\0\ufeff\u200b\u200e\u200f\u2060"
 )
-# In a header it tells that there is none.
+# A file name in the first row indicates a missing header.
 _FILE = re.compile(r"\.[A-Za-z]\w{2,3}\b")
 WORKBOOK_ENDINGS = frozenset({".xlsx", ".xls", ".ods", ".numbers"})
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
@@ -38,23 +38,23 @@ _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 
 class CsvRow(NamedTuple):
     line: int  # in the file, from 1
-    values: dict[str, str]  # column -> text without surrounding blanks; "" for an empty cell
+    values: dict[str, str]  # column -> stripped text; "" for an empty cell
 
 
 class Form(NamedTuple):
-    """How a table is saved, so that it can be saved so again."""
+    """A table's file format, preserved when the table is rewritten."""
 
     encoding: str = "utf-8"
     separator: str = ","
     line_end: str = "\n"
     above: str = ""  # the lines above the header
-    titles: Mapping[str, str] = {}  # column -> what the header calls it
-    digest: str = ""  # of the file, see `io.edited_files`
-    below: Sequence[Mapping[str, str]] = ()  # rows that stay behind all others
+    titles: Mapping[str, str] = {}  # column -> its spelling in the header
+    digest: str = ""  # of the file when read; see `atomic.check_unedited`
+    below: Sequence[Mapping[str, str]] = ()  # footer rows
 
 
 class Table(NamedTuple):
-    """A table in memory. Columns without a name of their own are called by a tab and a number."""
+    """A table in memory. Unnamed and duplicate columns are named by a tab and their index."""
 
     columns: list[str]
     rows: list[CsvRow]
@@ -62,11 +62,11 @@ class Table(NamedTuple):
 
 
 class _Header(NamedTuple):
-    """Where the header stands, and what separates its cells."""
+    """The header's line and delimiter."""
 
     line: int  # from 0
     separator: str
-    # Of a spreadsheet that had each line in one cell, and more cells beside it.
+    # Second delimiter, if a spreadsheet put each whole line in one cell and added columns to it.
     outer: str = ""
 
 
@@ -74,12 +74,12 @@ Names = Callable[[Sequence[str]], list[str]]
 
 
 def composed(text: str) -> str:
-    """A name as a keyboard types it; macOS writes the ü of a folder as two characters."""
+    """Normalise to NFC; macOS stores the ü in a file name as two code points."""
     return unicodedata.normalize("NFC", text)
 
 
 def as_cell(text: str) -> str:
-    """A text that spreadsheets take for text.
+    """Escape text that a spreadsheet would interpret as a formula.
 
     >>> as_cell("=1+1"), as_cell("wave")
     ("'=1+1", 'wave')
@@ -106,9 +106,9 @@ def check_columns(path: Path, header: Sequence[str], columns: Sequence[str]) -> 
 
 
 def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> Table:
-    """Read a CSV file; empty rows, and empty columns without a name, are passed over.
+    """Read a CSV file, skipping empty rows and empty unnamed columns.
 
-    It must have the `needed` columns. What its header calls them `names` translates.
+    `names` maps the header's cells to column names, which must include `needed`.
     """
     content = path.read_bytes()
     _check_no_workbook(path, content)
@@ -120,9 +120,9 @@ def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> T
     except csv.Error as error:
         raise DatasetError(f"{path}: expected a CSV file, found {error}") from error
     titles = cells[0][1] if cells else []
-    columns = _named(path, names(titles), needed)
+    columns = _unique_names(path, names(titles), needed)
     check_columns(path, [name for name in columns if name[0] != "\t"], needed)
-    # A block that was copied from a chat ends with backquotes.
+    # Text copied from a Markdown code block ends with a fence.
     rows = [
         _row(path, line, columns, row_cells)
         for line, row_cells in cells[1:]
@@ -145,10 +145,10 @@ def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> T
 def stream_rows(
     path: Path, needed: Sequence[str], names: Names = list
 ) -> Generator[tuple[int, list[str]]]:
-    """Yield the line and the cells of each row of a table that is too large for `read_table`.
+    """Yield (line number, cells) for each row of a table too large for `read_table`.
 
-    The header comes first, and the caller checks it. Other rows have its length, and their cells
-    still need `cell_text`.
+    The header comes first and is not validated. Other rows are padded to its length, and their
+    cells are not yet cleaned by `cell_text`.
     """
     with path.open("rb") as binary:
         beginning = binary.read(4)
@@ -165,7 +165,7 @@ def stream_rows(
                     _check_width(path, line, len(titles), cells)
                     yield line, cells[: len(titles)] + [""] * (len(titles) - len(cells))
     except UnicodeDecodeError:
-        decoded(path, path.read_bytes(), DatasetError)  # raises, with the line
+        decoded(path, path.read_bytes(), DatasetError)  # raises with the line number
         raise
     except csv.Error as error:
         raise DatasetError(f"{path}: expected a CSV file, found {error}") from error
@@ -180,8 +180,8 @@ def _check_no_workbook(path: Path, beginning: bytes) -> None:
 
 
 def has_columns(beginning: str, needed: Sequence[str], names: Names = list) -> bool:
-    """Whether a text is the beginning of a table with some columns, see `read_table`."""
-    # To look for names among thousands of numbers would take long.
+    """Return whether text starts like a table with the `needed` columns; see `read_table`."""
+    # Skip data rows: searching thousands of numbers for column names is slow.
     lines = (
         "" if len(line) > MAX_HEADER or _DECIMAL.search(line) else line
         for line in beginning.splitlines(keepends=True)[:MAX_ABOVE]
@@ -189,7 +189,7 @@ def has_columns(beginning: str, needed: Sequence[str], names: Names = list) -> b
     return _have_columns(tuple(lines), tuple(needed), names)
 
 
-# Many files of one program have one header.
+# Files from the same program usually share a header.
 @lru_cache(maxsize=1024)
 def _have_columns(lines: Sequence[str], needed: Sequence[str], names: Names) -> bool:
     header = _find_header(lines, needed, names)
@@ -202,10 +202,7 @@ def _have_columns(lines: Sequence[str], needed: Sequence[str], names: Names) -> 
 def write_csv_rows(
     path: Path, columns: Sequence[str], rows: Iterable[Mapping[str, str]], form: Form | None = None
 ) -> None:
-    """Write a table that spreadsheets open as it is; the file appears whole or not at all.
-
-    What rows have beside the columns is left out.
-    """
+    """Write a CSV file atomically, ignoring row keys that are not in `columns`."""
     form = form or Form()
     text = io.StringIO()
     text.write(form.above)
@@ -218,40 +215,40 @@ def write_csv_rows(
 
 
 def encoded(text: str, encoding: str = "utf-8") -> bytes:
-    """A table as a file; with a byte-order mark where Excel would misread its letters."""
+    """Encode a table, adding a byte-order mark if Excel needs one for non-ASCII text."""
     if encoding == "utf-8" and not text.isascii():
         encoding = "utf-8-sig"
     return text.encode("utf-16" if "utf-16" in encoding else encoding)
 
 
 def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _Header:
-    """The first row with all names that are needed, or else with some, or else the first row."""
+    """Find the first row with all needed columns, else with some, else the first row."""
     stated = re.match(r"\"?sep=(.)", lines[0], re.IGNORECASE) if lines else None
-    marks = dict.fromkeys([*(stated[1] if stated else ""), *SEPARATORS])
+    separators = dict.fromkeys([*(stated[1] if stated else ""), *SEPARATORS])
 
     def has_needed(line: str, separator: str) -> bool:
         return {*needed} <= {*names(_split(line, separator))}
 
     head = [number for number, line in enumerate(lines[:MAX_ABOVE]) if line.strip()]
     for number in head if needed else ():
-        for outer in marks:
+        for outer in separators:
             first, *rest = _split(lines[number], outer) or [""]
             if rest and {*names(rest)} <= {"", *needed}:
-                for separator in marks:
+                for separator in separators:
                     if separator in first and has_needed(first, separator):
                         return _Header(number, separator, outer)
-        for separator in marks:
+        for separator in separators:
             if has_needed(lines[number], separator):
                 return _Header(number, separator)
-    rows = [(number, mark) for number in head[bool(stated) :] for mark in marks]
+    rows = [(number, delimiter) for number in head[bool(stated) :] for delimiter in separators]
     split = [row for row in rows if len(_split(lines[row[0]], row[1])) > 1]
-    some = [row for row in split if {*needed} & {*names(_split(lines[row[0]], row[1]))}]
+    partial_matches = [row for row in split if {*needed} & {*names(_split(lines[row[0]], row[1]))}]
     top = [row for row in split if row[0] == rows[0][0]]
-    return _Header(*[*some, *top, (rows[0][0] if rows else 0, ",")][0])
+    return _Header(*[*partial_matches, *top, (rows[0][0] if rows else 0, ",")][0])
 
 
 def _split(line: str, separator: str) -> list[str]:
-    """The cells of one line, whatever quotes are in it."""
+    """Split one line into cells, tolerating unbalanced quotes."""
     return [cell_text(cell) for cell in next(csv.reader([line], delimiter=separator), [])]
 
 
@@ -263,7 +260,7 @@ def _read_cells(
     names: Names,
     clean: Callable[[str], str],
 ) -> Iterator[tuple[int, list[str]]]:
-    """Line and cells of every row, the header first."""
+    """Yield (line number, cells) for each row, starting with the header."""
     lines = islice(lines, header.line, None)
     reader = csv.reader(lines, strict=True, delimiter=header.outer or header.separator)
     if not header.outer:
@@ -271,33 +268,33 @@ def _read_cells(
         return
     titles = _split(next(reader)[0], header.separator)
     yield header.line + reader.line_num, titles
-    # In a spreadsheet all stood in the first column, so people type into the next one.
-    place = names(titles).index(needed[-1])
+    # The spreadsheet showed each line in its first column, so the user typed into the second.
+    index = names(titles).index(needed[-1])
     for first, *beside in reader:
         line = header.line + reader.line_num
         cells = [*_split(first, header.separator), *[""] * len(titles)][: len(titles)]
         typed = [*filter(None, map(cell_text, beside))]
-        if {*typed, *filter(None, [cells[place]])} - {*typed[:1]} and typed:
+        if {*typed, *filter(None, [cells[index]])} - {*typed[:1]} and typed:
             raise DatasetError(
-                f"{path} line {line}: found {cells[place] or typed[1]!r} and {typed[0]!r} for "
-                f"column {needed[-1]}; leave one of them"
+                f"{path} line {line}: found {cells[index] or typed[1]!r} and {typed[0]!r} for "
+                f"column {needed[-1]}; keep only one of them"
             )
-        cells[place] = "".join(typed) or cells[place]
+        cells[index] = "".join(typed) or cells[index]
         yield line, cells
 
 
 def cell_text(cell: str) -> str:
-    """What a cell says, without blanks around it and the mark of `as_cell`."""
+    """Strip whitespace and the formula escape that `as_cell` adds."""
     text = cell.strip(_INVISIBLE)
     return text[1:] if text[:1] == "'" and _FORMULA.match(text) else text
 
 
-def _named(path: Path, names: Sequence[str], needed: Sequence[str]) -> list[str]:
-    """Names of the columns, all different."""
+def _unique_names(path: Path, names: Sequence[str], needed: Sequence[str]) -> list[str]:
+    """Return unique column names, rejecting duplicates of a needed column."""
     if repeated := [name for name in needed if names.count(name) > 1]:
         raise DatasetError(
-            f"{path}: expected one column {repeated[0]}, found {names.count(repeated[0])}; give "
-            "the others another name"
+            f"{path}: expected one column {repeated[0]}, found {names.count(repeated[0])}; rename "
+            "the others"
         )
     return [
         f"\t{number}" if not name or name in names[:number] else name
@@ -317,6 +314,6 @@ def _row(path: Path, line: int, columns: Sequence[str], cells: Sequence[str]) ->
     _check_width(path, line, len(columns), cells)
     texts = dict.fromkeys(columns, "")
     for name, cell in zip(columns, cells, strict=False):
-        # A path has to stay as it is on the disk.
+        # Paths must keep the Unicode form that they have on disk.
         texts[name] = cell if name == "video" else composed(cell)
     return CsvRow(line, texts)

@@ -1,6 +1,6 @@
-"""Errors whose message is written for the person who runs the pipeline.
+"""User-facing errors and helpers for their messages.
 
-Each message says what was expected, what was found and what to do.
+Each message states what was expected, what was found and what to do.
 """
 
 import difflib
@@ -14,7 +14,7 @@ from pathlib import Path
 
 
 class PipelineError(Exception):
-    """Anything that a user can act on; commands print its message and exit with 1."""
+    """An error that the user can act on. Commands print its message and exit with code 1."""
 
 
 class ConfigError(PipelineError):
@@ -22,14 +22,14 @@ class ConfigError(PipelineError):
 
 
 class MissingGpuError(ConfigError):
-    """A GPU is asked for where PyTorch can't use one."""
+    """A GPU was requested but PyTorch cannot use one."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(f"compute.device is cuda, but {reason}; choose auto or cpu")
 
 
 class MachineError(PipelineError):
-    """Disk, memory or permissions fail, not the data; ends the job and blames no file."""
+    """A disk, memory or permission failure. It ends the job and is never blamed on the data."""
 
 
 class DatasetError(PipelineError):
@@ -58,21 +58,23 @@ class UnreadableVideoError(PipelineError):
 
 
 def check_one_of(key: str, value: str, choices: Iterable[str]) -> None:
-    """Check that `value`, which stands at `key`, is one of the choices."""
+    """Raise a ConfigError unless the value of `key` is one of the choices."""
     allowed = list(choices)
     if value not in allowed:
         raise ConfigError(f"{key}: {not_among(value, allowed)}")
 
 
 def nearest(value: str, choices: Iterable[str], least_alike: float = 0.6) -> str:
-    """The choice that was likely meant; "" where none is near."""
+    """Return the most similar choice, ignoring case, or "" if none is similar enough."""
     by_folded = {choice.casefold(): choice for choice in choices}
     close = difflib.get_close_matches(str(value).casefold(), by_folded, n=1, cutoff=least_alike)
     return by_folded[close[0]] if close else ""
 
 
 def likely_slip(name: str, candidates: Iterable[str]) -> str:
-    """The class that somebody meant who has typed a new one; "" where the new one may be right.
+    """Return the candidate of which `name` is probably a typo, or "".
+
+    Names that differ only in their digits are not typos.
 
     >>> likely_slip("grom", ["groom"]), likely_slip("star", ["square"]), likely_slip("a2", ["a1"])
     ('groom', '', '')
@@ -82,45 +84,43 @@ def likely_slip(name: str, candidates: Iterable[str]) -> str:
 
 
 def did_you_mean(value: str, choices: Iterable[str]) -> str:
-    """The end of a message that names what was likely meant; "" where nothing is near."""
-    meant = nearest(value, choices)
-    return f" (did you mean {meant!r}?)" if meant else ""
+    """Return a "did you mean" suffix for a message, or "" if no choice is similar."""
+    suggestion = nearest(value, choices)
+    return f" (did you mean {suggestion!r}?)" if suggestion else ""
 
 
 def likely_slips(
     counts: Mapping[str, int], are_different: Callable[[str, str], bool] = lambda *names: False
 ) -> list[str]:
-    """A question for each name that is there once and is spelled nearly like a more common one.
+    """Return a warning for each name that occurs once and resembles a more frequent one.
 
     >>> likely_slips({"groom": 9, "grom": 1, "rear": 1})
-    ["Only one is called grom (did you mean 'groom'?)"]
+    ["The name grom occurs only once (did you mean 'groom'?)"]
     """
     common = [name for name, count in counts.items() if count > 1]
     single = {name: likely_slip(name, common) for name, count in counts.items() if count == 1}
     return [
-        f"Only one is called {name} (did you mean {meant!r}?)"
-        for name, meant in single.items()
-        if meant and not are_different(name, meant)
+        f"The name {name} occurs only once (did you mean {suggestion!r}?)"
+        for name, suggestion in single.items()
+        if suggestion and not are_different(name, suggestion)
     ]
 
 
 def not_among(value: object, choices: Iterable[str]) -> str:
-    """What was found, and what could have been."""
+    """Format the invalid value and the valid choices."""
     allowed = list(choices)
     return f"found {value!r}; choices: {', '.join(allowed)}{did_you_mean(str(value), allowed)}"
 
 
 def listed(names: Sequence[str], most: int = 12) -> str:
-    """Names in a row, of many the first: "a, b and 3 more"."""
+    """Join at most `most` names with commas, as in "a, b and 3 more"."""
     more = f" and {len(names) - most} more" if len(names) > most else ""
     return ", ".join(names[:most]) + more
 
 
-# Tell errors of the machine from invalid files: a failing disk says nothing about the data.
-
-# What else the operating system answers is about the file: it is not there, or a folder, or
-# damage sends its reader to an impossible place.
-_ABOUT_THE_FILE = frozenset(
+# Errors caused by the file rather than the machine: it is missing or a folder, or corrupt data led
+# to an invalid seek.
+_FILE_ERRORS = frozenset(
     {errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.ELOOP, errno.ENAMETOOLONG, errno.EINVAL}
 )
 _REMEDIES = {
@@ -132,51 +132,50 @@ _REMEDIES = {
     errno.EIO: "check the disk or network drive",
     errno.ESTALE: "check the network drive",
 }
-# Of h5py, pyarrow and PyTorch, where they raise no MemoryError.
+# Out-of-memory messages of h5py, pyarrow and PyTorch, which do not always raise MemoryError.
 _NO_MEMORY = re.compile(
     r"alloc\w+ (memory|failed)|Resource temporarily unavailable|can't start new thread"
 )
 
-# More than decoding needs for one more frame of any size.
+# More than the memory needed to decode one frame of any supported size.
 _SPARE_BYTES = 2**28
 
 
 def raise_machine_error(error: BaseException, path: Path) -> None:
-    """Raise a `MachineError` where reading a file failed through no fault of the file.
+    """Raise a `MachineError` if a read error was caused by the machine; otherwise return.
 
-    Called before the file is blamed; returns where the file is at fault.
+    Call this before reporting a file as invalid.
     """
     lacks_memory = isinstance(error, MemoryError) or _NO_MEMORY.search(str(error))
     number = errno.ENOMEM if lacks_memory else error_number(error)
-    if number is None or number in _ABOUT_THE_FILE:
+    if number is None or number in _FILE_ERRORS:
         return
     raise MachineError(
         f"cannot read {path}: {os.strerror(number).lower()}. The file itself may be fine: "
-        f"{_REMEDIES.get(number, 'mend this')}, then run the same command again"
+        f"{_REMEDIES.get(number, 'fix this')}, then run the same command again"
     ) from error
 
 
-# Set in the workflow's jobs: the process id of the workflow.
+# Environment variable with the workflow's process id, set in its jobs.
 WORKFLOW_VARIABLE = "PIPELINE_WORKFLOW_PID"
 
 
 def remedy(rule: str) -> str:
-    """What to do about a file that is not as `rule` writes it, as the end of a message.
+    """Return the advice for an invalid output of `rule`, to end a message with.
 
-    Jobs read what other jobs have made. Everywhere else somebody has named the file, and it may be
-    their own: nobody is told to remove that.
+    Only inside the workflow is it safe to advise deleting the file. Elsewhere it may be the user's.
     """
     if WORKFLOW_VARIABLE in os.environ:
         return f"remove it and run the same command again, rule {rule} remakes it"
-    return f"expected a file that rule {rule} has written"
+    return f"expected a file written by rule {rule}"
 
 
 @contextmanager
 def reading_artifact(path: Path, rule: str, *damage: type[BaseException]) -> Iterator[None]:
-    """Turn errors of reading an artifact into a `ContractError` that names what remakes it.
+    """Convert errors from reading an artifact to a `ContractError` that names its rule.
 
-    `damage` is what its reader raises where the file is damaged. Where the machine cannot read the
-    file now, a `MachineError` says so.
+    `damage` lists the exceptions that the reader raises for a corrupt file. Machine failures raise
+    a `MachineError` instead.
     """
     try:
         yield
@@ -188,9 +187,9 @@ def reading_artifact(path: Path, rule: str, *damage: type[BaseException]) -> Ite
 
 
 def check_memory(path: Path) -> None:
-    """Raise a `MachineError` where memory is short, which FFmpeg reports as damaged data.
+    """Raise a `MachineError` if memory is low, which FFmpeg reports as corrupt data.
 
-    Called before a video is blamed.
+    Call this before reporting a video as invalid.
     """
     try:
         mmap.mmap(-1, _SPARE_BYTES).close()
@@ -199,8 +198,8 @@ def check_memory(path: Path) -> None:
 
 
 def error_number(error: BaseException) -> int | None:
-    """The operating system's error number; h5py gives some only in its text."""
+    """Return an error's errno, parsing it from the message if needed (h5py)."""
     if isinstance(error, OSError) and error.errno:
         return error.errno
-    written = re.search(r"errno = (\d+)", str(error))
-    return int(written[1]) or None if written else None
+    match = re.search(r"errno = (\d+)", str(error))
+    return int(match[1]) or None if match else None

@@ -1,4 +1,4 @@
-"""A quicker end of the process."""
+"""Faster interpreter shutdown."""
 
 import atexit
 import gc
@@ -6,13 +6,13 @@ import sys
 
 
 def exit_quickly() -> None:
-    """Spare Python its last search for garbage, which takes a third of a short command's time.
+    """Skip the garbage collection at exit, which takes a third of a short command's time.
 
-    Other exit handlers still run, and standard output is flushed. Our files are closed by then.
+    Other exit handlers still run and stdout is flushed. Our files are already closed by then.
     """
 
     def freeze() -> None:
-        # PyTorch's compiler would report every object that is left as a leak.
+        # PyTorch's compiler would report every remaining object as a leak.
         if "torch" not in sys.modules:
             gc.freeze()
 

@@ -15,22 +15,22 @@ from pipelines.io.errors import PipelineError
 
 BLOCK_BYTES = 1 << 20
 TIMEOUT_SECONDS = 60
-# Pauses between attempts that bring no new bytes.
+# Delays between consecutive attempts that make no progress.
 RETRY_SECONDS = (1, 5, 20)
 
 log = logging.getLogger(__name__)
 
 
 class DownloadError(PipelineError):
-    """A server does not deliver a file, or delivers another one."""
+    """A download failed or returned the wrong content."""
 
 
 class _ConnectionFailedError(Exception):
-    """A failure that another attempt may not have."""
+    """A transient failure, worth retrying."""
 
 
 def remote_size(url: str) -> int | None:
-    """Ask a server for a file's size in bytes; None if it does not say."""
+    """Return a remote file's size in bytes, or None if it is unknown."""
     try:
         with _open(urllib.request.Request(url, method="HEAD")) as response:
             return _content_length(response)
@@ -45,9 +45,9 @@ def partial_path(path: Path) -> Path:
 def fetch(
     url: str, path: Path, checksum: str = "", report: Callable[[int], None] = lambda _: None
 ) -> None:
-    """Download `url` to `path`, which appears once it is complete and has the checksum.
+    """Download `url` to `path`, which is created only once the download is verified.
 
-    `checksum` is "ALGORITHM:HEX" or "". `report` is called with the bytes that are on disk.
+    `checksum` is "ALGORITHM:HEX" or "". `report` is called with the number of bytes on disk.
     """
     partial = partial_path(path)
     partial.parent.mkdir(parents=True, exist_ok=True)
@@ -83,7 +83,7 @@ def checksum_mismatch(path: Path, checksum: str) -> str:
 def _continue(url: str, partial: Path, has_sha256: bool, report: Callable[[int], None]) -> None:
     """Append the missing bytes to a partial file."""
     start = partial.stat().st_size
-    # Asking for the last byte again keeps the range valid if the file is complete already.
+    # Requesting the last byte again keeps the range valid if the file is already complete.
     start = max(0, start - 1)
     request = urllib.request.Request(url, headers={"Range": f"bytes={start}-"} if start else {})
     try:
@@ -109,7 +109,7 @@ def _continue(url: str, partial: Path, has_sha256: bool, report: Callable[[int],
 
 
 def _read(response: http.client.HTTPResponse) -> bytes:
-    """Read a block. Errors of the network are told apart from those of the disk here."""
+    """Read a block, raising network errors as transient to separate them from disk errors."""
     try:
         return response.read1(BLOCK_BYTES)
     except (OSError, http.client.HTTPException) as error:
@@ -138,7 +138,7 @@ def _open(
             raise _ConnectionFailedError(reason) from error
         if not has_sha256:
             raise DownloadError(f"cannot download {url}: {reason}") from error
-        # UCF101's server is known for certificates that Python can't verify.
+        # UCF101's server is known to use certificates that Python cannot verify.
         log.warning("%s: the certificate can't be verified; the file's SHA-256 is checked", url)
         unverified = ssl.create_default_context()
         unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE

@@ -1,7 +1,6 @@
-"""A GPU for each job of a run on one machine, without a scheduler that hands them out.
+"""Assignment of GPUs to the jobs on one machine, without a scheduler.
 
-A slot is a file that its job holds a lock on. The kernel gives it back when the job ends, also by
-`kill -9`.
+Each slot is a lock file. The kernel releases the lock when the job ends, even after `kill -9`.
 """
 
 import fcntl
@@ -23,46 +22,45 @@ log = logging.getLogger(__name__)
 
 @cache
 def reserve_gpu() -> IO[str] | None:
-    """Show this process one GPU with a free slot, and wait for it if need be.
+    """Wait for a GPU with a free slot and restrict this process to it.
 
-    To be called before CUDA is looked for. Torchrun has given each of its processes a GPU; other
-    programs than a workflow's jobs are not kept waiting. In an allocation of Slurm (`salloc`), its
-    GPUs are shared out. Gives what holds the slot, for as long as this process lives; None if
-    nothing is to be shared.
+    Call before initialising CUDA. Does nothing under torchrun, which assigns GPUs itself, or
+    outside a workflow. In a Slurm allocation (`salloc`), the allocated GPUs are shared. Returns the
+    lock file, which stays open for the life of the process, or None if no slot is needed.
     """
     if VARIABLE not in os.environ or "LOCAL_RANK" in os.environ:
         return None
     gpus = visible_gpus()
-    # Two allocations on one node may call different GPUs by the same number.
+    # Two Slurm allocations on one node may use the same index for different GPUs.
     owner = os.environ.get("SLURM_JOB_ID", "")
-    is_told = False
+    has_logged = False
     while gpus:
         for slot in range(int(os.environ[VARIABLE])):
             for gpu in gpus:
-                if held := _locked(
+                if lock_file := _locked(
                     Path(tempfile.gettempdir()) / f"motion-gpu{owner}-{gpu}-{slot}.lock"
                 ):
                     os.environ["CUDA_VISIBLE_DEVICES"] = gpu
-                    return held
-        if not is_told:
+                    return lock_file
+        if not has_logged:
             log.info("waiting for a free GPU of %s", ", ".join(gpus))
-            is_told = True
+            has_logged = True
         time.sleep(POLL_SECONDS)
     return None
 
 
 def visible_gpus() -> list[str]:
-    """Numbers or names of the GPUs that this process may use."""
-    chosen = os.environ.get("CUDA_VISIBLE_DEVICES")
-    if chosen is not None:
-        return [name.strip() for name in chosen.split(",") if name.strip() not in ("", "-1")]
+    """Return the indices or UUIDs of the GPUs visible to this process."""
+    devices = os.environ.get("CUDA_VISIBLE_DEVICES")
+    if devices is not None:
+        return [name.strip() for name in devices.split(",") if name.strip() not in ("", "-1")]
     return [str(number) for number, _ in enumerate(DRIVER.glob("*"))]
 
 
 def _locked(path: Path) -> IO[str] | None:
-    """An open file with a lock, or None where another process has it."""
+    """Open and lock a file; return None if another process holds the lock."""
     if not path.exists():
-        # Other people's jobs take turns with it, too.
+        # Other users' jobs share the lock file.
         path.touch()
         path.chmod(0o666)
     handle = path.open()

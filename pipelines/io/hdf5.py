@@ -1,7 +1,7 @@
-"""HDF5 artifacts: kind, schema version and provenance in the file, damage noticed on reading.
+"""HDF5 artifacts with embedded kind, schema version, provenance and checksums.
 
-A class named `...Layout` beside each writer declares what its files hold, for docs/artifacts.md and
-tests/contract. A field `Annotated[dtype, "axes"]` is a dataset, and any other is an attribute.
+A `...Layout` class next to each writer declares the file's contents for docs/artifacts.md and
+tests/contract. Fields of the form `Annotated[dtype, "axes"]` are datasets; others are attributes.
 """
 
 import json
@@ -26,19 +26,19 @@ MAX_ATTRIBUTES = 64
 def create(
     path: Path, artifact: str, version: int, stamp: Mapping[str, str]
 ) -> Iterator[h5py.File]:
-    """A new file to write, marked with its kind, schema version and provenance.
+    """Create an HDF5 file atomically, with its kind, schema version and provenance.
 
-    It appears whole or not at all. Its format has checksums over its metadata too, and fixed-length
-    text stands in checked blocks. With both, 720 of 1000 flipped bits of a flow shard raised and
-    the other 280 changed nothing that is read; with the default format one hung the reader.
+    The file format version has metadata checksums, and fixed-length strings are stored in
+    checksummed blocks. Of 1000 bit flips in a flow shard, 720 raised an error and 280 did not
+    affect the data read; with the default format, one hung the reader.
     """
     access = h5py.h5p.create(h5py.h5p.FILE_ACCESS)
     access.set_libver_bounds(h5py.h5f.LIBVER_V110, h5py.h5f.LIBVER_LATEST)
     access.set_fclose_degree(h5py.h5f.CLOSE_STRONG)
     creation = h5py.h5p.create(h5py.h5p.FILE_CREATE)
-    # More than eight attributes would go to a heap, which has no checksum.
+    # By default, more than eight attributes go to a heap without a checksum.
     creation.set_attr_phase_change(MAX_ATTRIBUTES, 0)
-    # Equal content gives equal bytes, whenever it is written.
+    # Omit timestamps, so that equal content gives equal bytes.
     creation.set_obj_track_times(False)
     with atomic_path(path) as partial:
         file = h5py.h5f.create(os.fsencode(partial), h5py.h5f.ACC_TRUNC, creation, access)
@@ -56,14 +56,14 @@ def create(
 
 
 class ArtifactWriter:
-    """Writes rows of many videos, and their index at the end; a context manager."""
+    """Context manager that writes the rows of many videos, and their index on exit."""
 
     _offsets = "offsets"
 
     def __init__(self, path: Path, artifact: str, version: int, stamp: Mapping[str, str]) -> None:
         self._file = ExitStack()
         self._target = self._file.enter_context(create(path, artifact, version, stamp))
-        self._num_rows: dict[str, int] = {}  # It is keyed by video id.
+        self._num_rows: dict[str, int] = {}  # by video id
 
     def __enter__(self) -> Self:
         return self
@@ -80,7 +80,7 @@ class ArtifactWriter:
 
 @contextmanager
 def open_checked(path: Path, artifact: str, version: int, rule: str) -> Iterator[h5py.File]:
-    """An artifact to read, of this kind and version; errors of reading it name its rule."""
+    """Open an artifact and check its kind and version. Read errors name the producing rule."""
     with damaged_as_contract_error(path, rule), h5py.File(path, "r") as source:
         identity = (read_text(source.attrs.get("artifact")), source.attrs.get("version"))
         if identity != (artifact, version):
@@ -92,28 +92,28 @@ def open_checked(path: Path, artifact: str, version: int, rule: str) -> Iterator
 
 
 def fixed_length_text(text: str) -> np.ndarray[Any, Any]:
-    """Text as an attribute value that stands in a checksummed block; see `read_text`."""
+    """Encode a string as a fixed-length attribute, which is checksummed; see `read_text`."""
     encoded = text.encode()
     return np.array(encoded, dtype=h5py.string_dtype("utf-8", max(1, len(encoded))))
 
 
 def fixed_length_texts(texts: Sequence[str]) -> np.ndarray[Any, Any]:
-    """Texts as a dataset whose checksum covers them: it does not cover variable lengths."""
+    """Encode strings as a fixed-length array; checksums do not cover variable-length data."""
     encoded = [text.encode() for text in texts]
     width = max([1, *map(len, encoded)])
     return np.array(encoded, dtype=h5py.string_dtype("utf-8", width))
 
 
 def read_text(value: Any) -> str | None:  # noqa: ANN401 - an HDF5 attribute of any type
-    """The text of an attribute that `fixed_length_text` made; other values as they are."""
+    """Decode an attribute written by `fixed_length_text`; return other values unchanged."""
     return value.decode() if isinstance(value, bytes) else value
 
 
 def damaged_as_contract_error(path: Path, rule: str) -> AbstractContextManager[None]:
-    """Context in which damage becomes a `ContractError`, see `reading_artifact`.
+    """Return a context that reports corruption as a `ContractError`; see `reading_artifact`.
 
-    h5py raises OSError for truncated files and failed fletcher32 checksums, KeyError for a
-    missing dataset; what is built of contradictory arrays raises ValueError.
+    h5py raises OSError for truncated files and failed fletcher32 checksums, and KeyError for a
+    missing dataset. Inconsistent arrays raise ValueError.
     """
     return reading_artifact(path, rule, OSError, KeyError, ValueError, MemoryError)
 
@@ -122,7 +122,7 @@ class VideoRowsLayout:
     """The rows of video v are ``offsets[v]`` to ``offsets[v + 1]``, exclusive."""
 
     video_id: Annotated[str, "videos"]
-    offsets: Annotated[np.int64, "videos + 1"]  # Where the rows of each video begin.
+    offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first row.
 
 
 def create_rows(
@@ -133,7 +133,7 @@ def create_rows(
     chunk_rows: int,
     is_packed: bool = False,
 ) -> h5py.Dataset:
-    """An empty dataset with checksums; packed means bit-shuffled, by Zstandard inside Blosc."""
+    """Create an empty checksummed dataset. `is_packed` enables Blosc (bit shuffle, Zstandard)."""
     packing = hdf5plugin.Blosc(cname="zstd", clevel=3, shuffle=hdf5plugin.Blosc.BITSHUFFLE)
     return target.create_dataset(
         name,
@@ -147,7 +147,7 @@ def create_rows(
 
 
 def append_rows(dataset: h5py.Dataset, rows: NDArray[np.generic]) -> None:
-    """Add rows ``(N, ...)`` at the end; whole chunks, as one written twice is packed twice."""
+    """Append rows (N, ...). Prefer whole chunks: a partial chunk is compressed again later."""
     start = len(dataset)
     dataset.resize(start + len(rows), axis=0)
     dataset[start:] = rows
@@ -165,20 +165,20 @@ def write_checked(target: h5py.File, name: str, values: NDArray[Any]) -> None:
 
 
 def offsets_of(counts: Sequence[int]) -> NDArray[np.int64]:
-    """Where each of several neighbouring blocks starts, and the end: ``(N + 1,)``."""
+    """Return the start offsets of N consecutive blocks and the final end, shape (N + 1,)."""
     return np.concatenate([[0], np.cumsum(counts)]).astype(np.int64)
 
 
 def write_video_rows(
     target: h5py.File, num_rows: Mapping[str, int], offsets: str = "offsets"
 ) -> None:
-    """Write the ids of the videos and where the rows of each begin."""
+    """Write the video ids and their row offsets."""
     write_checked(target, "video_id", fixed_length_texts([*num_rows]))
     write_checked(target, offsets, offsets_of([*num_rows.values()]))
 
 
 def read_video_rows(source: h5py.File, offsets_name: str = "offsets") -> dict[str, slice]:
-    """The rows of each video, in file order; an OSError says how the index contradicts itself."""
+    """Return each video's row slice in file order; raise OSError for an inconsistent index."""
     video_ids = [raw.decode() for raw in source["video_id"][:]]
     offsets = source[offsets_name][:].tolist()
     if len(offsets) != len(video_ids) + 1 or sorted(offsets) != offsets:

@@ -16,7 +16,7 @@ from pipelines.io.errors import ContractError, reading_artifact, remedy
 Row = TypeVar("Row")
 Schema = pa.Schema
 
-# A column of `int` has 32 bits and one of `float` 64. These two types have the other size.
+# By default, `int` columns are int32 and `float` columns float64.
 Int64 = Annotated[int, "int64"]
 Float32 = Annotated[float, "float32"]
 _TYPES = {
@@ -36,7 +36,7 @@ _TYPES = {
 
 
 def schema_of(kind: type) -> pa.Schema:
-    """A column for each annotated field of a class; `_TYPES` lists the possible types."""
+    """Build a schema with one column per annotated field; see `_TYPES` for the supported types."""
     hints = get_type_hints(kind, include_extras=True)
     return pa.schema([(name, _TYPES[hint]) for name, hint in hints.items()])
 
@@ -64,7 +64,7 @@ def _write(path: Path, table: pa.Table, stamp: Mapping[str, str]) -> None:
 
 def read_table(path: Path, schema: pa.Schema, rule: str) -> pd.DataFrame:
     """Read a table and check its columns; errors name the rule that makes it."""
-    # Damaged metadata come out as unknown types, negative sizes or names that are no text.
+    # Corrupt metadata can surface as unknown types, negative sizes or undecodable names.
     with reading_artifact(path, rule, OSError, ValueError, pa.ArrowException):
         return _read(path, schema, rule).to_pandas()
 
@@ -76,7 +76,7 @@ def read_rows(path: Path, kind: type[Row], rule: str) -> list[Row]:
 
 
 def _values(column: pa.ChunkedArray) -> list[Any]:
-    """The cells as Python's own types. `to_pylist` makes an object of Arrow's for each before."""
+    """Convert a column to Python values, avoiding the slow `to_pylist` where possible."""
     if pa.types.is_list(column.type):
         return list(column.to_pylist())
     if pa.types.is_map(column.type):
@@ -95,11 +95,11 @@ def _read(path: Path, schema: pa.Schema, rule: str) -> pa.Table:
 
 
 def read_stamp(path: Path) -> dict[str, str]:
-    """The provenance stored by `write_table`."""
+    """Return the provenance stored by `write_table`."""
     metadata = pq.read_schema(path).metadata or {}
     try:
         return dict(json.loads(metadata.get(b"stamp", b"{}")))
     except ValueError as error:
         raise ContractError(
-            f"{path}: its stamp is damaged ({error}); make the file again"
+            f"{path}: its provenance metadata is damaged ({error}); regenerate the file"
         ) from error

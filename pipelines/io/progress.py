@@ -1,4 +1,4 @@
-"""Progress of a long job: a bar on a terminal, plain lines in a log that can be read back."""
+"""Progress reporting: a bar on a terminal, or parseable lines in a log."""
 
 import logging
 import os
@@ -31,7 +31,7 @@ class Logged(NamedTuple):
 
 
 def logged_progress(path: Path) -> Logged | None:
-    """The last progress in a job's log; None while it can't say how much time is left."""
+    """Parse the latest progress from a job's log; None until it has a time estimate."""
     try:
         with path.open("rb") as handle:
             handle.seek(max(0, os.fstat(handle.fileno()).st_size - _TAIL_BYTES))
@@ -47,10 +47,10 @@ def logged_progress(path: Path) -> Logged | None:
 
 
 class Progress:
-    """Counts units of work and reports rate and time left.
+    """Context manager that reports progress, rate and remaining time.
 
-    `done` of the `total` were finished before, by a job that is resumed. It is shown by one of
-    several processes that do the same job.
+    `done` is the work finished before a resumed job started. In a distributed job, set `is_shown`
+    in one process only.
     """
 
     def __init__(
@@ -62,9 +62,7 @@ class Progress:
         self._bar: Bar | None = None
         self._task = TaskID(0)
         self._started = self._reported = 0.0
-        self._first_done: tuple[float, int] | None = (
-            None  # when the first units were done, how many
-        )
+        self._first_done: tuple[float, int] | None = None  # (time, count) at the first update
 
     def __enter__(self) -> "Progress":
         self._started = self._reported = time.monotonic()
@@ -81,7 +79,7 @@ class Progress:
         self.done += count
         now = time.monotonic()
         self._first_done = self._first_done or (now, self.done)
-        # The first line after a second, then after as long again as the last one took.
+        # Log after one second, then at doubling intervals up to LOG_SECONDS.
         pause = min(LOG_SECONDS, max(1.0, self._reported - self._started))
         if self._bar is not None:
             self._bar.update(self._task, completed=self.done, rate=self._rate(now))
@@ -90,13 +88,13 @@ class Progress:
             log.info("%s", self.line(now))
 
     def reach(self, done: float) -> None:
-        """Report that so many units are finished, as others count them: never back nor too far."""
+        """Advance to an absolute count, never backwards or beyond the total."""
         self.advance(max(0, min(int(done), self.total) - self.done))
 
     def line(self, now: float) -> str:
-        """One plain line: done, total, rate and time left.
+        """Format a log line with the count, rate and remaining time.
 
-        The first unit says nothing of the others: code is compiled for it, and files are fetched.
+        The estimate excludes the first unit, which includes compilation and file loading.
         """
         since, done = self._first_done or (now, self.done)
         left = ""
@@ -124,7 +122,7 @@ class Progress:
 
 
 def counted(items: Iterable[Item], total: int, label: str, unit: str = "videos") -> Iterator[Item]:
-    """Items as they come; each is reported as finished once the next one is asked for."""
+    """Yield items, counting each as finished when the next is requested."""
     with Progress(label, total, unit) as progress:
         for item in items:
             yield item

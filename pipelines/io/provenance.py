@@ -1,4 +1,4 @@
-"""What made an artifact: version, config, inputs, libraries; stamped inside the file."""
+"""Provenance embedded in artifacts: code version, settings, inputs and library versions."""
 
 import functools
 import hashlib
@@ -19,34 +19,34 @@ PACKAGE = Path(__file__).resolve().parents[1]
 
 
 class Stamp(TypedDict):
-    """A file's `stamp` says what made it.
+    """A file's `stamp` records its provenance.
 
-    It is JSON, in an HDF5 attribute, Parquet metadata, a model's key or a PNG text chunk. The files
-    of probe_videos and list_action_boxes have only the first three fields, so that equal content
-    gives equal bytes.
+    It is JSON, stored in an HDF5 attribute, Parquet metadata, a model's key or a PNG text chunk.
+    The files of probe_videos and list_action_boxes have only the first three fields, so that equal
+    content gives equal bytes.
     """
 
     module: str  # The command that wrote the file.
     code: str  # The command and the version of its results.
-    config: str  # The settings that it was given, as JSON.
-    inputs: str  # The files that it read, as a JSON list.
+    config: str  # Its settings, as JSON.
+    inputs: str  # Its input files, as a JSON list.
     seed: str  # Its random seed; empty without one.
-    git: str  # The commit of the checkout, with "+" if files differed from it.
+    git: str  # The git commit, with "+" if there were uncommitted changes.
     versions: str  # Versions of Python and of libraries, as JSON.
 
 
 def is_installed() -> bool:
-    """Whether this package was installed by pip and is not a clone."""
+    """Return whether this package is installed by pip rather than run from a clone."""
     return (PACKAGE / "workflow").is_dir()
 
 
 def project_folder() -> Path:
-    """The folder that holds workflow/, rules/ and envs/."""
+    """Return the folder that contains workflow/, rules/ and envs/."""
     return PACKAGE if is_installed() else PACKAGE.parent
 
 
 def origin() -> dict[str, Any]:
-    """What this was installed from, as pip records it in direct_url.json; {} if that is unknown."""
+    """Return the installation source from pip's direct_url.json, or {} if it is unknown."""
     try:
         text = importlib.metadata.distribution(NAME).read_text("direct_url.json")
     except importlib.metadata.PackageNotFoundError:
@@ -56,10 +56,10 @@ def origin() -> dict[str, Any]:
 
 @functools.cache
 def results_version(command: str) -> str:
-    """A command and the version of its results, such as ``learn_events 5``.
+    """Return a command's name and results version, such as ``learn_events 5``.
 
-    The command is named with or without its package. Its module says `RESULTS_VERSION = 5`; without
-    that line the version is 1. Planning reads the text, since most commands are slow to import.
+    `command` may include its package. The version is the module's `RESULTS_VERSION` (default 1),
+    parsed from the source because most commands are slow to import.
     """
     *packages, name = command.split(".")
     pattern = "/".join(packages) or f"{PACKAGE.name}/*"
@@ -85,7 +85,7 @@ LIBRARIES = (
 
 
 def module_of(args: object) -> str:
-    """Dotted name of the command that takes these arguments, even if it runs as `__main__`."""
+    """Return the module name of the command with these arguments, even if it is `__main__`."""
     module = type(args).__module__
     program = sys.modules["__main__"].__spec__
     # Legacy (0.1): the command may have been started under its former name.
@@ -94,12 +94,12 @@ def module_of(args: object) -> str:
 
 @functools.cache
 def git_revision() -> str:
-    """The checkout's commit, with "+" when files differ from it; "" outside git."""
+    """Return the git commit, with "+" for uncommitted changes; "" outside git."""
     if is_installed():
-        # Git is not asked, since the package may lie inside one of the user's repositories.
+        # Do not run git: the package may be installed inside one of the user's repositories.
         return str(origin().get("vcs_info", {}).get("commit_id", ""))[:12]
     try:
-        answer = subprocess.run(
+        process = subprocess.run(
             ["git", "describe", "--always", "--dirty=+", "--abbrev=12"],
             cwd=PACKAGE.parent,
             capture_output=True,
@@ -109,11 +109,11 @@ def git_revision() -> str:
         )
     except (FileNotFoundError, subprocess.TimeoutExpired):
         return ""
-    return answer.stdout.strip()
+    return process.stdout.strip()
 
 
 def sampled_digest(path: Path) -> str:
-    """Digest of a file's size and of samples from it; planning can't read large files whole."""
+    """Hash a file's size and samples of its content; planning cannot read large files whole."""
     with path.open("rb") as file:
         last = max(0, file.seek(0, os.SEEK_END) - SAMPLE_BYTES)
         digest = hashlib.sha256(str(last).encode())

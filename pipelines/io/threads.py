@@ -1,4 +1,4 @@
-"""Work that several threads share, with results in the order of the items."""
+"""Thread pool helpers that preserve the order of the items."""
 
 import os
 import sys
@@ -12,16 +12,16 @@ Result = TypeVar("Result")
 
 
 def num_processors() -> int:
-    """Processors that this process may use."""
+    """Return the number of processors available to this process."""
     if hasattr(os, "sched_getaffinity"):
         return len(os.sched_getaffinity(0))
     return os.cpu_count() or 1
 
 
 def in_chunks(items: Iterable[Item], size: int, num_shared: int = 0) -> Iterator[list[Item]]:
-    """Items by the chunk; each chunk begins with the last shared ones of the one before it.
+    """Yield chunks of `size` new items, each overlapping the previous one by `num_shared`.
 
-    An error of the items is raised after those before it.
+    If `items` raises, the items before the error are yielded first.
 
     >>> [*in_chunks("abcde", 2)], [*in_chunks("abcde", 2, num_shared=1)]
     ([['a', 'b'], ['c', 'd'], ['e']], [['a', 'b', 'c'], ['c', 'd', 'e']])
@@ -47,28 +47,28 @@ def in_order(
     num_threads: int,
     initializer: Callable[[], object] | None = None,
 ) -> Iterator[Result]:
-    """As `map`, in threads; this one makes the items meanwhile, and few of them wait in memory.
+    """Map a function over items in a thread pool, in order and with bounded prefetching.
 
-    An error of the items is raised after the results of those before it. `initializer` is called in
-    each thread first. Ctrl-C does not wait for items that are worked on.
+    The calling thread iterates over `items`. If that raises, earlier results are yielded first.
+    `initializer` runs once per worker thread. Ctrl-C does not wait for running items.
     """
     pool = ThreadPoolExecutor(num_threads, initializer=initializer)
-    waiting: deque[Future[Result]] = deque()
+    pending: deque[Future[Result]] = deque()
     try:
         for item in items:
-            waiting.append(pool.submit(function, item))
-            if len(waiting) > 2 * num_threads:
-                yield waiting.popleft().result()
+            pending.append(pool.submit(function, item))
+            if len(pending) > 2 * num_threads:
+                yield pending.popleft().result()
     except Exception:
-        yield from _results(waiting)
+        yield from _results(pending)
         raise
     else:
-        yield from _results(waiting)
+        yield from _results(pending)
     finally:
         is_interrupted = isinstance(sys.exception(), KeyboardInterrupt)
         pool.shutdown(wait=not is_interrupted, cancel_futures=True)
 
 
-def _results(waiting: deque[Future[Result]]) -> Iterator[Result]:
-    while waiting:
-        yield waiting.popleft().result()
+def _results(pending: deque[Future[Result]]) -> Iterator[Result]:
+    while pending:
+        yield pending.popleft().result()

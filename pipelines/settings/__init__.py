@@ -1,1 +1,1 @@
-"""Everything that a user can set, as typed structures whose defaults are the papers' values."""
+"""User settings as typed structures, with the papers' values as defaults."""

@@ -1,6 +1,6 @@
-"""Converts plain values to this package's structures, with messages for the person who typed them.
+"""Validation of plain values against the settings' types.
 
-Each message names the key, what was found and what is allowed.
+Each error names the key, the invalid value and the allowed values.
 """
 
 import types
@@ -16,48 +16,48 @@ T = TypeVar("T")
 
 MAX_REPORTED = 5
 UNIONS = (types.UnionType, typing.Union)
-WORDS = {
-    int: "a whole number",
+TYPE_NAMES = {
+    int: "an integer",
     float: "a number",
     bool: "true or false",
     str: "text",
     tuple: "a list",
-    dict: "a section of keys",
+    dict: "a mapping",
     types.NoneType: "null",
 }
-# Messages describe patterns with these words.
+# Descriptions of regular expressions for error messages.
 PATTERNS = {
-    "^[a-z][a-z0-9_]*$": "small letters, digits and underscores, a letter first",
-    "^[a-z0-9_]+$": "small letters, digits and underscores",
+    "^[a-z][a-z0-9_]*$": "lowercase letters, digits and underscores, starting with a letter",
+    "^[a-z0-9_]+$": "lowercase letters, digits and underscores",
 }
 LIMITS = {"ge": "of at least", "gt": "above", "le": "of at most", "lt": "below"}
 
 
-def converted(value: Any, kind: type[T], place: str) -> T:  # noqa: ANN401 - any value of YAML
-    """Convert a value to `kind`, accepting text where a number is wanted.
+def converted(value: Any, kind: type[T], key_path: str) -> T:  # noqa: ANN401 - any value of YAML
+    """Convert a value to `kind`, parsing numbers from strings.
 
-    The command line gives every value as text, and so does YAML for a number such as 1e-3. `place`
-    is the value's dotted path in the configuration, or "" for the whole configuration.
+    The command line passes every value as a string, and YAML reads 1e-3 as one. `key_path` is the
+    value's dotted path in the configuration, or "" for the top level.
     """
     try:
         return msgspec.convert(value, kind, strict=False)
     except msgspec.ValidationError as error:
-        mistakes = _mistakes(value, kind, place)[:MAX_REPORTED]
+        messages = _errors(value, kind, key_path)[:MAX_REPORTED]
         raise ConfigError(
-            "config: " + "\n        ".join(mistakes or [f"{place}: {error}"])
+            "config: " + "\n        ".join(messages or [f"{key_path}: {error}"])
         ) from error
 
 
 def as_plain(value: Any) -> Any:  # noqa: ANN401 - a structure, or anything in one
-    """A structure as dictionaries and lists."""
+    """Convert a structure to dictionaries and lists."""
     return msgspec.json.decode(msgspec.json.encode(value))
 
 
 def in_words(kind: Any) -> str:  # noqa: ANN401 - any annotation
-    """What an annotation allows.
+    """Describe a type annotation in words.
 
     >>> in_words(Annotated[int, msgspec.Meta(ge=1)] | None)
-    'a whole number of at least 1 or null'
+    'an integer of at least 1 or null'
     >>> in_words(Literal["uniform", "random"])
     'uniform or random'
     """
@@ -73,55 +73,55 @@ def in_words(kind: Any) -> str:  # noqa: ANN401 - any annotation
             return PATTERNS[meta.pattern]
         return in_words(inner[0]) + (f" {' and '.join(limits)}" if limits else "")
     if origin is Literal:
-        return _either([str(choice) for choice in inner])
+        return _join_with_or([str(choice) for choice in inner])
     if origin in UNIONS:
-        return _either(list(dict.fromkeys(map(in_words, inner))))
-    return WORDS[dict if is_structure(kind) else origin or kind]
+        return _join_with_or(list(dict.fromkeys(map(in_words, inner))))
+    return TYPE_NAMES[dict if is_structure(kind) else origin or kind]
 
 
-def _either(parts: list[str]) -> str:
+def _join_with_or(parts: list[str]) -> str:
     return " or ".join([", ".join(parts[:-1]), parts[-1]]) if parts[1:] else parts[0]
 
 
-def _mistakes(value: Any, kind: Any, place: str) -> list[str]:  # noqa: ANN401
-    """A message for each wrong key; a section is checked as a whole if its keys are right."""
-    if inner := [*_inner_mistakes(value, kind, place)]:
+def _errors(value: Any, kind: Any, key_path: str) -> list[str]:  # noqa: ANN401
+    """Return one message per invalid key; validate a whole section only if its keys pass."""
+    if inner := [*_nested_errors(value, kind, key_path)]:
         return inner
     try:
         msgspec.convert(value, kind, strict=False)
     except msgspec.ValidationError as error:
-        return [f"{place or 'top level'}: {_reason(value, kind, error)}"]
+        return [f"{key_path or 'top level'}: {_reason(value, kind, error)}"]
     return []
 
 
-def _inner_mistakes(value: Any, kind: Any, place: str) -> Iterator[str]:  # noqa: ANN401
-    part = next((part for part in members(kind) if _suits(value, part)), None)
+def _nested_errors(value: Any, kind: Any, key_path: str) -> Iterator[str]:  # noqa: ANN401
+    part = next((part for part in members(kind) if _matches(value, part)), None)
     if isinstance(value, list) and part:
         entries = get_args(part)
         entries = entries[:1] * len(value) if entries[-1] is ... else entries
         for number, (entry, entry_type) in enumerate(zip(value, entries, strict=False)):
-            yield from _mistakes(entry, entry_type, f"{place}.{number}")
+            yield from _errors(entry, entry_type, f"{key_path}.{number}")
     elif get_origin(part) is dict:
         names, entry_type = get_args(part)
         for key, entry in value.items():
-            yield from _mistakes(key, names, f"{place}: the name {key!r}")
-            yield from _mistakes(entry, entry_type, f"{place}.{key}".strip("."))
+            yield from _errors(key, names, f"{key_path}: the name {key!r}")
+            yield from _errors(entry, entry_type, f"{key_path}.{key}".strip("."))
     elif part:
         field_types = {field.encode_name: field.type for field in msgspec.structs.fields(part)}
         names = [*filter(None, [part.__struct_config__.tag_field]), *field_types]
         if unknown := [key for key in value if key not in names]:
             hints = "".join(did_you_mean(key, names) for key in unknown)
             yield (
-                f"{place or 'top level'}: unknown key {', '.join(map(repr, unknown))}{hints}; "
+                f"{key_path or 'top level'}: unknown key {', '.join(map(repr, unknown))}{hints}; "
                 f"choices: {', '.join(names)}"
             )
         for key in field_types:
             if key in value:
-                yield from _mistakes(value[key], field_types[key], f"{place}.{key}".strip("."))
+                yield from _errors(value[key], field_types[key], f"{key_path}.{key}".strip("."))
 
 
 def members(kind: Any) -> list[Any]:  # noqa: ANN401
-    """The members of a union, or else the type itself, without `Annotated` limits."""
+    """Return the members of a union, or the type itself, without `Annotated` constraints."""
     if get_origin(kind) is Annotated:
         return members(get_args(kind)[0])
     if get_origin(kind) in UNIONS:
@@ -129,8 +129,8 @@ def members(kind: Any) -> list[Any]:  # noqa: ANN401
     return [kind]
 
 
-def _suits(value: Any, part: Any) -> bool:  # noqa: ANN401
-    """Whether a section or a list is meant for this member of a union."""
+def _matches(value: Any, part: Any) -> bool:  # noqa: ANN401
+    """Return whether a mapping or list corresponds to this member of a union."""
     if isinstance(value, dict) and is_structure(part):
         config = part.__struct_config__
         return config.tag is None or value.get(config.tag_field) == config.tag
@@ -139,11 +139,11 @@ def _suits(value: Any, part: Any) -> bool:  # noqa: ANN401
 
 
 def _reason(value: Any, kind: Any, error: msgspec.ValidationError) -> str:  # noqa: ANN401
-    """Why a value is refused although its entries are right."""
+    """Explain why a value is invalid although each of its entries is valid."""
     parts = members(kind)
     if isinstance(value, dict) and any(map(is_structure, parts)):
         tags = {str(part.__struct_config__.tag): part for part in parts if is_structure(part)}
-        if any(_suits(value, part) for part in parts):
+        if any(_matches(value, part) for part in parts):
             return str(error).partition(" - at `$")[0]
         field = next(iter(tags.values())).__struct_config__.tag_field
         return f"{field}: {not_among(value.get(field), tags)}"
@@ -151,8 +151,8 @@ def _reason(value: Any, kind: Any, error: msgspec.ValidationError) -> str:  # no
     if choices and isinstance(value, str):
         return not_among(value, map(str, choices))
     takes_list = any(get_origin(part) is tuple for part in parts)
-    is_alone = takes_list and not isinstance(value, dict | list)
-    hint = f" (a list of it alone: [{value}])" if is_alone else ""
+    is_scalar = takes_list and not isinstance(value, dict | list)
+    hint = f" (for a single value, write [{value}])" if is_scalar else ""
     return f"expected {in_words(kind)}, found {value!r}{hint}"
 
 

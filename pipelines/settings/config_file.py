@@ -1,4 +1,4 @@
-"""config.yaml: targets, datasets, sweeps and the machine."""
+"""The structure of config.yaml: targets, datasets, sweeps and compute resources."""
 
 import json
 import logging
@@ -33,50 +33,51 @@ Splits = Annotated[tuple[SplitName, ...], Meta(min_length=1)]
 
 
 class LabelSource(Config):
-    """Whose labels train the network that makes pseudo-labels."""
+    """The labelled dataset and split used to train the teacher network."""
 
     dataset: str
-    # `same` means the tested split, so that no label of a test video is ever seen. A split's name
-    # trains one network for all splits, as in MotionFit's Table 4; on Kinetics that is far cheaper.
+    # `same` uses the split under evaluation, so that test labels never leak. A split name trains
+    # one teacher for all splits, as in MotionFit's Table 4, which is far cheaper on Kinetics.
     split: str = "same"
 
 
 class TargetConfig(Config):
-    """What to make: results/{target}.html, results/{target}_table5.csv ...
+    """An experiment and its outputs: results/{target}.html, results/{target}_table5.csv ...
 
-    A dataset of your own labelled videos is a target already, and needs no entry here.
+    Every dataset of your own labelled videos is a target automatically and needs no entry here.
     """
 
-    preset: str = "cpu"  # How to train and test: a file of workflow/presets/.
-    # The dataset to fine-tune and test on. With null it has the target's name.
+    preset: str = "cpu"  # Training and test settings: a file in workflow/presets/.
+    # Dataset to fine-tune and test on; null means the dataset named like the target.
     dataset: str | None = None
     splits: Splits | None = None  # The splits that tables average over; null means all.
     seeds: Seeds = (0,)  # Every run is repeated with each seed.
-    # Unlabelled videos for self-training: names of datasets or `views`; null means the dataset
-    # itself. The training and unlabelled videos of the same split are used, and only the row
-    # supervised reads their labels. `dataset:split` picks a split if the source has several and
-    # none is named like the target's. `dataset/unlabelled` leaves out the training videos, whose
-    # labels fine-tuning learns. `dataset@57%` takes a share of the videos by their ids; a larger
-    # share contains every smaller one.
+    # Unlabelled videos for self-training, as names of datasets or `views`; null means the target's
+    # dataset. The training and unlabelled videos of the same split are used, and only the method
+    # `supervised` reads their labels. `dataset:split` selects a split if the source has several and
+    # none matches the target's. `dataset/unlabelled` excludes the training videos, which
+    # fine-tuning uses. `dataset@57%` selects a percentage of the videos by id; smaller subsets are
+    # nested in larger ones.
     source: Annotated[tuple[str, ...], Meta(min_length=1)] | None = None
-    teacher_labels: LabelSource | None = None  # With null it is the dataset and the same split.
-    # The labels that results/{target}_model learns from. With `all` the chosen method is trained
-    # once more, on the test clips too.
+    # Labels for the teacher network; null means the target's dataset and split.
+    teacher_labels: LabelSource | None = None
+    # Training data for results/{target}_model. `all` refits the selected method on all labelled
+    # clips, including the test set.
     final_labels: Literal["train", "all"] = "train"
-    # A published encoder to compare with, frozen and under small classifiers: a name on
-    # huggingface.co (facebook/vjepa2-vitl-fpc64-256) or a folder with its files.
+    # A pretrained encoder to evaluate as a frozen baseline: a model name on huggingface.co
+    # (facebook/vjepa2-vitl-fpc64-256) or a local folder.
     encoder: str = ""
-    # Frames of a clip that the frozen `encoder` sees, spread evenly; null means its publisher's.
-    # V-JEPA 2 and DINO take other values, VideoMAE and X-CLIP don't.
+    # Evenly spaced frames per clip for `encoder`; null means the model's default. V-JEPA 2 and DINO
+    # accept other values; VideoMAE and X-CLIP do not.
     encoder_frames: Annotated[int, Meta(ge=1, le=256)] | None = None
-    # Side of these frames in px, a multiple of the encoder's patches; null means its publisher's.
+    # Input size of `encoder` in px, a multiple of its patch size; null means the model's default.
     encoder_px: Annotated[int, Meta(ge=1, le=1024)] | None = None
     # Methods that results/{target}.csv compares; null means the preset's `compare`.
     compare: Rows | None = None
     # Rows of results/{target}_table5.csv.
     methods: Rows = ("random", "appearance", "mers", "mars", "supervised", "motionfit")
-    # Rows of results/{target}_leaderboard.csv. With null it has all rows, including the preset's
-    # `pretraining` recipes and `weights`.
+    # Rows of results/{target}_leaderboard.csv; null means all, including the preset's `pretraining`
+    # recipes and `weights`.
     leaderboard: Rows | None = None
 
     def __post_init__(self) -> None:
@@ -85,103 +86,103 @@ class TargetConfig(Config):
         for name in ("splits", "seeds", "source", "compare", "methods", "leaderboard"):
             values = getattr(self, name) or ()
             if len(set(values)) < len(values):
-                raise ValueError(f"{name}: expected different values, found {list(values)}")
+                raise ValueError(f"{name}: expected unique values, found {list(values)}")
 
 
 class ViewConfig(Config):
-    """A part of a dataset as a source: write its name in a target's `source`.
+    """A subset of a dataset, for use in a target's `source`.
 
-    Its results are stored under its name, but it shares the dataset's frames, flow and features.
-    As a target's `dataset` it is a dataset of its own, with `exclude_classes`.
+    A view has its own results but shares the dataset's frames, flow and features. Used as a
+    target's `dataset`, it becomes a separate dataset with `exclude_classes`.
     """
 
     dataset: str
-    # Classes to leave out, or a text file with one per line; labels are read only for this. The
+    # Classes to exclude, or a text file with one per line; labels are used for nothing else. The
     # view kinetics400_without_ucf101 is built in (MotionFit, section 4.4).
     exclude_classes: Annotated[str, Meta(min_length=1)] | tuple[str, ...]
 
 
 class SweepConfig(Config):
-    """A search for hyper-parameters: results/{sweep}_sweep.csv.
+    """A grid search over hyperparameters: results/{sweep}_sweep.csv.
 
-    Every row of `grids` is tried with every combination of its values and scored on validation
-    videos; no test video is touched. Keys are paths in a preset.
+    Each method in `grids` is trained with every combination of its values and scored on the
+    validation set. The test set is not used. Keys are dotted paths in a preset.
     """
 
     target: str  # The target whose dataset and preset are used.
-    # For each row, this maps paths in the preset to the values to try.
+    # For each method, the values to try for each dotted path in the preset.
     grids: dict[Name, dict[str, Annotated[tuple[Any, ...], Meta(min_length=1)]]]
-    overrides: dict[str, Any] = {}  # Values by path that all trials share.
-    seeds: Seeds | None = None  # With null the target's seeds are used.
-    splits: Splits | None = None  # With null the target's splits are used.
+    overrides: dict[str, Any] = {}  # Values shared by all trials, by dotted path.
+    seeds: Seeds | None = None  # Seeds of each trial; null means the target's.
+    splits: Splits | None = None  # Splits of each trial; null means the target's.
 
 
 class LimitsConfig(Config):
-    """What stops a run."""
+    """Thresholds at which a run fails."""
 
-    # A stage stops if a larger share of its videos is unusable. A dataset with fewer than 100
-    # videos may lose as many as a dataset of 100 may, but at most a fifth. Changing the limit
-    # re-runs nothing that is finished.
+    # A stage fails if a larger fraction of its videos is unusable. A dataset of under 100 videos
+    # may skip as many as a dataset of 100, but at most a fifth. Changing this reruns no finished
+    # job.
     max_skipped_fraction: Share = MAX_SKIPPED_FRACTION
 
 
 class ComputeConfig(Config):
-    """The machine. Changing these settings re-runs nothing."""
+    """Compute resources. Changing them reruns no finished job."""
 
-    # Processes per training, which torchrun joins. On GPUs, give the number of GPUs of a job.
+    # Processes per training job, started by torchrun. With GPUs, use one per GPU.
     num_processes: Count = 1
-    # Threads per process. On one machine, equal numbers of threads and processes give bit-identical
-    # results.
+    # Threads per process. Results are bit-identical on the same machine with the same numbers of
+    # threads and processes.
     num_threads: Count = 1
-    # Loader processes per training process; 8 suits a GPU with 16 cores.
+    # Data loader workers per training process; 8 suits a GPU with 16 CPU cores.
     num_workers: Annotated[int, Meta(ge=0)] = 0
-    device: Literal["auto", "cpu", "cuda"] = "auto"  # `auto` takes a GPU if there is one.
-    # Without Slurm each job has a GPU of its own; 2 lets two small jobs share one.
+    device: Literal["auto", "cpu", "cuda"] = "auto"  # `auto` uses a GPU if available.
+    # Jobs that share one GPU when running without Slurm; 2 suits small jobs.
     jobs_per_gpu: Count = 1
-    checkpoint_seconds: Positive = 60.0  # A killed training loses at most this much work.
-    # Decoded frames are removed after the last job of a run that reads them. Ask for all tables in
-    # one command: a later run that needs frames decodes them again, and then repeats every job
-    # of its tables that reads them, even finished trainings.
+    checkpoint_seconds: Positive = 60.0  # Interval between training checkpoints.
+    # Delete decoded frames after the last job of the run that reads them. Request all tables in one
+    # command: a later run decodes the frames again and then repeats every job of its tables that
+    # reads them, including finished training jobs.
     temporary_frames: bool = False
-    tensorboard: bool = False  # Whether to write event files beside each history.parquet.
-    # Whether batch norm uses the samples of all processes of a training, or each process only its
-    # own. `auto` uses all on GPUs but not on a CPU, where `always` is refused.
+    tensorboard: bool = False  # Write TensorBoard event files next to each history.parquet.
+    # Synchronise batch norm statistics across training processes. `auto` does so on GPUs only;
+    # `always` is an error on a CPU.
     sync_batch_norm: Literal["auto", "always", "never"] = "auto"
-    # PyTorch compiles networks when a training begins. That takes half a minute, and gives up to
-    # 50 % more clips per second on a GPU in bfloat16 (docs/speed.md). Rounding errors differ.
+    # Use torch.compile. Compiling takes half a minute and raises throughput by up to 50 % on a GPU
+    # in bfloat16 (docs/speed.md). Results differ by rounding.
     compile_networks: bool = False
 
 
 class ProtocolConfig(Config, kw_only=True):
-    """How a network is judged."""
+    """An evaluation protocol."""
 
-    # What is measured: accuracy, or retrieval with the pretrained network.
+    # The metric: classification accuracy, or retrieval with the pretrained network.
     measures: Literal["accuracy", "retrieval"] = "accuracy"
-    evaluation: EvaluationConfig  # What it sets in a preset's `evaluation`.
+    evaluation: EvaluationConfig  # Overrides of the preset's `evaluation` section.
 
 
 class ConfigFile(Config):
-    """config.yaml, or a file of your own: `snakemake ... --configfile mine.yaml`."""
+    """config.yaml, or your own file: `snakemake ... --configfile mine.yaml`."""
 
     targets: dict[Name, TargetConfig] = {}
-    datasets: dict[Name, AnyDataset] = {}  # Where the videos are. Your own need only `root`.
-    views: dict[Name, ViewConfig] = {}  # Parts of datasets.
-    presets: dict[Name, dict[str, Any]] = {}  # Changes to presets, and presets of your own.
-    # Ways to judge networks, beside those of workflow/protocols.yaml.
+    datasets: dict[Name, AnyDataset] = {}  # Datasets by name. Your own need only `root`.
+    views: dict[Name, ViewConfig] = {}  # Subsets of datasets.
+    presets: dict[Name, dict[str, Any]] = {}  # Overrides of built-in presets, and new presets.
+    # Evaluation protocols in addition to those in workflow/protocols.yaml.
     protocols: dict[Name, ProtocolConfig] = {}
     sweeps: dict[Name, SweepConfig] = {}
     limits: LimitsConfig = LimitsConfig()
     compute: ComputeConfig = ComputeConfig()
-    # Changes to all presets, for the command line: `--config
+    # Overrides of all presets, for the command line: `--config
     # set=evaluation.finetuning.optimizer.learning_rate=0.01`.
     set: str = ""
 
 
-# The functions below check the text of configuration files before Snakemake reads them.
+# The functions below validate configuration files before Snakemake reads them.
 
 
 def is_own_config(path: Path) -> bool:
-    """Whether a file exists and is meant for this project; many programs read a config.yaml."""
+    """Return whether a file exists and configures this project rather than another program."""
     if not path.exists():
         return False
     check_config_file(path)
@@ -189,17 +190,21 @@ def is_own_config(path: Path) -> bool:
     sections = [field.name for field in msgspec.structs.fields(ConfigFile)]
     if not keys or any(key in sections or nearest(key, sections) for key in keys):
         return True
-    log.warning(f"{path} is another program's and not read: it has {listed(keys)}")
+    log.warning(
+        f"Ignoring {path}, which seems to belong to another program: its keys are {listed(keys)}"
+    )
     return False
 
 
 def check_config_file(path: Path) -> None:
-    """Check that a file is there, that it is YAML or JSON, and that no section has a key twice."""
+    """Check that a file exists, is valid YAML or JSON, and has no duplicate keys."""
     try:
         content = path.read_bytes()
     except FileNotFoundError as error:
-        hint = "; write what to make before --configfile" if path.parts[:1] == ("results",) else ""
-        raise ConfigError(f"{path}: there is no such configuration file{hint}") from error
+        hint = (
+            "; put the output files before --configfile" if path.parts[:1] == ("results",) else ""
+        )
+        raise ConfigError(f"{path}: no such configuration file{hint}") from error
     except OSError as error:
         raise ConfigError(
             f"{path}: expected a configuration file, found {error.strerror}"
@@ -212,45 +217,45 @@ def check_config_file(path: Path) -> None:
     try:
         root = yaml.compose(text, Loader=yaml.CSafeLoader)
     except yaml.YAMLError as error:
-        raise ConfigError(f"{path}{_reason(error, text)}") from error
+        raise ConfigError(f"{path}{_format_yaml_error(error, text)}") from error
     if root is not None and not isinstance(root, yaml.MappingNode):
         value = repr(root.value) if isinstance(root, yaml.ScalarNode) else "a list"
         raise ConfigError(f"{path}: expected sections such as `datasets:`, found {value}")
     _check_repeated_keys(path, root)
 
 
-def _reason(error: yaml.YAMLError, text: str) -> str:
-    """Where a text stops being YAML, why, and what helps."""
+def _format_yaml_error(error: yaml.YAMLError, text: str) -> str:
+    """Format a YAML syntax error with its line number and a hint."""
     if not isinstance(error, yaml.MarkedYAMLError) or error.problem_mark is None:
         return f": {error}"
     number = error.problem_mark.line
     line = "".join(text.splitlines()[number : number + 1])
     message = f" line {number + 1} ({line.strip()[:60]!r}): {error.problem}"
     if error.context and error.context_mark:
-        message += f" {error.context}, which begins in line {error.context_mark.line + 1}"
+        message += f" {error.context}, starting at line {error.context_mark.line + 1}"
     if "\t" in line:
-        return f"{message}; put blanks where there are tabs"
+        return f"{message}; replace tabs with spaces"
     return message + (
         "; write paths with / and without quotes" if '"' in line and "\\" in line else ""
     )
 
 
 def _check_repeated_keys(path: Path, root: yaml.Node | None) -> None:
-    """Refuse a file that has a key twice: YAML would silently drop the first."""
-    waiting = [root]
-    while waiting:
-        node = waiting.pop()
+    """Reject duplicate keys, of which YAML would silently keep only the last."""
+    pending = [root]
+    while pending:
+        node = pending.pop()
         if isinstance(node, yaml.SequenceNode):
-            waiting += node.value
+            pending += node.value
         if not isinstance(node, yaml.MappingNode):
             continue
         lines: dict[str, int] = {}
         for key, value in node.value:
-            waiting.append(value)
+            pending.append(value)
             name, line = str(key.value), key.start_mark.line + 1
             if name in lines:
                 raise ConfigError(
-                    f"{path}: `{name}` stands in line {lines[name]} and again in line {line}; put "
-                    "what belongs to it under one of them"
+                    f"{path}: duplicate key `{name}` in line {lines[name]} and line {line}; merge "
+                    "the two entries"
                 )
             lines[name] = line

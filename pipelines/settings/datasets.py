@@ -1,4 +1,4 @@
-"""Where videos are: section `datasets` of config.yaml, one structure for each kind."""
+"""Section `datasets` of config.yaml, with one structure per adapter."""
 
 import re
 from typing import Annotated, Literal, NamedTuple, get_args
@@ -13,17 +13,18 @@ EvenPx = Annotated[int, Meta(ge=16, multiple_of=2)]
 
 
 class Difficulty(Config):
-    """What makes motion hard to see. Pairs are the least and the greatest value."""
+    """Difficulty of the synthetic clips. Pairs are (minimum, maximum)."""
 
-    sprite_radius_px: tuple[float, float] = (22.0, 34.0)  # Radius of the acting sprite at rest.
-    active_fraction: tuple[float, float] = (0.6, 0.9)  # Share of the clip in which the sprite acts.
-    num_distractors: tuple[int, int] = (0, 2)  # Number of smaller sprites that show no class.
-    pan_px_per_second: float = 8.0  # Greatest speed of the camera per axis.
-    shake_px: float = 1.0  # Greatest shake of the camera per axis and frame.
-    zoom_per_second: float = 0.06  # Greatest share by which the picture grows or shrinks.
-    background_contrast: float = 0.5  # 1 is strong texture, 0 a plain wall.
-    noise_levels: float = 4.0  # Greatest standard deviation of pixel noise, in grey levels.
-    blur_px: float = 0.7  # Greatest standard deviation of the blur.
+    sprite_radius_px: tuple[float, float] = (22.0, 34.0)  # Radius of the main sprite at rest.
+    # Fraction of the clip in which the sprite moves.
+    active_fraction: tuple[float, float] = (0.6, 0.9)
+    num_distractors: tuple[int, int] = (0, 2)  # Number of smaller sprites unrelated to the class.
+    pan_px_per_second: float = 8.0  # Maximum camera speed per axis.
+    shake_px: float = 1.0  # Maximum camera shake per axis and frame.
+    zoom_per_second: float = 0.06  # Maximum relative change in scale per second.
+    background_contrast: float = 0.5  # 1 is strongly textured, 0 is uniform.
+    noise_levels: float = 4.0  # Maximum standard deviation of pixel noise, in grey levels.
+    blur_px: float = 0.7  # Maximum standard deviation of the blur.
 
     def __post_init__(self) -> None:
         for name, least, greatest in (
@@ -34,12 +35,13 @@ class Difficulty(Config):
             low, high = getattr(self, name)
             if not least <= low <= high <= greatest:
                 raise ValueError(
-                    f"{name} must rise within {least} and {greatest}, found {[low, high]}"
+                    f"{name}: expected an ascending pair between {least} and {greatest}, found "
+                    f"{[low, high]}"
                 )
 
 
 class DemoConfig(Config):
-    """The built-in clips: a sprite that performs one of ten motions."""
+    """Synthetic clips of a sprite that performs one of ten motions."""
 
     num_train_per_class: Number = 8  # Labelled training videos of each class.
     num_test_per_class: Number = 25  # Test videos of each class.
@@ -48,15 +50,15 @@ class DemoConfig(Config):
     height: EvenPx = 120
     width: EvenPx = 160
     fps: Annotated[float, Meta(gt=0)] = 25.0
-    seed: Number = 0  # Another seed gives other videos.
+    seed: Number = 0  # Random seed of the videos.
     difficulty: Difficulty = Difficulty()
-    # Share of the videos whose sprite has the shape, texture and hue that are typical of its
-    # motion. All other sprites look like any class, so at 0 looks say nothing about the motion.
+    # Fraction of videos whose sprite has the shape, texture and hue typical of its class. At 0,
+    # appearance is independent of the class.
     typical_looks: Share = 0.0
 
 
 class ActionDemoConfig(Config):
-    """Built-in scenes of people with boxes, in the form of AVA's files."""
+    """Synthetic scenes of people with bounding boxes, in AVA's format."""
 
     num_train: Count = 24  # Training videos.
     num_test: Count = 12  # Test videos.
@@ -68,49 +70,49 @@ class ActionDemoConfig(Config):
 
 
 class DatasetOptions(Config, kw_only=True):
-    """What every dataset has."""
+    """Options common to all datasets."""
 
-    # The folder. It may be relative to the working directory, absolute, or begin with ~.
+    # The dataset's folder: absolute, relative to the working directory, or starting with ~.
     root: Annotated[str, Meta(min_length=1)]
-    # Number of extraction jobs; null fits it to the number of videos. A video's shard is a hash of
-    # its id, so that adding videos touches only their shards. Changing the number re-extracts
-    # everything; the workflow stops once and says what that means.
+    # Number of extraction jobs; null derives it from the number of videos. Videos are assigned to
+    # shards by a hash of their id, so adding videos affects only their shards. Changing the number
+    # repeats all extraction; the workflow first stops once with an explanation.
     num_shards: Annotated[int, Meta(ge=1, le=9999)] | None = None
-    # Use only these classes: their names, or a count for the first ones in alphabetical order.
-    # Null uses all. Videos without a label are always used.
+    # Classes to use: a list of names, or a number N for the first N in alphabetical order; null
+    # means all. Unlabelled videos are always used.
     classes: Count | Annotated[tuple[str | int, ...], Meta(min_length=1)] | None = None
-    # Classes to leave out, or a text file with one per line.
+    # Classes to exclude, or a text file with one per line.
     exclude_classes: Annotated[str, Meta(min_length=1)] | tuple[str | int, ...] | None = None
 
 
 class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):
-    """Labelled videos of your own: a folder per class, or a table."""
+    """Your own labelled videos: one folder per class, or an annotation table."""
 
-    # The table, in `root` or elsewhere. If there is none, one is written with splits that test
-    # every clip once. Edit it as you like: later runs add new clips and remove those that are gone.
-    # Its columns are video (a path), label, group (the recording; its clips stay on one side of a
-    # split) and split1, split2 ..., whose values are train, test, unlabelled or empty.
+    # The annotation table, in `root` or elsewhere. If missing, it is created with cross-validation
+    # splits that test every clip once. You may edit it; later runs add new clips and remove deleted
+    # ones. Its columns are video (a path), label, group (the recording, whose clips stay on the
+    # same side of a split) and split1, split2 ... with the values train, test, unlabelled or empty.
     annotations: str = "annotations.csv"
-    # Names of the table's split columns; null takes split1, split2 ...
+    # Names of the table's split columns; null means split1, split2 ...
     splits: Annotated[tuple[SplitName, ...], Meta(min_length=1)] | None = None
-    # A regular expression that finds the recording in a clip's path without .mp4: 'day\d+'. If it
-    # is empty, the recording is the folder below the class's.
+    # Regular expression that extracts the recording from a clip's path without its extension, such
+    # as 'day\d+'. If empty, the recording is the subfolder of the class folder.
     recording: str = ""
-    # Which folder of a clip's path is its class; 1 is the outermost. With null it is 1, or 2 if the
-    # same folders repeat inside several numbered folders or days (mouse1/groom/1.mp4,
-    # monday/groom/1.mp4). Those are then the recordings.
+    # Depth of the class folder in a clip's path; 1 is the outermost. Null means 1, or 2 if the same
+    # folder names repeat inside several numbered or day folders (mouse1/groom/1.mp4,
+    # monday/groom/1.mp4), which are then treated as recordings.
     class_folder: Annotated[int, Meta(ge=1, le=5)] | None = None
-    # Set it if every event in your annotated recordings is marked, so that the rest shows nothing.
-    # Otherwise only stretches with the label `nothing` count as checked.
+    # Set this if your annotated recordings are fully annotated, so that all remaining time is
+    # background. Otherwise only intervals labelled `nothing` count as background.
     fully_marked: bool = False
-    # The `frameRate` of the project in Label Studio, whose exports count frames.
+    # The `frameRate` of the Label Studio project, whose exports use frame numbers.
     frame_rate: Annotated[float, Meta(gt=0)] = 24.0
 
 
 class FolderOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="folder"):
-    """Unlabelled videos, anywhere below `root`; `labels: none` selects this adapter too.
+    """Unlabelled videos anywhere below `root`. `labels: none` also selects this adapter.
 
-    Names that begin with a dot are left out; links are followed.
+    Names starting with a dot are ignored. Symbolic links are followed.
     """
 
 
@@ -121,8 +123,9 @@ class Ucf101Options(DatasetOptions, kw_only=True, tag_field="adapter", tag="ucf1
 class Hmdb51Options(DatasetOptions, kw_only=True, tag_field="adapter", tag="hmdb51"):
     """HMDB51 with its official split files."""
 
-    # Role of the videos that a split neither trains on nor tests, 1,666 in each; null leaves them
-    # out. MotionFit and MoSI name numbers of videos that fit better with them.
+    # Role of the 1,666 videos per split that are in neither the training nor the test set; null
+    # excludes them. The video counts reported by MotionFit and MoSI fit better if they are
+    # included.
     unused_videos: Literal["train", "unlabelled"] | None = None
 
 
@@ -131,38 +134,39 @@ class KineticsOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="ki
 
 
 class Ssv2Options(DatasetOptions, kw_only=True, tag_field="adapter", tag="ssv2"):
-    """Something-Something v2: its official JSON files beside the WebM videos."""
+    """Something-Something v2: the official JSON files next to the WebM videos."""
 
 
 class AvaOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="ava"):
-    """AVA: boxes of people with actions at 1 fps, from its official CSV files."""
+    """AVA: person boxes with action labels at 1 fps, from the official CSV files."""
 
     version: Literal["v2.1", "v2.2"] = "v2.2"  # Version of the CSV files.
-    # The second of the film at which the files begin. Whole films are recognised by their length.
+    # Time in the full movie at which the video files start. Uncut movies are recognised by their
+    # duration.
     first_second: Annotated[float, Meta(ge=0)] = 900.0
-    # A detector's boxes that training sees as well, as in SlowFast: a CSV file beside the others,
-    # with columns video, timestamp, x1, y1, x2, y2, action (empty for none), score. Boxes with a
-    # score below 0.9 are left out.
+    # Detected boxes to add to the training data, as in SlowFast: a CSV file next to the others,
+    # with columns video, timestamp, x1, y1, x2, y2, action (empty for none), score. Boxes that
+    # score below 0.9 are ignored.
     detected_boxes: str | None = None
 
 
 class ImagesOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="images"):
-    """Pictures in a folder per class, as ImageNet's, for recipes that need no motion (mosi)."""
+    """Images in one folder per class, like ImageNet, for recipes that need no motion (mosi)."""
 
-    # This many images are drawn from each class (ImageNet-S5); null takes all.
+    # Number of images sampled per class (ImageNet-S5); null uses all.
     images_per_class: Count | None = None
-    # Seed of the draw. With one seed, a larger draw contains every smaller one.
+    # Sampling seed. With the same seed, smaller samples are nested in larger ones.
     seed: Annotated[int, Meta(ge=0)] = 0
 
 
 class DemoOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="demo"):
-    """The built-in clips."""
+    """Built-in synthetic clips."""
 
     demo_videos: DemoConfig = DemoConfig()
 
 
 class AvaDemoOptions(AvaOptions, kw_only=True, tag_field="adapter", tag="ava_demo"):
-    """Built-in scenes with boxes."""
+    """Built-in synthetic scenes with bounding boxes."""
 
     scenes: ActionDemoConfig = ActionDemoConfig()
 
@@ -179,44 +183,43 @@ AnyDataset = (
     | DemoOptions
     | AvaDemoOptions
 )
-# This maps each adapter to its options.
+# Options class by adapter name.
 DATASETS: dict[str, type[DatasetOptions]] = {
     str(kind.__struct_config__.tag): kind for kind in get_args(AnyDataset)
 }
 
-# An entry of a target's `source` is ``dataset`` or ``dataset:split``, then ``/unlabelled`` to leave
-# out training videos, then a share such as ``@57%``. A view's name may replace the dataset's. In a
-# path, the entry ``few:one/unlabelled@57%`` becomes the part ``few.one.unlabelled.57pc``.
+# Syntax of an entry of a target's `source`: DATASET[:SPLIT][/unlabelled][@PERCENT%], where DATASET
+# may be a view. In result paths, `few:one/unlabelled@57%` becomes `few.one.unlabelled.57pc`.
 
 _ENTRY = re.compile(r"([a-z][a-z0-9_]*)(?::([a-z0-9_]+))?(/unlabelled)?(?:@([1-9]\d?)%)?")
 WHOLE = 100
 UNLABELLED = "unlabelled"
-# A source takes only videos of these roles.
+# Only videos with these roles can be in a source.
 SOURCE_ROLES = ("train", UNLABELLED)
 
 
 class SourceEntry(NamedTuple):
-    """The videos that one dataset gives to a source."""
+    """One dataset's contribution to a source."""
 
-    name: str  # It names a dataset or a view.
-    split: str  # It is "" if the entry names none.
-    percent: int = WHOLE  # The source takes this share of the videos, 1 to 100.
-    is_unlabelled: bool = False  # If set, the split's training videos stay out.
+    name: str  # Dataset or view.
+    split: str  # "" if unspecified.
+    percent: int = WHOLE  # Percentage of the videos, 1 to 100.
+    is_unlabelled: bool = False  # Exclude the split's training videos.
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """Roles in the split that its videos may have."""
+        """The roles of the videos to include."""
         return (UNLABELLED,) if self.is_unlabelled else SOURCE_ROLES
 
     def part(self) -> str:
-        """The entry in a path; its split must be named."""
+        """Format the entry as a path component. The split must be set."""
         role = f".{UNLABELLED}" if self.is_unlabelled else ""
         share = "" if self.percent == WHOLE else f".{self.percent}pc"
         return f"{self.name}.{self.split}{role}{share}"
 
 
 def parse_entry(text: str) -> SourceEntry:
-    """An entry of the configuration.
+    """Parse an entry of a target's `source`.
 
     >>> parse_entry("kinetics400:train@57%")
     SourceEntry(name='kinetics400', split='train', percent=57, is_unlabelled=False)
@@ -224,15 +227,15 @@ def parse_entry(text: str) -> SourceEntry:
     match = _ENTRY.fullmatch(text)
     if not match:
         raise ConfigError(
-            "expected DATASET or DATASET:SPLIT, then maybe /unlabelled, which leaves out training "
-            f"videos, and a share such as @57% (1 to 99), found {text!r}"
+            "expected DATASET or DATASET:SPLIT, optionally followed by /unlabelled (to exclude "
+            f"training videos) and a percentage such as @57% (1 to 99), found {text!r}"
         )
     name, split, unlabelled, percent = match.groups()
     return SourceEntry(name, split or "", int(percent or WHOLE), bool(unlabelled))
 
 
 def parse_part(text: str) -> SourceEntry:
-    """An entry as it stands in a path.
+    """Parse an entry from its path component.
 
     >>> parse_part("few.one.unlabelled.57pc")
     SourceEntry(name='few', split='one', percent=57, is_unlabelled=True)
@@ -243,10 +246,10 @@ def parse_part(text: str) -> SourceEntry:
 
 
 def with_share(text: str, percent: int) -> str:
-    """An entry with a share of its videos, at least 1 % of the dataset's.
+    """Scale an entry's percentage of videos, to a minimum of 1 %.
 
     >>> with_share("many:all", 57), with_share("many@50%", 57)
     ('many:all@57%', 'many@28%')
     """
-    left = max(1, round(parse_entry(text).percent * percent / WHOLE))
-    return text.partition("@")[0] + ("" if left == WHOLE else f"@{left}%")
+    scaled = max(1, round(parse_entry(text).percent * percent / WHOLE))
+    return text.partition("@")[0] + ("" if scaled == WHOLE else f"@{scaled}%")

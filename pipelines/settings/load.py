@@ -1,4 +1,4 @@
-"""Merges config.yaml with the settings that come with the project, then checks and resolves it."""
+"""Merging of config.yaml with the built-in settings, followed by validation."""
 
 import functools
 import itertools
@@ -25,10 +25,10 @@ from pipelines.settings.sections import (
     with_present_keys,
 )
 
-# Legacy (0.1): this was the function's name.
+# Legacy (0.1): former name.
 check_repeated_keys = check_config_file
-# A preset without a `base` is based on this one.
-FIRST = "paper"
+# The default `base` of a preset.
+DEFAULT_BASE = "paper"
 SUBSET_KEYS = ("classes", "exclude_classes")
 
 
@@ -45,17 +45,17 @@ class Trial:
 class Settings:
     """The validated configuration, as plain dictionaries by name."""
 
-    targets: dict[str, Section]  # They are complete, and include those that sweeps derive.
+    targets: dict[str, Section]  # With defaults filled in; includes sweep trials.
     datasets: dict[str, Section]
     views: dict[str, Section]
-    presets: Presets  # They are complete, with every row's recipe written out.
-    bases: dict[str, str]  # This maps a preset to its base, if it has one.
-    trials: dict[str, list[Trial]]  # This maps a sweep to its trials.
+    presets: Presets  # With every method's recipe filled in.
+    bases: dict[str, str]  # Base of each preset that has one.
+    trials: dict[str, list[Trial]]  # By sweep name.
     limits: Section
     compute: Section
 
     def methods(self, preset: str) -> tuple[str, ...]:
-        """Every row that can be measured: built-in ones, controls, the preset's own."""
+        """Return all methods of a preset: built-in ones, baselines, recipes and weights."""
         settings = self.presets[preset]
         controls = [
             row for row in ROWS_WITHOUT_NETWORK if settings["looks"] or row not in LOOKS_ROWS
@@ -63,7 +63,7 @@ class Settings:
         return (*METHODS, *controls, *settings["pretraining"], *settings["weights"])
 
     def bases_of(self, preset: str) -> list[str]:
-        """A preset's base, the base of that, and so on."""
+        """Return a preset's ancestors, nearest first."""
         chain: list[str] = []
         while preset in self.bases:
             preset = self.bases[preset]
@@ -72,7 +72,7 @@ class Settings:
 
 
 def read_settings(config: Section, folder: Path) -> Settings:
-    """Merge a configuration with the shipped settings in a folder; check and resolve both."""
+    """Merge a configuration with the built-in settings in `folder`, and validate the result."""
     # YAML gives None for a section whose entries are all commented out.
     config = {name: section for name, section in config.items() if section is not None}
     config = {"presets": {}, **with_present_keys(config, ConfigFile, "")}
@@ -83,22 +83,22 @@ def read_settings(config: Section, folder: Path) -> Settings:
     )
     shipped = {**_shipped_datasets(folder, config), "protocols": _read(folder / "protocols.yaml")}
     _check_datasets(config.get("datasets"), shipped["datasets"])
-    written = merged(shipped, config)
-    if isinstance(written["datasets"], dict):
-        written["datasets"] = {
-            name: _completed(name, raw) for name, raw in written["datasets"].items()
+    raw_settings = merged(shipped, config)
+    if isinstance(raw_settings["datasets"], dict):
+        raw_settings["datasets"] = {
+            name: _normalise_dataset(name, raw) for name, raw in raw_settings["datasets"].items()
         }
-        if isinstance(written["targets"], dict):
+        if isinstance(raw_settings["targets"], dict):
             # Each dataset of the user's own labelled videos is a target too.
             implied: Section = {
                 name: {}
-                for name, raw in written["datasets"].items()
+                for name, raw in raw_settings["datasets"].items()
                 if isinstance(raw, dict) and raw["adapter"] == "csv"
             }
-            written["targets"] = implied | written["targets"]
-    file = as_plain(converted(written, ConfigFile, ""))
+            raw_settings["targets"] = implied | raw_settings["targets"]
+    file = as_plain(converted(raw_settings, ConfigFile, ""))
     # Protocols get no defaults, since a protocol changes only the keys that it names.
-    protocols = written["protocols"]
+    protocols = raw_settings["protocols"]
     for name, raw in file["presets"].items():
         files.setdefault(name, []).append(raw)
     presets = Presets(protocols)
@@ -112,12 +112,12 @@ def read_settings(config: Section, folder: Path) -> Settings:
         limits=file["limits"],
         compute=file["compute"],
     )
-    # Bases come first, so that an error names the preset that has the mistake.
+    # Resolve bases first, so that an error names the preset that caused it.
     for name in sorted(files, key=lambda name: len(settings.bases_of(name))):
         chain = [*reversed(settings.bases_of(name)), name]
         layers = [layer for base in chain for layer in _layers(base, files[base], protocols)]
         presets.add(name, resolved(layers, f"presets.{name}"))
-    changes = _changes(file["set"], objectives)
+    changes = _parse_overrides(file["set"], objectives)
     for name in files if changes else ():
         presets.add(name, presets.overridden(name, changes, "set"))
     _resolve_views(settings)
@@ -139,22 +139,22 @@ def _shipped_datasets(folder: Path, config: Section) -> Section:
     return shipped
 
 
-def _check_datasets(datasets: Any, shipped: Section) -> None:  # noqa: ANN401 - what was written
-    """Refuse datasets of the user that would be taken for something else."""
+def _check_datasets(datasets: Any, shipped: Section) -> None:  # noqa: ANN401 - unvalidated
+    """Reject a removed key, and user datasets named like a built-in synthetic one."""
     for name, dataset in datasets.items() if isinstance(datasets, dict) else ():
         if not isinstance(dataset, dict):
             continue
         if "labels_from_folders" in dataset:  # Legacy: this key was removed before 0.1.
             raise ConfigError(
-                f"datasets.{name}: labels_from_folders is gone. A folder per class needs `root` "
-                "alone, without labels_from_folders and adapter; videos without labels need "
-                "`labels: none`"
+                f"datasets.{name}: labels_from_folders was removed. For one folder per class, set "
+                "only `root`, without labels_from_folders and adapter; for unlabelled videos, "
+                "set `labels: none`"
             )
-        is_drawn = "demo" in shipped.get(name, {}).get("adapter", "")
-        if is_drawn and "root" in dataset and "adapter" not in dataset:
+        is_synthetic = "demo" in shipped.get(name, {}).get("adapter", "")
+        if is_synthetic and "root" in dataset and "adapter" not in dataset:
             raise ConfigError(
-                f"datasets.{name}: the built-in videos are called so, and would be drawn into "
-                f"{dataset['root']}; give your dataset another name"
+                f"datasets.{name}: this name belongs to a built-in synthetic dataset, whose "
+                f"videos would be written to {dataset['root']}; give your dataset another name"
             )
 
 
@@ -165,42 +165,44 @@ def _read(path: Path) -> Section:
 
 
 def _bases(files: Mapping[str, list[Section]]) -> dict[str, str]:
-    """The base of each preset."""
+    """Return the base of each preset, rejecting cycles."""
     bases = {}
     for name, layers in files.items():
-        written = functools.reduce(merged, layers)
-        if name != FIRST:
-            bases[name] = written.get("base", FIRST)
+        raw_settings = functools.reduce(merged, layers)
+        if name != DEFAULT_BASE:
+            bases[name] = raw_settings.get("base", DEFAULT_BASE)
             check_one_of(f"presets.{name}.base", bases[name], files)
     for name in bases:
-        trail = [name]
-        while trail[-1] in bases:
-            trail.append(bases[trail[-1]])
-            if trail[-1] in trail[:-1]:
-                raise ConfigError(f"presets.{name}: bases form a circle {' -> '.join(trail)}")
+        chain = [name]
+        while chain[-1] in bases:
+            chain.append(bases[chain[-1]])
+            if chain[-1] in chain[:-1]:
+                raise ConfigError(f"presets.{name}: bases form a cycle: {' -> '.join(chain)}")
     return bases
 
 
 def _layers(
     name: str, files: Iterable[Section], protocols: Mapping[str, Section]
 ) -> Iterator[Section]:
-    """A preset's own layers; a protocol that a file names comes before the file's other keys."""
-    for written in files:
-        layer = {key: value for key, value in written.items() if key not in ("base", "protocol")}
-        if protocol := written.get("protocol"):
+    """Yield a preset's layers. A file's protocol comes first, so its other keys override it."""
+    for raw_settings in files:
+        layer = {
+            key: value for key, value in raw_settings.items() if key not in ("base", "protocol")
+        }
+        if protocol := raw_settings.get("protocol"):
             check_one_of(f"presets.{name}.protocol", protocol, protocols)
             yield {"evaluation": protocols[protocol]["evaluation"]}
         yield layer
 
 
-def _entries(section: Any) -> list[Section]:  # noqa: ANN401 - what was written
-    """The sections in a section."""
+def _entries(section: Any) -> list[Section]:  # noqa: ANN401 - unvalidated
+    """Return the subsections of a section."""
     entries = section.values() if isinstance(section, dict) else ()
     return [entry for entry in entries if isinstance(entry, dict)]
 
 
 def _objectives(presets: Iterable[Section]) -> dict[str, str]:
-    """The objective of each pretraining recipe, by the recipe's name."""
+    """Return the objective of each pretraining recipe, by recipe name."""
     objectives = {}
     for preset in presets:
         recipes = preset.get("pretraining")
@@ -210,44 +212,44 @@ def _objectives(presets: Iterable[Section]) -> dict[str, str]:
     return objectives
 
 
-def _changes(text: str, objectives: Mapping[str, str]) -> Section:
-    """Dotted paths and values of `path=value path=value`, as the command line gives them."""
+def _parse_overrides(text: str, objectives: Mapping[str, str]) -> Section:
+    """Parse `path=value path=value` from the command line into values by dotted path."""
     changes = {}
     for part in text.split():
         path, equals, value = part.partition("=")
         if not equals:
             raise ConfigError(
-                f"set: expected KEY=VALUE with a key of presets, found {part!r}; for example "
+                f"set: expected KEY=VALUE with a preset key, found {part!r}; for example "
                 "--config set=evaluation.finetuning.optimizer.learning_rate=0.01"
             )
         changes[present_path(path, Preset, "set", objectives)] = yaml.safe_load(value)
     return changes
 
 
-def _completed(name: str, written: Any) -> Any:  # noqa: ANN401 - what was written
-    """A dataset with its adapter filled in and its root normalised, so that spelling is ignored.
+def _normalise_dataset(name: str, raw_settings: Any) -> Any:  # noqa: ANN401 - unvalidated
+    """Fill in a dataset's adapter and normalise its root.
 
-    `~` is expanded, `./` and a final `/` are dropped, and a path in the working folder becomes
-    relative. `..` stays, since it may lead out of a link.
+    `~` is expanded, `./` and a trailing `/` are dropped, and a path in the working directory
+    becomes relative. `..` is preserved, because it may follow a symbolic link.
     """
-    if not isinstance(written, dict):
-        return written
-    dataset = dict(written)
+    if not isinstance(raw_settings, dict):
+        return raw_settings
+    dataset = dict(raw_settings)
     if "labels" in dataset:
-        # YAML reads `no` and `null` as values that are not text.
+        # YAML parses `no` and `null` as non-strings.
         if str(dataset["labels"]).lower() != "none":
             raise ConfigError(
-                f"datasets.{name}.labels: expected none, found {dataset['labels']!r}; labelled "
-                "clips do without this key"
+                f"datasets.{name}.labels: expected none, found {dataset['labels']!r}; omit this "
+                "key for labelled clips"
             )
         del dataset["labels"]
         if dataset.setdefault("adapter", "folder") != "folder":
             raise ConfigError(
-                f"datasets.{name}: found labels and adapter {dataset['adapter']}; leave one out"
+                f"datasets.{name}: found labels and adapter {dataset['adapter']}; remove one"
             )
     for key in dataset:
-        if key != "classes" and (meant := did_you_mean(key, ["labels"])):
-            raise ConfigError(f"datasets.{name}: unknown key {key!r}{meant}")
+        if key != "classes" and (hint := did_you_mean(key, ["labels"])):
+            raise ConfigError(f"datasets.{name}: unknown key {key!r}{hint}")
     dataset.setdefault("adapter", "csv")
     if not isinstance(dataset.get("root"), str):
         return dataset
@@ -255,11 +257,11 @@ def _completed(name: str, written: Any) -> Any:  # noqa: ANN401 - what was writt
         root = Path(dataset["root"]).expanduser()
     except RuntimeError as error:
         raise ConfigError(
-            f"datasets.{name}.root: expected a user whose home folder is known, found "
-            f"{dataset['root']!r}; write the whole path"
+            f"datasets.{name}.root: cannot expand the home directory in {dataset['root']!r}; use "
+            "an absolute path"
         ) from error
-    here = Path.cwd()
-    dataset["root"] = str(root.relative_to(here) if root.is_relative_to(here) else root)
+    cwd = Path.cwd()
+    dataset["root"] = str(root.relative_to(cwd) if root.is_relative_to(cwd) else root)
     return dataset
 
 
@@ -267,20 +269,20 @@ def _resolve_views(settings: Settings) -> None:
     for name, view in settings.views.items():
         check_one_of(f"views.{name}.dataset", view["dataset"], settings.datasets)
         if name in settings.datasets:
-            raise ConfigError(f"views.{name}: a dataset has this name; give the view another")
+            raise ConfigError(f"views.{name}: a dataset has the same name; rename the view")
     for name, target in settings.targets.items():
         if (dataset := target["dataset"] or name) in settings.views:
             _convert_view(dataset, settings)
 
 
 def _convert_view(name: str, settings: Settings) -> None:
-    """Turn a view that a target is tested on into a dataset with its own splits and frames."""
+    """Convert a view used as a target's dataset into a dataset with its own splits and frames."""
     view = settings.views.pop(name)
     dataset = settings.datasets[view["dataset"]]
     if dataset["exclude_classes"]:
         raise ConfigError(
-            f"views.{name}: its dataset {view['dataset']} has exclude_classes too; name all "
-            "excluded classes in one of them"
+            f"views.{name}: its dataset {view['dataset']} also sets exclude_classes; list all "
+            "excluded classes in one of the two"
         )
     dataset = dataset | {"exclude_classes": view["exclude_classes"], "num_shards": None}
     if dataset["adapter"] == "demo":  # Two jobs must not generate videos into one folder.
@@ -289,7 +291,7 @@ def _convert_view(name: str, settings: Settings) -> None:
 
 
 def _check_target(name: str, target: Section, settings: Settings) -> None:
-    """Fill in what a target leaves out, and check the names in it."""
+    """Fill in a target's defaults and validate the names that it refers to."""
     target["dataset"] = target["dataset"] or name
     target["source"] = target["source"] or [target["dataset"]]
     target["teacher_labels"] = target["teacher_labels"] or {
@@ -298,41 +300,41 @@ def _check_target(name: str, target: Section, settings: Settings) -> None:
     }
     if target["encoder"][:1] == "~":
         target["encoder"] = str(Path(target["encoder"]).expanduser())
-    place = f"targets.{name}"
-    check_one_of(f"{place}.preset", target["preset"], settings.presets)
+    key_path = f"targets.{name}"
+    check_one_of(f"{key_path}.preset", target["preset"], settings.presets)
     methods = settings.methods(target["preset"])
     for key in ("compare", "leaderboard", "methods"):
         for method in target[key] or ():
-            check_one_of(f"{place}.{key}", method, methods)
+            check_one_of(f"{key_path}.{key}", method, methods)
     for method in target["methods"]:
         if method not in METHODS:
             raise ConfigError(
-                f"{place}.methods: {method!r} is a row of the leaderboard and not of Table 5, "
-                f"which has {', '.join(METHODS)}; name it in {place}.leaderboard, or leave that "
-                "null for every row"
+                f"{key_path}.methods: {method!r} belongs to the leaderboard, not to Table 5, which "
+                f"has {', '.join(METHODS)}; list it in {key_path}.leaderboard, or set that to null "
+                "for all methods"
             )
-    check_one_of(f"{place}.dataset", target["dataset"], settings.datasets)
+    check_one_of(f"{key_path}.dataset", target["dataset"], settings.datasets)
     check_one_of(
-        f"{place}.teacher_labels.dataset", target["teacher_labels"]["dataset"], settings.datasets
+        f"{key_path}.teacher_labels.dataset", target["teacher_labels"]["dataset"], settings.datasets
     )
-    _check_source(f"{place}.source", target["source"], settings)
+    _check_source(f"{key_path}.source", target["source"], settings)
 
 
-def _check_source(place: str, source: Iterable[str], settings: Settings) -> None:
+def _check_source(key_path: str, source: Iterable[str], settings: Settings) -> None:
     """Check that entries are datasets or views, and that no view repeats another entry."""
     views, datasets = settings.views, settings.datasets
     try:
         names = [parse_entry(entry).name for entry in source]
     except ConfigError as error:
-        raise ConfigError(f"{place}: {error}") from error
+        raise ConfigError(f"{key_path}: {error}") from error
     for name in names:
-        check_one_of(place, name, (*datasets, *views))
-    shown = [views[name]["dataset"] if name in views else name for name in names]
-    for name, dataset in zip(names, shown, strict=True):
-        if name in views and shown.count(dataset) > 1:
+        check_one_of(key_path, name, (*datasets, *views))
+    underlying = [views[name]["dataset"] if name in views else name for name in names]
+    for name, dataset in zip(names, underlying, strict=True):
+        if name in views and underlying.count(dataset) > 1:
             raise ConfigError(
-                f"{place}: {name!r} is a view of {dataset}, which stands in the source twice; "
-                "leave one of them out"
+                f"{key_path}: {name!r} is a view of {dataset}, which is then in the source twice; "
+                "remove one of the entries"
             )
 
 
@@ -340,20 +342,20 @@ def _expand(
     name: str, sweep: Section, settings: Settings, objectives: Mapping[str, str]
 ) -> Iterator[Trial]:
     """Add one derived preset and one derived target per trial."""
-    place, presets = f"sweeps.{name}", settings.presets
+    key_path, presets = f"sweeps.{name}", settings.presets
 
     def present(values: Section, key: str) -> Section:
-        at = f"{place}.{key}"
+        at = f"{key_path}.{key}"
         return {present_path(path, Preset, at, objectives): value for path, value in values.items()}
 
-    check_one_of(f"{place}.target", sweep["target"], settings.targets)
+    check_one_of(f"{key_path}.target", sweep["target"], settings.targets)
     target = settings.targets[sweep["target"]]
     common = f"{name}-base-00"
     overrides = present(sweep["overrides"], "overrides")
     presets.add(common, presets.overridden(target["preset"], overrides, common))
     settings.bases[common] = target["preset"]
     for method, grid in sweep["grids"].items():
-        check_one_of(f"{place}.grids", method, settings.methods(common))
+        check_one_of(f"{key_path}.grids", method, settings.methods(common))
         grid = present(grid, f"grids.{method}")
         # Paths are sorted, so that reordering the keys in the file renames no trial.
         paths = sorted(grid)
@@ -364,9 +366,9 @@ def _expand(
             settings.bases[derived] = common
             if presets[derived]["validation"]["fraction"] == 0:
                 raise ConfigError(
-                    f"{place}: trial {derived} has validation.fraction 0, and trials are compared "
-                    f"on validation videos; add, for example, validation.fraction: 0.5 to "
-                    f"{place}.overrides"
+                    f"{key_path}: trial {derived} has validation.fraction 0, but trials are "
+                    "compared on the validation set; add, for example, validation.fraction: 0.5 to "
+                    f"{key_path}.overrides"
                 )
             settings.targets[derived] = {
                 **target,

@@ -1,4 +1,4 @@
-"""A preset: all settings of training and testing."""
+"""Presets: all training and test settings."""
 
 from typing import Annotated, Literal, get_args
 
@@ -37,41 +37,41 @@ AnyRecipe = (
     | MosiRecipe
     | PseudoLabelRecipe
 )
-# This maps each objective to its recipe.
+# Recipe class by objective.
 RECIPES: dict[str, type[AnyRecipe]] = {
     str(kind.__struct_config__.tag): kind for kind in get_args(AnyRecipe)
 }
 
 
 class StudentRecipe(SelfTrainingRecipe, kw_only=True):
-    """The RGB network that learns the pseudo-labels (M_RGB in MotionFit)."""
+    """The RGB student network, trained on pseudo-labels (M_RGB in MotionFit)."""
 
-    clips: ClipConfig = ClipConfig()  # How its clips are cut.
+    clips: ClipConfig = ClipConfig()  # Overrides of the preset's `clips`.
 
 
 class BaselineRecipe(SupervisedRecipe, kw_only=True):
-    """The upper bound: a network trained with the labels of a fully labelled source."""
+    """The supervised upper bound: pretraining on the labels of a fully labelled source."""
 
-    clips: ClipConfig = ClipConfig()  # How its clips are cut.
-    validation: ValidationConfig = ValidationConfig()  # Videos of the source that are held out.
+    clips: ClipConfig = ClipConfig()  # Overrides of the preset's `clips`.
+    validation: ValidationConfig = ValidationConfig()  # Applies to the source videos.
 
 
 class BackbonesConfig(Config):
-    """The networks."""
+    """Network architectures."""
 
-    motion: BackboneName = "r2plus1d-18"  # The network on flow.
-    # The network on RGB: one of the same names, or `encoder:NAME` of a V-JEPA 2 or VideoMAE.
+    motion: BackboneName = "r2plus1d-18"  # Backbone for optical flow.
+    # Backbone for RGB: any choice of `motion`, or `encoder:NAME` for V-JEPA 2 or VideoMAE.
     appearance: str = "r2plus1d-18"
 
 
 class TrainingsConfig(Config):
-    """The trainings of MotionFit and of what it is compared with."""
+    """The training stages of MotionFit and its baselines."""
 
-    # Settings here apply to all trainings, including `pretraining` and `evaluation`, unless the
-    # same file overrides them for one training.
+    # Applies to all training stages, including `pretraining` and `evaluation`, unless the same file
+    # overrides a key for one stage.
     common: RecipeConfig = RecipeConfig()
     motion_teacher: MotionTeacherRecipe = MotionTeacherRecipe()
-    # This control trains on RGB. Give only what differs from `motion_teacher`.
+    # Specify only what differs from `motion_teacher`.
     appearance_teacher: AppearanceTeacherRecipe = AppearanceTeacherRecipe()
     self_training: StudentRecipe = StudentRecipe()
     distillation: DistillationRecipe = DistillationRecipe()
@@ -79,14 +79,14 @@ class TrainingsConfig(Config):
 
 
 class WeightsConfig(Config):
-    """Weights of `backbones.appearance` that others published.
+    """Published weights for `backbones.appearance`.
 
-    The name becomes a row of the leaderboard, which is fine-tuned like all others. `init_from`
-    takes it like a recipe's name. Give clips.rgb_mean and rgb_std the values that the weights were
+    Each entry becomes a leaderboard row, is fine-tuned like the others, and can be named in
+    `init_from`. Set `clips.rgb_mean` and `clips.rgb_std` to the values that the weights were
     trained with. Example: `{vcop_official: {path: vcop.pt, layout: vcop}}`
     """
 
-    path: Annotated[str, Meta(min_length=1)]  # The file.
+    path: Annotated[str, Meta(min_length=1)]  # Checkpoint file.
     # The program that saved the file. `torchvision` is torchvision.models.video (r2plus1d-18, s3d,
     # s3d-slow, mvit-v2-s, swin3d-t). `vcop` is VCOP's official code (r2plus1d-10), and `mosi` is
     # MoSI's (r2plus1d-10-mosi, r2d3d-18). `hara` is 3D-ResNets-PyTorch or Video LA's official code
@@ -109,10 +109,10 @@ class WeightsConfig(Config):
 
 
 class Preset(Config):
-    """All settings of training and testing. The defaults are MotionFit's (sections 3 and 4.2)."""
+    """All training and test settings. The defaults are MotionFit's (sections 3 and 4.2)."""
 
-    # Methods that results/{target}.csv compares, the preferred one first. It is chosen, unless
-    # another is better on validation videos by more than a standard error.
+    # Methods compared in results/{target}.csv. The first is selected unless another beats it on the
+    # validation set by more than one standard error.
     compare: Annotated[tuple[Name, ...], Meta(min_length=1)] = (
         "motionfit",
         "mers",
@@ -121,8 +121,8 @@ class Preset(Config):
         "mars",
         "random",
     )
-    # The DINOv2 encoder with which the method motion_and_looks sees how clips look: its name on
-    # huggingface.co, such as facebook/dinov2-small, or its folder; "" means none.
+    # DINOv2 encoder for the appearance features of `motion_and_looks`: a model name on
+    # huggingface.co, such as facebook/dinov2-small, or a local folder; "" disables it.
     looks: str = ""
     frames: FramesConfig = FramesConfig()
     motion: MotionConfig = MotionConfig()
@@ -140,73 +140,76 @@ class Preset(Config):
     figures: FiguresConfig = FiguresConfig()
 
 
-def check_whole(preset: Preset, place: str) -> None:
+def check_whole(preset: Preset, key_path: str) -> None:
     """Check the constraints that involve several sections."""
     added = (*preset.pretraining, *preset.weights)
     trained = (*METHODS, *added)
     for name in added:
         if name in (*METHODS, *ROWS_WITHOUT_NETWORK) or added.count(name) > 1:
-            raise ConfigError(f"{place}: two rows are called {name!r}; give one another name")
+            raise ConfigError(f"{key_path}: duplicate method name {name!r}; rename one")
     for row in preset.evaluation.methods:
-        check_one_of(f"{place}.evaluation.methods", row, trained)
+        check_one_of(f"{key_path}.evaluation.methods", row, trained)
     for row in preset.compare:
-        check_one_of(f"{place}.compare", row, (*trained, *ROWS_WITHOUT_NETWORK))
+        check_one_of(f"{key_path}.compare", row, (*trained, *ROWS_WITHOUT_NETWORK))
     for name in ("appearance_teacher", "self_training"):
         init_from = getattr(preset.training, name).init_from
         if init_from is not None:
-            check_one_of(f"{place}.training.{name}.init_from", init_from, added)
+            check_one_of(f"{key_path}.training.{name}.init_from", init_from, added)
     backbone = preset.backbones.appearance
     if not backbone.startswith(ENCODER_PREFIX):
-        check_one_of(f"{place}.backbones.appearance", backbone, get_args(BackboneName))
+        check_one_of(f"{key_path}.backbones.appearance", backbone, get_args(BackboneName))
     for name in preset.pretraining:
-        _check_initial(name, preset, place)
-    _check_crops(preset, place)
+        _check_init_from(name, preset, key_path)
+    _check_crops(preset, key_path)
 
 
-def _check_initial(name: str, preset: Preset, place: str) -> None:
+def _check_init_from(name: str, preset: Preset, key_path: str) -> None:
     """Check that a recipe's `init_from` names another recipe or published weights."""
-    trail = [name]
-    while (recipe := preset.pretraining.get(trail[-1])) and recipe.init_from is not None:
-        where = f"{place}.pretraining.{trail[-1]}.init_from"
+    chain = [name]
+    while (recipe := preset.pretraining.get(chain[-1])) and recipe.init_from is not None:
+        where = f"{key_path}.pretraining.{chain[-1]}.init_from"
         check_one_of(where, recipe.init_from, (*preset.pretraining, *preset.weights))
-        trail.append(recipe.init_from)
-        if recipe.init_from in trail[:-1]:
-            raise ConfigError(f"{place}.pretraining: a circle of `init_from` {' -> '.join(trail)}")
+        chain.append(recipe.init_from)
+        if recipe.init_from in chain[:-1]:
+            raise ConfigError(f"{key_path}.pretraining: cycle in `init_from`: {' -> '.join(chain)}")
 
 
-def _check_crops(preset: Preset, place: str) -> None:
-    """Check that crops fit into the frames that they are cut from, and MoSI's have room to move."""
+def _check_crops(preset: Preset, key_path: str) -> None:
+    """Check that every crop fits its frames, and that MoSI's crop has room to move."""
     if preset.clips.frame_size is not None:
         raise ConfigError(
-            f"{place}.clips.frame_size: found {preset.clips.frame_size}, expected null: "
-            "frames.size is the size for all; the clips of a recipe, of self-training and of "
-            "evaluation may name another"
+            f"{key_path}.clips.frame_size: expected null, found {preset.clips.frame_size}; set "
+            "frames.size instead. Only the clips of a recipe, of self-training and of evaluation "
+            "can override it"
         )
-    cut = {"": preset.clips, "evaluation.": preset.evaluation.clips}
-    cut["training.self_training."] = preset.training.self_training.clips
-    cut["training.supervised."] = preset.training.supervised.clips
-    cut |= {f"pretraining.{name}.": recipe.clips for name, recipe in preset.pretraining.items()}
+    clip_configs = {"": preset.clips, "evaluation.": preset.evaluation.clips}
+    clip_configs["training.self_training."] = preset.training.self_training.clips
+    clip_configs["training.supervised."] = preset.training.supervised.clips
+    clip_configs |= {
+        f"pretraining.{name}.": recipe.clips for name, recipe in preset.pretraining.items()
+    }
     tested = preset.evaluation.clips
     if tested.crop_scales and preset.evaluation.test.window == "crop":
         smaller = shorter_side(tested.frame_size or preset.frames.size)
         least = min(tested.crop_scales) * smaller
         if tested.crop_px < least:
             raise ConfigError(
-                f"{place}.evaluation.test.window: expected short_side, found crop: the middle "
-                f"{tested.crop_px} px are less than training ever shows, {least:.0f} px or more"
+                f"{key_path}.evaluation.test.window: expected short_side, found crop: a centre "
+                f"crop of {tested.crop_px} px is smaller than any training crop ({least:.0f} px "
+                "or more)"
             )
-    largest = max(clips.crop_px for clips in cut.values() if clips.frame_size is None)
-    for name, clips in cut.items():
+    largest = max(clips.crop_px for clips in clip_configs.values() if clips.frame_size is None)
+    for name, clips in clip_configs.items():
         smaller = shorter_side(clips.frame_size or preset.frames.size)
         if clips.crop_px > smaller:
             raise ConfigError(
-                f"{place}.{name}clips.crop_px: expected at most the frames' smaller side "
+                f"{key_path}.{name}clips.crop_px: expected at most the frames' shorter side "
                 f"{smaller}, found {clips.crop_px}"
             )
         if clips.frame_size is not None and smaller < largest:
             raise ConfigError(
-                f"{place}.{name}clips.frame_size: expected no side below {largest}, the "
-                "largest crop of clips without a size of their own, found "
+                f"{key_path}.{name}clips.frame_size: expected no side below {largest}, the "
+                "largest crop of clips that use frames.size, found "
                 f"{clips.frame_size}"
             )
     mosi = {n: recipe for n, recipe in preset.pretraining.items() if isinstance(recipe, MosiRecipe)}
@@ -214,6 +217,6 @@ def _check_crops(preset: Preset, place: str) -> None:
         source_px, crop_px = recipe.options.motion.source_px, recipe.clips.crop_px
         if source_px <= crop_px:
             raise ConfigError(
-                f"{place}.pretraining.{name}.options.motion.source_px: expected more than the "
-                f"{crop_px} px of a crop, which moves over it, found {source_px}"
+                f"{key_path}.pretraining.{name}.options.motion.source_px: expected more than the "
+                f"{crop_px} px of the crop that moves across it, found {source_px}"
             )

@@ -1,13 +1,11 @@
-"""Presets are layers of changes, which are merged into the papers' values and checked.
+"""Resolution of presets: layers of overrides, merged over the papers' values and validated.
 
-A layer is a file of `workflow/presets/`, a preset's section in the user's files, a protocol, a
-row of a table or a trial of a sweep.
+A layer is a file in `workflow/presets/`, a preset section of the user's configuration, a protocol,
+a table row or a sweep trial. Two inheritance rules avoid repetition:
 
-Two rules save trainings from repeating what they have in common:
-
-- What a layer sets for all trainings or all rows applies to each of them, unless the same layer
+- A value set for all training stages or all methods applies to each, unless the same layer
   overrides it for one (`FOLLOWERS`).
-- A recipe's `clips` and `validation` hold only what differs from the preset's (`PARTS`).
+- A recipe's `clips` and `validation` hold only overrides of the preset's (`PARTS`).
 """
 
 import functools
@@ -34,7 +32,7 @@ from pipelines.settings.sections import (
     replaced,
 )
 
-# A * in a path stands for every entry.
+# `*` in a path matches every entry.
 FOLLOWERS = {
     "training.common": (
         "training.motion_teacher",
@@ -58,25 +56,25 @@ PARTS = {
     "validation": ("training.supervised.validation", "pretraining.*.validation"),
 }
 DIGEST_LETTERS = 8
-# At most this many variants stay in memory; each takes a few hundred kilobytes.
-MAX_KEPT = 256
+# Size of the variant cache; each entry takes a few hundred kilobytes.
+MAX_CACHED_VARIANTS = 256
 
 
 def changed(preset: Section, layer: Section) -> Section:
-    """A preset with a layer over it."""
+    """Return the preset with a layer of overrides applied."""
     rows = preset["evaluation"]["methods"]
     if added := [name for name in _section(layer, "weights") if name not in rows]:
         rows = rows | dict.fromkeys(added, preset["evaluation"]["finetuning"])
         preset = replaced(preset, "evaluation.methods", rows)
     for leader, followers in FOLLOWERS.items():
-        said = _section(layer, leader)
-        for path in _expanded(preset, followers) if said else ():
-            layer = merged(layer, nested({path: merged(said, _section(layer, path))}))
+        shared = _section(layer, leader)
+        for path in _expanded(preset, followers) if shared else ():
+            layer = merged(layer, nested({path: merged(shared, _section(layer, path))}))
     return merged(preset, _with_fitting_warmups(preset, layer))
 
 
 def _with_fitting_warmups(before: Section, layer: Section) -> Section:
-    """Scale down the inherited warm-ups that a layer's schedules are too short for."""
+    """Scale down inherited warm-ups that do not fit a layer's shorter schedules."""
     layer = {
         key: _with_fitting_warmups(before[key], value)
         if isinstance(value, dict) and isinstance(before.get(key), dict)
@@ -84,7 +82,7 @@ def _with_fitting_warmups(before: Section, layer: Section) -> Section:
         for key, value in layer.items()
     }
     if "warmup" in before and "length" in layer and "warmup" not in layer:
-        with suppress(TypeError, ValueError):  # `checked` reports values that are no numbers.
+        with suppress(TypeError, ValueError):  # `checked` reports non-numeric values.
             length, warmup, full_length = map(
                 int, (layer["length"], before["warmup"], before["length"])
             )
@@ -93,20 +91,20 @@ def _with_fitting_warmups(before: Section, layer: Section) -> Section:
     return layer
 
 
-def checked(preset: Section, place: str) -> Section:
-    """A checked preset with complete recipes, and with numbers in place of their texts."""
+def checked(preset: Section, key_path: str) -> Section:
+    """Validate a preset, complete its recipes and convert numeric strings."""
     try:
-        typed = converted(_completed(preset), Preset, place)
+        typed = converted(_completed(preset), Preset, key_path)
     except ConfigError:
-        # A mistake in the preset's `clips` is reported once, not for each recipe that inherits it.
-        converted(preset, Preset, place)
+        # Report an error in the preset's `clips` once, not for each recipe that inherits it.
+        converted(preset, Preset, key_path)
         raise
-    check_whole(typed, place)
+    check_whole(typed, key_path)
     return as_plain(typed)
 
 
 def _completed(preset: Section) -> Section:
-    """A preset whose recipes have all their parts."""
+    """Fill in the sections that recipes inherit from the preset."""
     complete = preset
     for name, path in _parts(preset):
         part = at_path(preset, path) if is_known(preset, path) else {}
@@ -115,21 +113,23 @@ def _completed(preset: Section) -> Section:
     return complete
 
 
-def resolved(layers: Sequence[Section], place: str) -> Section:
-    """The papers' values with layers merged in; recipes hold only the `PARTS` that differ."""
+def resolved(layers: Sequence[Section], key_path: str) -> Section:
+    """Merge layers over the papers' values. In recipes, `PARTS` hold only overrides."""
     try:
-        preset = _laid_over(layers, changed)
-        checked(preset, place)
-    except (ConfigError, TypeError):  # A value in place of a section gives a TypeError.
-        # The error names the key that has the mistake, not every key that inherits it.
-        written = _laid_over(layers, merged)
-        converted(written, Preset, place)
-        checked(written, place)
+        preset = _apply_layers(layers, changed)
+        checked(preset, key_path)
+    except (ConfigError, TypeError):  # A scalar instead of a section raises a TypeError.
+        # Report the key that was set incorrectly, not every key that inherits from it.
+        written = _apply_layers(layers, merged)
+        converted(written, Preset, key_path)
+        checked(written, key_path)
         raise
     return preset
 
 
-def _laid_over(layers: Sequence[Section], lay: Callable[[Section, Section], Section]) -> Section:
+def _apply_layers(
+    layers: Sequence[Section], apply: Callable[[Section, Section], Section]
+) -> Section:
     named: Section = functools.reduce(merged, layers, {})
     recipes, rows = _section(named, "pretraining"), _section(named, "evaluation.methods")
     preset: Section = as_plain(Preset())
@@ -138,22 +138,22 @@ def _laid_over(layers: Sequence[Section], lay: Callable[[Section, Section], Sect
         (*METHODS, *recipes, *_section(named, "weights"), *rows), preset["evaluation"]["finetuning"]
     )
     for name, path in _parts(preset):
-        usual = preset[name]
+        inherited = preset[name]
         differing = {
-            key: value for key, value in _section(preset, path).items() if value != usual[key]
+            key: value for key, value in _section(preset, path).items() if value != inherited[key]
         }
         preset = replaced(preset, path, differing)
-    return functools.reduce(lay, layers, preset)
+    return functools.reduce(apply, layers, preset)
 
 
-def _defaults(recipe: Any) -> Section:  # noqa: ANN401 - what was written
-    """The paper's values for a recipe's objective; empty if the objective is unknown."""
+def _defaults(recipe: Any) -> Section:  # noqa: ANN401 - unvalidated
+    """Return the paper's defaults for a recipe's objective, or {} for an unknown objective."""
     kind = RECIPES.get(str(recipe.get("objective"))) if isinstance(recipe, dict) else None
     return as_plain(kind()) if kind else {}
 
 
 def _section(section: Section, path: str) -> Section:
-    """The section at a dotted path; an empty one if there is none."""
+    """Return the section at a dotted path, or {} if it is missing."""
     value = at_path(section, path) if is_known(section, path) else None
     return value if isinstance(value, dict) else {}
 
@@ -166,59 +166,59 @@ def _expanded(preset: Section, followers: Sequence[str]) -> Iterator[str]:
 
 
 def _parts(preset: Section) -> Iterator[tuple[str, str]]:
-    """Pairs of a preset's section and the dotted path of a section that inherits from it."""
+    """Yield (section name, dotted path of a section that inherits from it)."""
     for name, followers in PARTS.items():
         yield from ((name, path) for path in _expanded(preset, followers))
 
 
 class Variant(NamedTuple):
-    """A preset that differs from one of the configuration."""
+    """A configured preset with overrides."""
 
-    root: str  # It names that preset.
-    changes: Section  # It maps dotted paths to values that differ from the root's.
-    protocol: str = ""  # It names an entry of `protocols`; "" keeps the root's evaluation.
+    root: str  # Name of the configured preset.
+    changes: Section  # Overrides by dotted path.
+    protocol: str = ""  # Entry of `protocols`; "" keeps the root's evaluation.
 
 
 class Presets(KnownNames):
-    """Presets by name, and variants of them that rows of tables derive.
+    """Presets by name, plus the variants that table rows derive from them.
 
-    A variant is named by its root and a digest of what it changes, so that equal changes have one
-    name in every table. It is built at its first use and does not count as one of the presets.
+    A variant's name is its root plus a hash of its overrides, so equal variants share a name across
+    tables. Variants are built lazily and are not keys of this dictionary.
     """
 
     def __init__(self, protocols: Mapping[str, Section]) -> None:
         super().__init__("presets", {})
         self._variants: dict[str, Variant] = {}
         self._protocols = protocols
-        # These are the presets as `resolved` returns them, before `checked` completes them.
-        self._texts: dict[str, Section] = {}
-        # Rows of many tables ask for the same variants.
-        self._made = functools.lru_cache(MAX_KEPT)(self._make)
+        # Presets as returned by `resolved`, before `checked` completes them.
+        self._unvalidated: dict[str, Section] = {}
+        # Many tables use the same variants.
+        self._build_cached = functools.lru_cache(MAX_CACHED_VARIANTS)(self._build)
 
     def add(self, name: str, preset: Section) -> None:
-        """Add a preset that `resolved` or `overridden` made."""
-        self[name], self._texts[name] = checked(preset, f"presets.{name}"), preset
+        """Validate and add a preset returned by `resolved` or `overridden`."""
+        self[name], self._unvalidated[name] = checked(preset, f"presets.{name}"), preset
 
-    def overridden(self, name: str, changes: Section, place: str) -> Section:
-        """A preset with other values at some dotted paths, not checked."""
+    def overridden(self, name: str, changes: Section, key_path: str) -> Section:
+        """Return a preset with overrides by dotted path, without validating it."""
         preset = self[name]
         for path in changes:
             if not is_known(preset, path):
-                likely = nearest(path, paths(preset))
-                raise ConfigError(f"{place}: found {path}, which is no key of a preset{likely}")
-        return changed(self._texts[name], nested(changes))
+                hint = nearest(path, paths(preset))
+                raise ConfigError(f"{key_path}: unknown preset key {path}{hint}")
+        return changed(self._unvalidated[name], nested(changes))
 
     def name(self, root: str, changes: Mapping[str, Any], protocol: str = "") -> str:
         """Register a variant and return its name, or the root's name if nothing changes.
 
-        The root is a preset of the configuration, whose values change by their dotted paths. The
-        protocol is an entry of `protocols`, or "" for the root's own way of judging.
+        `changes` overrides values of the preset `root` by dotted path. `protocol` is an entry of
+        `protocols`, or "" to keep the root's evaluation.
         """
         if protocol:
             check_one_of("protocol", protocol, self._protocols)
-            if self._made(root, "{}", protocol) == self[root]:
+            if self._build_cached(root, "{}", protocol) == self[root]:
                 protocol = ""
-        plain = self._made(root, "{}", protocol)
+        plain = self._build_cached(root, "{}", protocol)
         for path in changes:
             if not is_known(plain, path):
                 raise ConfigError(f"{path}: preset {root} has no such key")
@@ -234,7 +234,7 @@ class Presets(KnownNames):
         return derived
 
     def variant(self, name: str, changes: Mapping[str, Any]) -> str:
-        """As `name`, for further changes of a preset that may be a variant itself."""
+        """Register a variant like `name`, starting from a preset that may itself be a variant."""
         root, before, protocol = self._variants.get(name, Variant(name, {}))
         return self.name(root, {**before, **changes}, protocol)
 
@@ -242,11 +242,11 @@ class Presets(KnownNames):
         if name not in self._variants:
             return super().__missing__(name)
         variant = self._variants[name]
-        return self._made(variant.root, canonical(variant.changes), variant.protocol)
+        return self._build_cached(variant.root, canonical(variant.changes), variant.protocol)
 
-    def _make(self, root: str, changes: str, protocol: str) -> Section:
-        """A variant's preset; the changes are canonical JSON, so that they can be a cache key."""
-        preset = self._texts[root]
+    def _build(self, root: str, changes: str, protocol: str) -> Section:
+        """Build a variant. `changes` is canonical JSON so that it can be a cache key."""
+        preset = self._unvalidated[root]
         if protocol:
             preset = changed(preset, {"evaluation": self._protocols[protocol]["evaluation"]})
         preset = changed(preset, nested(msgspec.json.decode(changes)))

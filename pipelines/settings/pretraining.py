@@ -1,4 +1,4 @@
-"""Recipes of a preset's `pretraining`: the common settings, then those of each objective."""
+"""Section `pretraining` of a preset: common settings, then those of each objective."""
 
 from typing import Annotated, Literal, get_args
 
@@ -27,11 +27,11 @@ Store = Literal["rgb", "flow", "edges"]
 
 
 class NeighbourConfig(Config):
-    """A monitor: how well the features separate classes while a recipe trains.
+    """A k-NN monitor of feature quality during pretraining.
 
-    At every validation a quarter of the split's training videos are classified by their 20 nearest
-    neighbours among the rest; the history has the accuracy as neighbour_top1. No test video is
-    read, and nothing is trained or chosen by it.
+    At each validation, a quarter of the split's training videos are classified by their 20 nearest
+    neighbours among the rest, and the accuracy is logged as neighbour_top1. It uses no test videos
+    and affects neither training nor checkpoint selection.
     """
 
     dataset: str  # A labelled dataset.
@@ -39,30 +39,30 @@ class NeighbourConfig(Config):
 
 
 class PretrainingRecipe(RecipeConfig, kw_only=True):
-    """A self-supervised recipe: a row of the leaderboard, with the recipe's name."""
+    """A self-supervised pretraining recipe. Its name becomes a leaderboard row."""
 
-    # The stores whose clips it needs; edges are the motion maps of `motion.edges`.
+    # Input modalities; `edges` are the motion maps of `motion.edges`.
     reads: tuple[Store, ...] = ("rgb",)
-    # Training starts from the weights of this recipe, or of this entry of `weights`.
-    init_from: str | None = None
-    # With `trajectories` the recipe gets the clusters and vectors of the source's trajectories.
+    init_from: str | None = None  # Recipe or entry of `weights` to initialise from.
+    # `trajectories` supplies the clusters and Fisher vectors of the source's trajectories.
     prior: Literal["trajectories"] | None = None
-    clips: ClipConfig = ClipConfig()  # How its clips are cut.
-    validation: ValidationConfig = ValidationConfig()  # Videos of the source that are held out.
-    neighbour_score: NeighbourConfig | None = None  # Labelled videos to watch; null for none.
+    clips: ClipConfig = ClipConfig()  # Overrides of the preset's `clips`.
+    validation: ValidationConfig = ValidationConfig()  # Applies to the source videos.
+    neighbour_score: NeighbourConfig | None = None  # null disables the monitor.
 
 
 class ClipOrderOptions(Config):
-    """The tuples of clips whose order is learned."""
+    """Sampling of the clip tuples for order prediction."""
 
-    # Frames between two clips of a tuple. Shorter videos are left out.
+    # Frames between the clips of a tuple. Videos that are too short are skipped.
     gap: Annotated[int, Meta(ge=0)] = 8
 
 
 class ClipOrderRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="clip_order"):
-    """The order of shuffled clips (VCOP, Xu et al. 2019): MotionFit's lambda = 0 on RGB.
+    """Clip order prediction (VCOP, Xu et al. 2019), equal to MotionFit's lambda = 0 on RGB.
 
-    Like VCOP's code, it trains 300 epochs without decay and keeps the best on validation videos.
+    As in VCOP's code, it trains for 300 epochs at a constant learning rate and selects the best
+    checkpoint on the validation set.
     """
 
     schedule: ScheduleConfig = ScheduleConfig(length=300, drops=())
@@ -70,49 +70,49 @@ class ClipOrderRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", ta
 
 
 class PseudoMotionConfig(Config):
-    """How a frame becomes moving clips."""
+    """Generation of pseudo-motion clips from a single frame."""
 
     granularity: Count = 2  # K speeds per direction. 2 gives 9 labels; Table 2 adds 1, 3 and 4.
     # Motion runs along both axes, or along one (Table 1), which gives 5 labels.
     axes: Literal["xy", "x", "y"] = "xy"
-    # L_s, the shorter side of the enlarged frame and the square cut from it. At speed K a window
-    # crosses it in one clip.
+    # L_s: the frame is resized to this shorter side and cropped to a square. At speed K, the
+    # sliding window crosses the square in one clip.
     source_px: Annotated[int, Meta(ge=9)] = 320
-    # Frames of a clip for which source_px holds. For other lengths the square grows or shrinks, so
-    # that the step per frame stays the same (Table 2c); null takes source_px as it is.
+    # Clip length at which `source_px` applies. For other lengths the square is scaled to keep the
+    # displacement per frame constant (Table 2c); null disables this scaling.
     reference_frames: Annotated[int, Meta(ge=2)] | None = 16
-    # Least and greatest side of the moving window, as a share of the crop; equal ones fix it, null
-    # makes everything move.
+    # Minimum and maximum side of the moving region in the static mask, as a fraction of the crop;
+    # null disables the mask.
     mask_ratio: tuple[PositiveShare, PositiveShare] | None = (0.3, 0.5)
-    # Colours are jittered frame by frame, as in the paper, or alike in a clip.
+    # Jitter colours per frame, as in the paper, rather than per clip.
     jitter_per_frame: bool = True
-    mask_after_jitter: bool = False  # If set, only the window flickers, as in the official code.
-    # If set, each label gets its own square of the frame, as in the official code. Section 3.1 uses
-    # one square for all.
+    # Mask after colour jitter, so that only the moving region flickers, as in the official code.
+    mask_after_jitter: bool = False
+    # Crop a separate square for each label, as in the official code. Section 3.1 uses one square
+    # for all labels.
     crop_per_label: bool = False
-    # The paper lists no flip. `official` mirrors half of the clips and keeps their labels, which
-    # limits the accuracy on 9 labels to 78 %. `relabel` also swaps the labels for left and right.
+    # Horizontal flip; the paper mentions none. `official` flips half of the clips without changing
+    # their labels, which caps the accuracy on 9 labels at 78 %. `relabel` also swaps the left and
+    # right labels.
     flip: Literal["none", "official", "relabel"] = "none"
 
 
 class MosiOptions(Config):
-    """The clips that are told apart."""
+    """MoSI's pretext task."""
 
     motion: PseudoMotionConfig = PseudoMotionConfig()
-    # Jitter of colours, as in the paper's appendix, by the strengths of the official settings; null
-    # for none.
-    colours: ColourConfig | None = ColourConfig()
+    colours: ColourConfig | None = ColourConfig()  # As in the paper's appendix; null disables it.
 
 
 class MosiRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="mosi"):
-    """MoSI (Huang et al. 2021): pseudo motions made from single frames, so pictures can be used.
+    """MoSI (Huang et al. 2021): pseudo-motion classification, which also works on still images.
 
-    One frame of a video gives one clip of every label: 10 videos are 90 clips, as on each of the
-    paper's 16 GPUs. One GPU takes their shares in turn (grad_accum_steps); with 16 processes set
-    batch_size 160 and grad_accum_steps 1. On Kinetics the paper trains for 20 epochs with a warm-up
-    of 2. Frames have the shorter side of UCF101's. No video is held out, since nothing is chosen by
-    a score; tables of pretext accuracy hold out 10 %. The clips' stride and horizontal_flip do not
-    matter. The paper's code has a mean of 0.45 and a deviation of 0.225.
+    One frame per video yields one clip per label, so 10 videos give 90 clips, as on each of the
+    paper's 16 GPUs. One GPU emulates them by gradient accumulation; with 16 processes, set
+    batch_size 160 and grad_accum_steps 1. On Kinetics the paper trains for 20 epochs, including 2
+    of warm-up. The default frame size is UCF101's shorter side. There is no validation set, because
+    the last checkpoint is used; tables of pretext accuracy hold out 10 %. The clips' stride and
+    horizontal_flip are ignored. The official code normalises with mean 0.45 and std 0.225.
     """
 
     clips: ClipConfig = ClipConfig(frame_size=240)
@@ -137,68 +137,69 @@ NegativesName = Literal["query_modality", "key_modality"]
 
 
 class BlurConfig(Config):
-    """Blur of clips, as SlowFast's."""
+    """Gaussian blur augmentation, as in SlowFast."""
 
-    probability: Share = 0.5  # Share of the clips that are blurred.
-    px: Range = (0.1, 2.0)  # Least and greatest deviation.
+    probability: Share = 0.5  # Probability of blurring a clip.
+    px: Range = (0.1, 2.0)  # Minimum and maximum standard deviation.
 
     def __post_init__(self) -> None:
         if not 0 < self.px[0] <= self.px[1]:
-            raise ValueError(f"px: expected 0 < least <= largest, found {self.px}")
+            raise ValueError(f"px: expected 0 < minimum <= maximum, found {self.px}")
 
 
 class MotionClipConfig(Config):
     """Clips of motion maps."""
 
     num_frames: Count = 16  # Maps per clip.
-    stride: Count = 4  # Frames from one map to the next, counted as in the recipe's `clips`.
-    # Side of the square that is cut out of the maps, whose shorter side is 256.
-    crop_px: SidePx = 224
-    # The paper's gamma: the least mean edge of a clip, on a scale of 0 to 10. The paper gives no
-    # value. 0 takes any clip.
+    stride: Count = 4  # Temporal stride in frames, as in the recipe's `clips`.
+    crop_px: SidePx = 224  # Side of the square crop; the maps' shorter side is 256.
+    # The paper's gamma: minimum mean edge magnitude of a clip, on a scale of 0 to 10. The paper
+    # gives no value. 0 accepts any clip.
     threshold: Annotated[float, Meta(ge=0)] = 0.02
-    # `jittered` draws all four clips anywhere; `synchronous` is Table 3c without jittering.
+    # `jittered` samples all four clips at independent times; `synchronous` disables this temporal
+    # jitter (Table 3c).
     pairing: Literal["jittered", "synchronous"] = "jittered"
 
 
 class MotionOptions(Config):
-    """The network on motion maps."""
+    """The motion pathway."""
 
     backbone: BackboneName = "motion-r50"
-    # A map is repeated in this many channels: the paper's input is 3 x 16 x 224 x 224.
+    # Number of channels to replicate a map into; the paper's input is 3 x 16 x 224 x 224.
     copies: Literal[1, 3] = 3
     clips: MotionClipConfig = MotionClipConfig()
 
 
 class SourceSubset(Config):
-    """A part of the source. MoDist's own list is not published."""
+    """A random subset of the source. MoDist's subset is not published."""
 
-    # Seed of the choice. It is separate from the run's, so that all runs see the same videos.
+    # Sampling seed, independent of the run's seed so that all runs use the same videos.
     seed: Annotated[int, Meta(ge=0)]
     num_videos: Count | None = None  # Number of videos. Give this or `fraction`.
-    # Share of the videos. K400-mini is {fraction: 0.25} or {num_videos: 60000}.
+    # Fraction of the videos. K400-mini is {fraction: 0.25} or {num_videos: 60000}.
     fraction: PositiveShare | None = None
 
 
 class ModistOptions(Config):
-    """The contrast. What the paper leaves out is as in SlowFast's MoCo."""
+    """The contrastive objective. Values missing from the paper follow SlowFast's MoCo."""
 
     # Terms of the loss in Equation 3: L_v, L_m and L_mv.
     terms: Annotated[tuple[TermName, ...], Meta(min_length=1)] = get_args(TermName)
-    # `query_modality` is Equation 2 as printed, and `key_modality` the other reading. With the
-    # first, a part of L_mv above log(1 + queue_size) in the history means the modalities lie apart.
+    # Modality of the negatives in L_mv: `query_modality` is Equation 2 as printed, `key_modality`
+    # the alternative reading. With the former, a logged L_mv term above log(1 + queue_size)
+    # indicates a gap between the modalities.
     negatives: NegativesName = "query_modality"
     temperature: Positive = 0.1  # The paper's tau.
-    embedding_dim: Count = 128  # Length of an embedding.
-    # Keys in each modality's queue. It may exceed the source; a warning says by how much.
+    embedding_dim: Count = 128  # Embedding dimension.
+    # Keys in each modality's queue. A queue larger than the source gives a warning.
     queue_size: Count = 65536
     momentum: Share = 0.999  # Momentum of the key encoders.
-    # Batch norm splits the batch into this many groups, as on SlowFast's 8 GPUs, and the keys are
-    # shuffled (MoCo). With 1 it sees the whole batch.
+    # Number of groups for MoCo's shuffled batch norm, emulating SlowFast's 8 GPUs. 1 normalises
+    # over the whole batch.
     num_groups: Count = 8
-    crop_area: Range = (0.2, 0.766)  # Share of the frame that a clip shows.
-    crop_ratio: Range = (0.75, 1.333)  # Width / height of that crop.
-    # Jitter of colours, all frames of a clip alike; null for none.
+    crop_area: Range = (0.2, 0.766)  # Area of the random resized crop, as a fraction of the frame.
+    crop_ratio: Range = (0.75, 1.333)  # Aspect ratio (width / height) of that crop.
+    # The same for all frames of a clip; null disables it.
     colour: ColourConfig | None = ColourConfig(
         brightness=0.4,
         contrast=0.4,
@@ -208,16 +209,16 @@ class ModistOptions(Config):
         grey_probability=0.2,
         grey_first=False,
     )
-    blur: BlurConfig | None = BlurConfig()  # null turns it off.
-    motion: MotionOptions | None = MotionOptions()  # It may be null if no term needs it.
-    source_subset: SourceSubset | None = None  # null takes the whole source.
+    blur: BlurConfig | None = BlurConfig()  # null disables it.
+    motion: MotionOptions | None = MotionOptions()  # May be null if no loss term uses it.
+    source_subset: SourceSubset | None = None  # null uses the whole source.
 
     def __post_init__(self) -> None:
         area, ratio = self.crop_area, self.crop_ratio
         if not 0 < area[0] <= area[1] <= 1 or not 0 < ratio[0] <= ratio[1]:
             raise ValueError(
-                "expected 0 < crop_area <= 1 and a positive crop_ratio, least before largest, "
-                f"found {area} and {ratio}"
+                "expected 0 < crop_area <= 1 and a positive crop_ratio, each as [minimum, "
+                f"maximum], found {area} and {ratio}"
             )
 
     @property
@@ -227,12 +228,12 @@ class ModistOptions(Config):
 
 
 class ModistRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="modist"):
-    """MoDist (Xiao et al. 2021): RGB clips contrasted with each other and with motion maps.
+    """MoDist (Xiao et al. 2021): contrastive learning within and across RGB and motion clips.
 
-    Clips are the paper's "8x8", about 2 seconds; 16x8 and 32x8 have num_frames 16 and 32. Its crops
-    of 224 px take frames.size [256, 340] and clips.crop_px 224. 600 epochs are 100 on K400-mini.
-    Batch, optimiser and warm-up are those of SlowFast's MoCo_SlowR50_8x8. No video is held out:
-    "the whole 240k videos".
+    The default clips are the paper's "8x8", about 2 seconds; for 16x8 and 32x8, set num_frames to
+    16 and 32. For its 224 px crops, set frames.size [256, 340] and clips.crop_px 224. The paper
+    trains for 600 epochs, or 100 on K400-mini. Batch size, optimiser and warm-up follow SlowFast's
+    MoCo_SlowR50_8x8. There is no validation set: the paper trains on "the whole 240k videos".
     """
 
     reads: tuple[Store, ...] = ("rgb", "edges")
@@ -251,44 +252,45 @@ class ModistRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="
 
 
 class BankOptions(Config):
-    """A memory bank with one embedding of every video."""
+    """A memory bank with one embedding per video."""
 
-    embedding_dim: Count = 128  # Length of an embedding.
+    embedding_dim: Count = 128  # Embedding dimension.
     temperature: Positive = 0.07  # The paper's tau.
-    # Share of the old row in an updated one.
+    # Weight of the previous embedding in a memory bank update.
     bank_momentum: Annotated[float, Meta(ge=0, lt=1)] = 0.5
-    # Jitter of colours; null for none. The official code and the tables idt_* use it.
+    # null disables it. The official code and the tables idt_* use it.
     colour: ColourConfig | None = None
 
 
 class InstanceRecognitionOptions(BankOptions, kw_only=True):
-    """How a video is told from all others."""
+    """The instance discrimination loss."""
 
     form: Literal["softmax", "nce"] = "softmax"  # The official code uses `nce`.
-    num_negatives: Count = 4096  # Other videos that a clip is compared with.
+    num_negatives: Count = 4096  # Negative samples per clip.
 
 
 class LocalAggregationOptions(BankOptions, kw_only=True):
-    """Which videos a clip is drawn to."""
+    """The local aggregation loss."""
 
-    # A clip has this many neighbours in the bank. Those in its cluster attract it.
+    # Number of background neighbours in the memory bank. Those in the clip's cluster are positives.
     num_neighbours: Count = 4096
-    # `bank` clusters the memory bank. `trajectories` keeps the clusters of `clustering.vectors`
-    # throughout. `joint` clusters the bank and the trajectories' vectors side by side.
+    # Space in which videos are clustered. `bank` uses the memory bank, `trajectories` the fixed
+    # clusters of `clustering.vectors`, and `joint` the concatenation of memory bank and Fisher
+    # vectors.
     space: Literal["bank", "trajectories", "joint"] = "bank"
-    kmeans: ReclusteringConfig = ReclusteringConfig()  # Its keys are as in `clustering.vectors`.
+    kmeans: ReclusteringConfig = ReclusteringConfig()  # See `clustering.vectors` for its keys.
 
 
 class BankRecipe(PretrainingRecipe, kw_only=True):
-    """Settings that both objectives of Video LA (Tokmakov et al. 2020) share.
+    """Settings shared by both objectives of Video LA (Tokmakov et al. 2020).
 
-    The frames' height is the code's, 240. Clips are cropped as Hara et al. do (section 4.2), who
-    mirror them, too. The paper subtracts a mean, [0.4501, 0.4225, 0.3901] in the code; the tables
-    idt_* set it for all clips: stages that fine-tuning freezes must meet the values that they were
-    trained on. The last checkpoint is kept, since all videos are trained on.
+    The frame height of 240 is from the official code. Cropping and flipping follow Hara et al.
+    (section 4.2). The paper subtracts a mean, [0.4501, 0.4225, 0.3901] in the code; the tables
+    idt_* set it for all clips, because stages frozen in fine-tuning need the normalisation they
+    were trained with. The last checkpoint is used, as there is no validation set.
 
-    The code leaves batch norm out of weight decay (decay_norm_and_bias); the paper is silent. Its
-    instance recognition has batches of 128.
+    The official code exempts batch norm from weight decay (decay_norm_and_bias), which the paper
+    does not mention, and uses batches of 128 for instance recognition.
     """
 
     clips: ClipConfig = ClipConfig(
@@ -304,7 +306,7 @@ class BankRecipe(PretrainingRecipe, kw_only=True):
 class InstanceRecognitionRecipe(
     BankRecipe, kw_only=True, tag_field="objective", tag="instance_recognition"
 ):
-    """Video IR: every video is told from all others (section 3.1)."""
+    """Video IR: instance recognition, with each video as its own class (section 3.1)."""
 
     options: InstanceRecognitionOptions = InstanceRecognitionOptions()
 
@@ -312,27 +314,27 @@ class InstanceRecognitionRecipe(
 class LocalAggregationRecipe(
     BankRecipe, kw_only=True, tag_field="objective", tag="local_aggregation"
 ):
-    """Video LA (Tokmakov et al. 2020, section 3.2): a video is drawn to those of its cluster."""
+    """Video LA (Tokmakov et al. 2020, section 3.2): local aggregation of similar videos."""
 
     options: LocalAggregationOptions = LocalAggregationOptions()
 
 
 class PseudoLabelOptions(Config):
-    """Where labels and first weights come from."""
+    """Source of the pseudo-labels and of the initial weights."""
 
-    # `trajectories` takes a clustering of `clustering.vectors`, and needs `prior: trajectories`.
-    # `features` clusters what the recipe in `init_from` computes for each video's middle clip.
+    # `trajectories` uses a clustering from `clustering.vectors` and requires `prior: trajectories`.
+    # `features` clusters the `init_from` network's features of each video's middle clip.
     labels_from: Literal["trajectories", "features"] = "features"
-    # The first weights are random, like those of MotionFit's student, or come from `init_from`.
+    # Initial weights: random, as for MotionFit's student, or those of `init_from`.
     start: Literal["random", "init_from"] = "random"
-    clustering: Annotated[int, Meta(ge=0)] = 0  # Number of the trajectories' clustering, from 0.
-    kmeans: FeatureClusters = FeatureClusters()  # Its keys are as in `clustering.kmeans`.
+    clustering: Annotated[int, Meta(ge=0)] = 0  # Index of the trajectory clustering, from 0.
+    kmeans: FeatureClusters = FeatureClusters()  # See `clustering.kmeans` for its keys.
 
 
 class PseudoLabelRecipe(
     PretrainingRecipe, kw_only=True, tag_field="objective", tag="pseudo_labels"
 ):
-    """MotionFit's self-training on pseudo-labels of whole videos. No paper has these rows."""
+    """MotionFit's self-training on video-level pseudo-labels. Not part of any of the papers."""
 
     batch_size: Count = 16
     schedule: ScheduleConfig = ScheduleConfig(length=45, drops=(20, 40))

@@ -1,4 +1,4 @@
-"""Merges plain sections of a configuration, and looks up values by dotted paths."""
+"""Merging of configuration sections, and access by dotted path."""
 
 import json
 import logging
@@ -17,20 +17,20 @@ Section = dict[str, Any]
 
 
 class KnownNames(dict[str, Section]):
-    """A section's entries by name, with a helpful error for a wrong name in a requested path."""
+    """Entries by name, raising a ConfigError with the valid choices for an unknown name."""
 
-    def __init__(self, place: str, entries: Mapping[str, Section]) -> None:
+    def __init__(self, key_path: str, entries: Mapping[str, Section]) -> None:
         super().__init__(entries)
-        self._place = place
+        self._key_path = key_path
 
     def __missing__(self, name: str) -> Section:
-        """Raise a ConfigError that lists the user's names; derived names have a dash."""
-        check_one_of(self._place, name, [key for key in self if "-" not in key])
+        """Raise a ConfigError that lists the valid names, except derived ones (with a dash)."""
+        check_one_of(self._key_path, name, [key for key in self if "-" not in key])
         raise KeyError(name)
 
 
 def merged(base: Section, change: Section) -> Section:
-    """A copy of `base` with `change` merged in, key by key; lists are replaced whole."""
+    """Merge `change` recursively into a copy of `base`. Lists are replaced, not merged."""
     result = dict(base)
     for key, value in change.items():
         old = result.get(key)
@@ -41,7 +41,7 @@ def merged(base: Section, change: Section) -> Section:
 
 
 def nested(changes: Section) -> Section:
-    """Dotted paths and their values as sections."""
+    """Convert values by dotted path to nested sections."""
     result: Section = {}
     for path, value in changes.items():
         for key in reversed(path.split(".")):
@@ -51,7 +51,7 @@ def nested(changes: Section) -> Section:
 
 
 def replaced(section: Section, path: str, value: Any) -> Section:  # noqa: ANN401 - any value
-    """A copy of the section with another value at a dotted path."""
+    """Return a copy of the section with a new value at a dotted path."""
     key, _, rest = path.partition(".")
     return {**section, key: replaced(section.get(key, {}), rest, value) if rest else value}
 
@@ -63,7 +63,7 @@ def at_path(section: Section, path: str) -> Any:  # noqa: ANN401 - any config va
 
 
 def is_known(section: Any, path: str) -> bool:  # noqa: ANN401 - any config value
-    """Whether there is a value at a dotted path."""
+    """Return whether a dotted path exists."""
     for key in path.split("."):
         if not isinstance(section, dict) or key not in section:
             return False
@@ -72,7 +72,7 @@ def is_known(section: Any, path: str) -> bool:  # noqa: ANN401 - any config valu
 
 
 def paths(section: Section, before: str = "") -> Iterator[str]:
-    """Dotted path of every section and value."""
+    """Yield the dotted path of every section and value."""
     for key, value in section.items():
         yield f"{before}{key}"
         if isinstance(value, dict):
@@ -80,14 +80,14 @@ def paths(section: Section, before: str = "") -> Iterator[str]:
 
 
 def as_given(value: Any) -> Any:  # noqa: ANN401 - any config value
-    """A section as commands take it: without `frame_size`, by which rules choose the stores."""
+    """Remove `frame_size` recursively: rules use it to select a store, but commands do not."""
     if not isinstance(value, dict):
         return value
     return {key: as_given(item) for key, item in value.items() if key != "frame_size"}
 
 
-# Legacy (0.1): renamed keys still work under their former names. If a key has several present names
-# here, its section decides. A section may also have an unrelated key with the former name.
+# Legacy (0.1): former key names and their replacements. Where there are several, the section's
+# structure decides. A section may still have an unrelated key with the former name.
 RENAMED = {
     "accumulate": ("grad_accum_steps",),
     "embedding_size": ("embedding_dim",),
@@ -102,15 +102,15 @@ RENAMED = {
 
 
 def with_present_keys(
-    value: Any,  # noqa: ANN401 - what was written
+    value: Any,  # noqa: ANN401 - unvalidated
     kind: Any,  # noqa: ANN401 - any annotation
-    place: str,
+    key_path: str,
     tags: Mapping[str, str] = MappingProxyType({}),
-) -> Any:  # noqa: ANN401 - as written
-    """Rename the legacy keys in a value that has not been checked yet.
+) -> Any:  # noqa: ANN401 - unvalidated
+    """Rename the legacy keys in an unvalidated value.
 
-    `kind` is the value's structure, or an annotation with structures in it; for `place` see
-    `checks.converted`. If an entry may have several structures, `tags` maps its name to one's tag.
+    `kind` is the value's type and `key_path` its dotted path. For entries whose type is a tagged
+    union, `tags` maps the entry's name to its tag.
     """
     if not isinstance(value, dict):
         return value
@@ -125,29 +125,27 @@ def with_present_keys(
                 fields[field.name] = earlier | field.type if earlier else field.type
     renamed: Section = {}
     for key, entry in value.items():
-        path = f"{place}.{key}".strip(".")
+        path = f"{key_path}.{key}".strip(".")
         former = () if key in fields else RENAMED.get(key, ())
         name = next((new for new in former if new in fields), key)
         if name != key and name in value:
-            raise ConfigError(
-                f"{path} is called {name} now, which stands there, too: leave one out"
-            )
+            raise ConfigError(f"{path} was renamed to {name}, and both are set; remove one")
         if name != key:
-            log.warning(f"config: {path} is called {name} now")
+            log.warning(f"config: {path} was renamed to {name}")
         inner = fields.get(name) or _tagged(entries, tags.get(name))
         renamed[name] = with_present_keys(entry, inner, path, tags)
     return renamed
 
 
 def _tagged(kind: Any, tag: str | None) -> Any:  # noqa: ANN401 - any annotation
-    """The structure in a union that has this tag, or the whole union if none has."""
+    """Return the union member with this tag, or the whole union if there is none."""
     parts = [part for part in members(kind) if is_structure(part)]
     return next((part for part in parts if part.__struct_config__.tag == tag), kind)
 
 
-def present_path(path: str, kind: Any, place: str, tags: Mapping[str, str]) -> str:  # noqa: ANN401
-    """A dotted path in a structure with its legacy keys renamed; see `with_present_keys`."""
-    renamed: Section = with_present_keys(nested({path: None}), kind, place, tags)
+def present_path(path: str, kind: Any, key_path: str, tags: Mapping[str, str]) -> str:  # noqa: ANN401
+    """Rename the legacy keys in a dotted path; see `with_present_keys`."""
+    renamed: Section = with_present_keys(nested({path: None}), kind, key_path, tags)
     return [*paths(renamed)][-1]
 
 

@@ -7,7 +7,7 @@ LONGEST_NAME = 60
 
 
 def plain_name(text: str) -> str:
-    """Any text as a name for results: small letters, digits and underscores, a letter first.
+    """Convert text to a valid target name: a lowercase ASCII identifier.
 
     >>> plain_name("Käfer, Tag 2")
     'kafer_tag_2'

@@ -1,4 +1,4 @@
-"""Kinds of values and names that several sections have."""
+"""Value types and constants shared by several sections."""
 
 from typing import Annotated, Literal, dataclass_transform
 
@@ -8,7 +8,7 @@ from msgspec import Meta
 
 @dataclass_transform(frozen_default=True)
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A section of settings; a key that it does not have is a mistake."""
+    """Base class of settings sections. Unknown keys are an error."""
 
 
 Count = Annotated[int, Meta(ge=1)]
@@ -18,29 +18,28 @@ PositiveShare = Annotated[float, Meta(gt=0, le=1)]
 JpegQuality = Annotated[int, Meta(ge=1, le=100)]
 MIN_SIDE_PX = 8
 SidePx = Annotated[int, Meta(ge=MIN_SIDE_PX)]
-# A size is height and width, or the shorter side of pictures that keep their shape. `check_size`
-# checks it: constraints inside this union crash msgspec 0.22 at the next garbage collection.
+# (height, width), or the shorter side with the aspect ratio preserved. Validated by `check_size`,
+# because constraints inside this union crash msgspec 0.22 at the next garbage collection.
 Size = tuple[int, int] | int
-# K-means takes seeds of 32 bits.
+# K-means takes 32-bit seeds.
 Seed = Annotated[int, Meta(ge=0, le=2**32 - 1)]
 
-# Names of rows, datasets and so on are restricted because they appear in paths.
+# Names are restricted because they appear in paths.
 Name = Annotated[str, Meta(pattern="^[a-z][a-z0-9_]*$")]
 SplitName = Annotated[str, Meta(pattern="^[a-z0-9_]+$")]
 
-# A stage goes on if at most this share of its videos is unusable.
+# Maximum fraction of unusable videos before a stage fails.
 MAX_SKIPPED_FRACTION = 0.05
 
-# A network sees one of these.
 Modality = Literal["flow", "rgb"]
-# The default method measures motion in frames of this height, in px.
+# Frame height in px at which the default method computes motion.
 MOTION_HEIGHT = 60
-# Legacy (0.1): its projects used this height, and their files don't say so.
+# Legacy (0.1): the height used by files that do not record one.
 LEGACY_MOTION_HEIGHT = 120
 
 
 def shorter_side(size: Size) -> int:
-    """The shorter side of pictures of a size.
+    """Return the shorter side of a size.
 
     >>> shorter_side((128, 171)), shorter_side(256)
     (128, 256)
@@ -49,7 +48,7 @@ def shorter_side(size: Size) -> int:
 
 
 def short_side_size(height: int, width: int, short_side_px: int) -> tuple[int, int]:
-    """Height and width after scaling to a shorter side; the longer one is rounded.
+    """Return (height, width) after scaling to a shorter side, rounding the longer one.
 
     >>> short_side_size(240, 320, 256)
     (256, 341)
@@ -66,7 +65,7 @@ def check_size(name: str, size: Size | None) -> None:
         raise ValueError(f"{name}: expected at least {MIN_SIDE_PX} px, found {size}")
 
 
-# This prefix marks the name of a published encoder where a backbone is expected.
+# Prefix of a backbone name that refers to a pretrained encoder.
 ENCODER_PREFIX = "encoder:"
 
 # `pipelines.models.backbones` builds these networks.

@@ -1,1 +1,1 @@
-"""Video files: opened, probed, and decoded once into shards of small frames."""
+"""Finding, probing and decoding videos, and storing their frames in shards."""

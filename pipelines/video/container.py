@@ -1,4 +1,4 @@
-"""A video file as FFmpeg reads it: the frames of its film that players show, within limits."""
+"""Demuxing and decoding with FFmpeg: the frames that a player would show, within size limits."""
 
 import hashlib
 from collections.abc import Iterator
@@ -16,19 +16,19 @@ from pipelines.video.media import MAX_FRAME_PIXELS, MediaFile, films
 from pipelines.video.picture import Orientation, displayed_size, orientation_of
 from pipelines.video.times import Clock, ShownFrames
 
-# Far above any clip. Without them a file of a few kB can take hours. They count frames and pixels,
-# not seconds, so that a slow machine uses the same videos as a fast one.
-MAX_FRAMES = 2**20  # ten hours at 30 frames a second
-MAX_PIXELS = 2**39  # of all frames: a film of two and a half hours in 1080p
+# Without these limits, a crafted file of a few kB can take hours. They count frames and pixels
+# rather than time, so that slow and fast machines accept the same videos.
+MAX_FRAMES = 2**20  # ten hours at 30 fps
+MAX_PIXELS = 2**39  # summed over all frames: 2.5 hours of 1080p
 
-# Frames whose times tell the frame rate.
+# Number of packets whose timestamps are used to estimate the frame rate.
 NUM_TIMED = 1000
-LONGEST_STEP = 1.0  # seconds; longer ones are pauses
-# Packets that tell whether fields come one by one.
+LONGEST_STEP = 1.0  # seconds; longer gaps between frames are pauses
+# Number of packets decoded to detect separately coded interlaced fields.
 NUM_DECODED = 24
 PROGRESSIVE = 1  # AV_FIELD_PROGRESSIVE
 
-# Containers round: a file with nine tenths of the declared frames counts as whole.
+# Fraction of the declared frames that a file must have; container metadata is imprecise.
 COMPLETE_SHARE = 0.9
 
 if TYPE_CHECKING:
@@ -40,15 +40,15 @@ class VideoContainer:
 
     Attributes:
         fps: Frames per second, without pauses.
-        height: Of the stored frames, in px.
-        width: Likewise.
+        height: Height of the coded frames in px.
+        width: Width of the coded frames in px.
         pixel_aspect: Width of a pixel divided by its height.
-        num_listed: Frames by the file's own count; 0 where it has none, or counts hidden ones.
+        num_listed: Frame count from the header; 0 if it is missing or unreliable.
 
     Raises:
-        UnreadableVideoError: Kind "missing", "empty", "unreadable" or "too-large"; the last also
-            while frames are read.
-        MachineError: If the machine cannot read the file now. All methods raise it.
+        UnreadableVideoError: Kind "missing", "empty", "unreadable" or "too-large"; "too-large"
+            can also occur while decoding.
+        MachineError: On an I/O, memory or permission failure, in any method.
     """
 
     def __init__(self, path: Path) -> None:
@@ -58,7 +58,7 @@ class VideoContainer:
         self._shown = ShownFrames(1, 1)
         try:
             self._container = self._file.open()
-            self._stream = self._film()
+            self._stream = self._video_stream()
             self.fps = self._frame_rate()
         except BaseException as error:
             self._file.close()
@@ -67,7 +67,7 @@ class VideoContainer:
             raise
         self.height, self.width = self._stream.height, self._stream.width
         self.pixel_aspect = float(self._stream.sample_aspect_ratio or 1)
-        # MP4 counts the first fragment alone, and also what its edit list hides.
+        # MP4 counts only the first fragment, and includes frames hidden by the edit list.
         self.num_listed = 0 if "mp4" in self._container.format.name else self._stream.frames
         if self._file.frames:
             self.num_listed = self._file.frames.num_frames
@@ -78,21 +78,21 @@ class VideoContainer:
         self._file.close()
 
     def checksum(self) -> str:
-        """SHA-256 of the file, 64 hexadecimal digits."""
+        """Return the file's SHA-256 in hexadecimal."""
         self._file.seek(0)
-        # Features are cached by the checksum, and depend on the frame rate.
+        # Features are cached by checksum, so include a frame folder's rate.
         digest = hashlib.sha256(str(self.fps).encode() if self._file.frames else b"")
         while block := self._file.read(2**18):
             digest.update(block)
         return digest.hexdigest()
 
     def displayed_size(self) -> tuple[int, int]:
-        """Height and width at which players show the video."""
-        turn = Orientation()
-        if not self._is_avi:  # which says nothing of turns
-            turn = next(map(orientation_of, self.frames()), turn)
+        """Return the displayed (height, width)."""
+        rotation = Orientation()
+        if not self._is_avi:  # AVI has no rotation metadata.
+            rotation = next(map(orientation_of, self.frames()), rotation)
             self._reopen()
-        return displayed_size(turn, self.height, self.width, self.pixel_aspect)
+        return displayed_size(rotation, self.height, self.width, self.pixel_aspect)
 
     def count_frames(self) -> int:
         """Count the frames without decoding them."""
@@ -101,14 +101,14 @@ class VideoContainer:
         return self._shown.count
 
     def frame_seconds(self) -> list[float]:
-        """Return the time of each frame as `clock` tells it, without decoding."""
+        """Return each frame's time in seconds, consistent with `clock`, without decoding."""
         num_frames = self.count_frames()
         if self._is_avi:
             return [number / self.fps for number in range(num_frames)]
         return self._shown.frame_seconds()
 
     def frames(self) -> Iterator[av.VideoFrame]:
-        """Decode frame by frame; frames whose data cannot be decoded are left out."""
+        """Yield decoded frames, skipping those that cannot be decoded."""
         num_frames = num_pixels = 0
         last: list[av.VideoFrame] = []
         for packet, num_repeats in self._packets():
@@ -119,18 +119,18 @@ class VideoContainer:
                 last = [frame]
                 yield frame
         for frame in self._decoded(None):
-            frame.time_base = self._stream.time_base or frame.time_base  # PyAV leaves it out
+            frame.time_base = self._stream.time_base or frame.time_base  # PyAV omits it.
             yield frame
 
     def clock(self, start: float | None = None) -> Clock:
-        """Tells the seconds from the first frame on of the frames' time stamps; see `Clock`."""
-        # AVI has no time stamps, and FFmpeg's guesses are wrong where frames need later ones.
+        """Return a `Clock` that converts frame timestamps to seconds since the first frame."""
+        # AVI has no timestamps, and FFmpeg guesses them incorrectly with B-frames.
         return Clock(self.fps, self._has_jumps, start, is_even=self._is_avi)
 
     def seek(self, seconds: float) -> float:
-        """Let `frames` begin shortly before a time, or with the first frame where that is unknown.
+        """Seek to shortly before a time, or to the start if seeking is unreliable.
 
-        Gives the time stamp of the video's first frame, from which seconds count.
+        Returns the timestamp of the video's first frame, which is the origin of `seconds`.
         """
         first = next((frame.time for frame in self.frames()), None)
         is_joined = self._has_jumps and abs(self.seconds - self._declared()[1]) > LONGEST_STEP
@@ -144,7 +144,7 @@ class VideoContainer:
         return first or 0.0
 
     def spread_frames(self, num: int) -> Iterator[av.VideoFrame]:
-        """About so many frames from all parts of the video; all of a short one."""
+        """Yield about `num` evenly spaced frames, or all frames of a short video."""
         if self.num_declared <= num:
             yield from self.frames()
             return
@@ -154,7 +154,7 @@ class VideoContainer:
             yield from islice(self.frames(), 1)
 
     def check_complete(self, num_frames: int) -> None:
-        """Raise an error of kind "truncated" unless these are about all that players show."""
+        """Raise an UnreadableVideoError of kind "truncated" if too many frames are missing."""
         shown = self._shown
         if shown.num_lost <= (1 - COMPLETE_SHARE) * shown.count and self._is_at_end():
             return
@@ -165,11 +165,11 @@ class VideoContainer:
 
     @property
     def seconds(self) -> float:
-        """Length with its pauses. Where the file does not say it for certain, its frames do."""
+        """Duration including pauses, measured from the packets if the header is unreliable."""
         if self._file.frames:
             return self.num_listed / self.fps
         if self._has_jumps:
-            # Cameras' parts may have been joined by `cat`, and the file declares one of them.
+            # In segments concatenated with `cat`, the header describes only one of them.
             status = self._path.stat()
             return _seconds_by_frames(self._path, (status.st_size, status.st_mtime_ns))
         start, declared = self._declared()
@@ -180,12 +180,12 @@ class VideoContainer:
 
     @property
     def seconds_read(self) -> float:
-        """Length of the frames that were read or counted, with its pauses."""
+        """Duration of the frames read or counted so far, including pauses."""
         return self._shown.seconds
 
     @property
     def num_declared(self) -> int:
-        """Frames by the file's own count, or else by its length; 0 where it says neither."""
+        """Frame count from the header, or else from the duration; 0 if both are missing."""
         return self.num_listed or round(self._declared()[1] * self.fps)
 
     @property
@@ -196,24 +196,25 @@ class VideoContainer:
     def _has_jumps(self) -> bool:
         return Flags.ts_discont in Flags(self._container.format.flags)
 
-    def _film(self) -> av.VideoStream:
-        """The stream that players show, not a cover picture, to be decoded in this thread."""
+    def _video_stream(self) -> av.VideoStream:
+        """Select the main video stream, ignoring cover art, and make decoding single-threaded."""
         streams, candidates = self._container.streams, films(self._container)
         if not candidates:
-            seen = "only a cover picture" if streams.video else "no video stream"
-            raise UnreadableVideoError("unreadable", f"{self._path} has {seen}")
+            content = "only cover art" if streams.video else "no video stream"
+            raise UnreadableVideoError("unreadable", f"{self._path} has {content}")
         best = streams.best("video")
         stream = next((candidate for candidate in candidates if candidate is best), candidates[0])
         if stream.codec_context is None:
             raise UnreadableVideoError(
-                "unreadable", f"{self._path}: FFmpeg does not know its codec; convert it to H.264"
+                "unreadable",
+                f"{self._path}: FFmpeg does not support its codec; convert it to H.264",
             )
         self._check_limits(stream.frames, 0)
         if not 0 < stream.height * stream.width <= MAX_FRAME_PIXELS:
-            # FFmpeg gives some frames above the limit no size.
+            # FFmpeg reports no size for some oversized frames.
             raise UnreadableVideoError(
                 "too-large" if stream.height else "unreadable",
-                f"{self._path} has frames of more than {MAX_FRAME_PIXELS} px or of no size",
+                f"{self._path} has frames of more than {MAX_FRAME_PIXELS} px or of unknown size",
             )
         stream.thread_type = "NONE"
         stream.codec_context.thread_count = 1
@@ -230,30 +231,30 @@ class VideoContainer:
         if self._container.format.name.endswith("_pipe"):
             return float(rate)
         if codec.name == "h264" and codec.field_order != PROGRESSIVE:
-            self._has_fields = self._are_fields_apart()
+            self._has_fields = self._has_separate_fields()
         elif stream.frames and rate == stream.guessed_rate:
             return float(rate)
-        # Browsers declare 1000 frames a second, and a recorder's pause lowers the average.
+        # Browsers declare 1000 fps, and pauses in a recording lower the average rate.
         times = [
             float(stamp * packet.time_base)
-            for packet in self._beginning(NUM_TIMED)
+            for packet in self._first_packets(NUM_TIMED)
             if (stamp := packet.dts if self._has_jumps else packet.pts) is not None
         ]
         if not self._has_jumps:
             times.sort()
         self._reopen()
-        # Cameras may send frames in bursts, so that some have the same time.
+        # Cameras may send frames in bursts with equal timestamps.
         pairs = pairwise(times[:: 1 + self._has_fields])
         steps = sorted(after - before for before, after in pairs if after >= before)
         if steps and steps[len(steps) // 2] <= LONGEST_STEP:
             steps = [step for step in steps if step <= LONGEST_STEP]
-        usual = sum(steps) / max(1, len(steps))
-        return float(rate) if not usual or 0.8 < usual * rate < 1.25 else 1 / usual
+        mean_step = sum(steps) / max(1, len(steps))
+        return float(rate) if not mean_step or 0.8 < mean_step * rate < 1.25 else 1 / mean_step
 
-    def _are_fields_apart(self) -> bool:
-        """Whether a frame's two fields come in packets of their own, as from camcorders."""
+    def _has_separate_fields(self) -> bool:
+        """Return whether each interlaced field has a separate packet, as with camcorders."""
         num_packets = num_frames = 0
-        for packet in self._beginning(NUM_DECODED):
+        for packet in self._first_packets(NUM_DECODED):
             if num_packets or packet.is_keyframe:
                 num_packets += 1
                 num_frames += len(self._decoded(packet))
@@ -261,7 +262,7 @@ class VideoContainer:
         self._reopen()
         return num_frames < 0.75 * num_packets
 
-    def _beginning(self, num_packets: int) -> Iterator["Packet"]:
+    def _first_packets(self, num_packets: int) -> Iterator["Packet"]:
         try:
             packets = islice(self._container.demux(self._stream), num_packets)
             yield from (packet for packet in packets if packet.size)
@@ -271,12 +272,12 @@ class VideoContainer:
     def _reopen(self) -> None:
         self._container.close()
         self._container = self._file.open()
-        self._stream = self._film()
+        self._stream = self._video_stream()
 
     def _packets(self) -> Iterator[tuple["Packet", int]]:
-        """Packets with data, and how often the frame before each is shown again."""
+        """Yield each non-empty packet and the number of repeats of the preceding frame."""
         unit, is_avi = float(self._stream.time_base or 0), self._is_avi
-        is_picture = self._container.format.name.endswith("_pipe")
+        is_image = self._container.format.name.endswith("_pipe")
         shown = ShownFrames(self.fps, unit, self._has_jumps, self._has_fields)
         self._shown, next_time, num_left = shown, None, self.num_listed
         try:
@@ -285,18 +286,18 @@ class VideoContainer:
                     continue
                 num_repeats = 0
                 if is_avi and packet.dts is not None:
-                    # Where nothing has changed, capture tools write an entry without data.
+                    # Capture tools write empty entries for unchanged frames.
                     if next_time is not None and packet.dts > next_time:
                         num_repeats = max(0, min(packet.dts - next_time, num_left))
                     next_time = packet.dts + 1
                     num_left -= 1 + num_repeats
                 shown.add(packet, num_repeats)
                 yield packet, num_repeats
-                if is_picture:
-                    return  # Phones append others, such as a map of brightness.
+                if is_image:
+                    return  # Phones append auxiliary images, such as HDR gain maps.
         except (av.FFmpegError, MemoryError, IndexError):
-            # The file ends here; check_complete decides whether enough came. PyAV's IndexError
-            # comes after the last packet where sound begins late.
+            # Treat as end of file; `check_complete` detects truncation. PyAV raises IndexError
+            # after the last packet if the audio starts late.
             check_memory(self._path)
 
     def _decoded(self, packet: "Packet | None") -> list[av.VideoFrame]:
@@ -311,21 +312,21 @@ class VideoContainer:
         if num_frames > MAX_FRAMES or num_pixels > MAX_PIXELS:
             raise UnreadableVideoError(
                 "too-large",
-                f"{self._path} has more than {MAX_FRAMES} frames or {MAX_PIXELS} px in all; cut it "
-                "into clips",
+                f"{self._path} has more than {MAX_FRAMES} frames or {MAX_PIXELS} px in total; "
+                "split it into clips",
             )
 
     def _is_at_end(self) -> bool:
-        """Whether the frames that were read last as long as the file says."""
+        """Return whether the frames read so far cover the declared length."""
         if self.num_listed:
             return self._shown.count >= COMPLETE_SHARE * self.num_listed
         start, declared = self._declared()
-        # Matroska files say when they end or how long they are.
-        least = COMPLETE_SHARE * (declared - start if start < declared else declared)
-        return self._shown.seconds >= least or self._longest_stream() >= least
+        # Matroska files declare either their end time or their duration.
+        min_seconds = COMPLETE_SHARE * (declared - start if start < declared else declared)
+        return self._shown.seconds >= min_seconds or self._longest_stream() >= min_seconds
 
     def _declared(self) -> tuple[float, float]:
-        """When the file begins by its own clock, where its length may include that; the length."""
+        """Return the declared (start, duration) in seconds; the duration may include the start."""
         if self._file.frames:
             return 0.0, self.num_listed / self.fps
         if self._stream.duration and self._stream.time_base:
@@ -334,7 +335,7 @@ class VideoContainer:
         return max(0.0, start / av.time_base), length / av.time_base
 
     def _longest_stream(self) -> float:
-        """Seconds of the longest stream: sound may go on after the video."""
+        """Return the duration of the longest stream; audio may outlast the video."""
         times: dict[int, list[float]] = {stream.index: [] for stream in self._container.streams}
         try:
             self._container.seek(0)
@@ -351,7 +352,7 @@ class VideoContainer:
 
 @lru_cache
 def _seconds_by_frames(path: Path, state: tuple[int, int]) -> float:
-    """Length of a file whose size and time of change are `state`; it is read once."""
+    """Measure a file's duration from its packets. `state` (size, mtime) is a cache key."""
     with closing(VideoContainer(path)) as video:
         video.count_frames()
         return video.seconds_read

@@ -18,7 +18,7 @@ def main(args: DecodeFrames) -> None:
     config = args.frames
 
     def add(writer: FrameShardWriter, video: ProbedFile) -> None:
-        # Only where the dataset's files are images has the probe passed one frame.
+        # The probe accepts single frames only in image datasets.
         with open_video(args.root / video.path, config, min(2, video.num_frames)) as reader:
             writer.add(video.video_id, reader.fps, reader.timed())
 

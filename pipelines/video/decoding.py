@@ -1,10 +1,10 @@
-"""Video file to resized RGB frames, one at a time, with PyAV.
+"""Streaming decoding of a video file to resized RGB frames with PyAV.
 
-- A frame is ``(H, W, 3)`` uint8, RGB in 0..255, row 0 at the top.
-- Frames are those that players show, as they show them; see `container` and `picture`.
-- Every video is squeezed to the asked height and width, whatever its aspect ratio, unless only
-  the shorter side or none is asked for; area averaging, so shrinking does not alias.
-- One thread: the pipeline runs one process per shard instead.
+- A frame is ``(H, W, 3)`` uint8 RGB, with row 0 at the top.
+- Frames match what a player displays; see `container` and `picture`.
+- Given a height and a width, the aspect ratio is ignored. Downscaling averages areas to avoid
+  aliasing.
+- Decoding is single-threaded; the pipeline runs one process per shard instead.
 """
 
 from collections import deque
@@ -29,42 +29,40 @@ from pipelines.video.times import Thinning
 
 __all__ = ["FrameArray", "TimedFrame", "VideoReader", "open_video", "short_side_size"]
 
-# Frames of a video that tell which greys it uses.
+# Number of frames sampled to estimate the range of a greyscale video with over 8 bits.
 NUM_GREY = 200
 
 
 class TimedFrame(NamedTuple):
-    """A frame and its time in seconds from the first frame of the video on."""
+    """A frame and its time in seconds since the video's first frame."""
 
     seconds: float
     pixels: FrameArray
 
 
 class VideoReader:
-    """Iterates over the kept frames of one video file; a context manager.
+    """Context manager that iterates over the frames of a video, holding one at a time.
 
-    Nothing but the current frame is held. Frames whose data cannot be decoded are left out
-    and count as lost. Problems that show only at the end (too few frames) are raised after
-    the last frame, so a consumer has to drop what it took until then.
+    Frames that cannot be decoded are skipped and counted as lost. Truncation is raised only after
+    the last frame, so the caller must then discard the frames that it has received.
 
     Args:
         path: Video file.
-        size: Height and width of the frames in px; one number is the length of the shorter side,
-            the aspect ratio being kept; None keeps the first frame's, as displayed.
-        target_fps: Keep frames about so far apart, which is every
-            ``max(1, round(fps / target_fps))``-th where the frame rate is even; None keeps all.
-        max_frames: Stop after so many kept frames, at least 2; None means no limit.
-        max_height_px: Where no size is asked, higher frames are shrunk to this height, in their
-            own aspect ratio; None shrinks none.
-        min_frames: Least number of kept frames; 1 takes single images too.
+        size: Output (height, width) in px; or the shorter side, preserving the aspect ratio; or
+            None for the first frame's displayed size.
+        target_fps: Subsample to about this rate, taking every
+            ``max(1, round(fps / target_fps))``-th frame at a constant rate; None takes all.
+        max_frames: Stop after this many output frames, at least 2; None means no limit.
+        max_height_px: If `size` is None, downscale taller frames to this height, preserving the
+            aspect ratio.
+        min_frames: Minimum number of output frames; 1 accepts still images.
 
     Attributes:
-        fps: Usual frames per second after thinning.
-        recorded_fps: The same before it.
-        number: Of the last frame that was read, among all that players show, from 0 on.
-        seconds: From the first frame of the video to the last one that was read.
-        own_size: Height and width of the first frame as displayed, before any scaling; None
-            before it was read.
+        fps: Nominal frame rate after subsampling.
+        recorded_fps: Nominal frame rate before subsampling.
+        number: Index of the current frame before subsampling, from 0.
+        seconds: Time of the current frame since the video's first frame.
+        own_size: Displayed (height, width) of the first frame; None until it is read.
     """
 
     def __init__(
@@ -76,13 +74,13 @@ class VideoReader:
         max_height_px: int | None = None,
         min_frames: int = 2,
     ) -> None:
-        self._path, self._asked_size, self._max_frames = path, size, max_frames
+        self._path, self._requested_size, self._max_frames = path, size, max_frames
         self._max_height_px, self._min_frames = max_height_px, min_frames
         self.own_size: tuple[int, int] | None = None
         self._size = (0, 0)
         self._video = VideoContainer(path)
         self.recorded_fps = self._video.fps
-        # A method of this reader would keep it in memory until Python collects garbage.
+        # A bound method would create a reference cycle and delay freeing this reader.
         self._converter = Converter(self._video.pixel_aspect, partial(_grey_range, path))
         self.thin(target_fps)
         self._clock = self._video.clock()
@@ -96,13 +94,13 @@ class VideoReader:
         self._video.close()
 
     def __iter__(self) -> Iterator[FrameArray]:
-        """Yield kept frames, each ``(H, W, 3)``."""
+        """Yield frames of shape (H, W, 3)."""
         num_kept = 0
         for frame in progressive(self._video.frames()):
             self.number += 1
             self.seconds = self._clock.seconds(frame.time)
             if self._thinning.keeps(self.seconds):
-                yield self._picture(frame)
+                yield self._convert(frame)
                 num_kept += 1
             if num_kept == self._max_frames:
                 return
@@ -110,51 +108,51 @@ class VideoReader:
             self._check_complete(num_kept)
 
     def timed(self) -> Iterator[TimedFrame]:
-        """Yield kept frames with their times, which need not be evenly spaced."""
+        """Yield frames with their times, which may be unevenly spaced."""
         for pixels in self:
             yield TimedFrame(self.seconds, pixels)
 
     def thin(self, target_fps: float | None) -> None:
-        """Choose anew how many frames are kept; called before the first frame is read."""
+        """Set the target frame rate. Call before reading the first frame."""
         self._thinning = Thinning(self.recorded_fps, target_fps)
         self.fps = self.recorded_fps / self._thinning.step
 
     def skip_to(self, seconds: float) -> None:
-        """Begin a little before a time; called before the first frame is read."""
+        """Seek to shortly before a time. Call before reading the first frame."""
         self._clock = self._video.clock(self._video.seek(seconds))
         self._is_from_start = False
 
     def grey(self, size: tuple[int, int]) -> "GrayArray":
-        """The frame that was read last, without colours, at another height and width."""
+        """Return the current frame in greyscale at the given (height, width)."""
         return self._converter.picture(self._last, size, is_grey=True)
 
     def colour(self, size: tuple[int, int]) -> FrameArray:
-        """The frame that was read last, at another height and width."""
+        """Return the current frame in RGB at the given (height, width)."""
         return self._converter.picture(self._last, size)
 
     def stored_size(self) -> tuple[int, int]:
-        """Height and width of that frame as trackers count them: upright, but not stretched."""
+        """Return the (height, width) that trackers use: rotated, without aspect correction."""
         return self._converter.stored_size(self._last)
 
-    def _picture(self, frame: av.VideoFrame) -> FrameArray:
+    def _convert(self, frame: av.VideoFrame) -> FrameArray:
         self._last = frame
         try:
             if self.own_size is None:
                 self.own_size = self._converter.displayed_size(frame)
                 self._size = self._size_of(*self.own_size)
-            is_scaled = self._asked_size is not None or self._size != self.own_size
+            is_scaled = self._requested_size is not None or self._size != self.own_size
             return self._converter.picture(frame, self._size, is_scaled)
         except (av.FFmpegError, MemoryError) as error:
             check_memory(self._path)
             raise UnreadableVideoError("unreadable", f"{self._path}: {error}") from error
 
     def _size_of(self, height: int, width: int) -> tuple[int, int]:
-        """Height and width to give frames whose first is displayed at these."""
-        if isinstance(self._asked_size, int):
-            return short_side_size(height, width, self._asked_size)
+        """Return the output size for a video with this displayed size."""
+        if isinstance(self._requested_size, int):
+            return short_side_size(height, width, self._requested_size)
         limit = self._max_height_px or height
         small = (limit, max(1, round(width * limit / height)))
-        return self._asked_size or ((height, width) if height <= limit else small)
+        return self._requested_size or ((height, width) if height <= limit else small)
 
     def _check_complete(self, num_kept: int) -> None:
         num_frames = self.number + 1
@@ -164,7 +162,8 @@ class VideoReader:
         if num_kept < self._min_frames:
             raise UnreadableVideoError(
                 "one-frame",
-                f"{self._path}: {num_kept} of {num_frames} frames is kept, motion needs 2",
+                f"{self._path}: only {num_kept} of {num_frames} frames is used, but motion needs "
+                "at least 2",
             )
 
 
@@ -174,43 +173,43 @@ def _grey_range(path: Path) -> tuple[int, int]:
 
 
 def open_video(path: Path, frames: FramesConfig, min_frames: int = 2) -> VideoReader:
-    """Reader of the frames that are stored of a video."""
+    """Open a video with the `frames` settings of a preset."""
     return VideoReader(
         path, frames.size, frames.target_fps, frames.max_frames, min_frames=min_frames
     )
 
 
-# A field (2, H, W): rightward, then downward, px.
+# Flow field of shape (2, H, W): x (rightward) and y (downward) displacement in px.
 FlowArray = NDArray[np.float32]
 Frame = TypeVar("Frame")
 
 
 class FlowStream(Protocol):
-    """Computes the flow of a video while its frames come."""
+    """Streaming optical flow computation."""
 
     def __call__(self, frames: Iterable[FrameArray], offset: int = 1) -> Iterator[FlowArray]:
-        """Flow from each frame ``(H, W, 3)`` to the one `offset` frames later or, below 0, earlier.
+        """Yield the flow from each frame (H, W, 3) to the one `offset` frames later.
 
-        T frames give T less ``abs(offset)`` fields.
+        `offset` may be negative. T frames give ``T - abs(offset)`` fields.
         """
 
 
 def grey(frame: FrameArray) -> GrayArray:
-    """Luma of an RGB frame (ITU-R BT.601), 0..255: (H, W, 3) -> (H, W) uint8."""
+    """Convert an RGB frame (H, W, 3) to uint8 luma (H, W), following ITU-R BT.601."""
     return np.asarray(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), dtype=np.uint8)
 
 
 def resized(frame: FrameArray, height: int, width: int) -> FrameArray:
-    """A frame at another size: areas are averaged where it shrinks, so that nothing aliases."""
+    """Resize a frame, with area averaging when downscaling to avoid aliasing."""
     shrinks = height < frame.shape[0] and width < frame.shape[1]
-    how = cv2.INTER_AREA if shrinks else cv2.INTER_LINEAR
-    return np.asarray(cv2.resize(frame, (width, height), interpolation=how), np.uint8)
+    interpolation = cv2.INTER_AREA if shrinks else cv2.INTER_LINEAR
+    return np.asarray(cv2.resize(frame, (width, height), interpolation=interpolation), np.uint8)
 
 
 def lagged(frames: Iterable[Frame], gap: int) -> Iterator[tuple[Frame, Frame]]:
-    """Each frame from the gap-th on, after the one `gap` frames before it; holds gap + 1."""
-    waiting: deque[Frame] = deque(maxlen=gap)
+    """Yield the pairs (frame t - gap, frame t), holding gap + 1 frames in memory."""
+    previous: deque[Frame] = deque(maxlen=gap)
     for frame in frames:
-        if len(waiting) == gap:
-            yield waiting[0], frame
-        waiting.append(frame)
+        if len(previous) == gap:
+            yield previous[0], frame
+        previous.append(frame)

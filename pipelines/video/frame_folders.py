@@ -14,14 +14,14 @@ from pathlib import Path
 from pipelines.io.atomic import decoded
 from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
 
-# Fewer numbered images are taken for photos.
+# Fewer numbered images are treated as photos.
 MIN_FRAMES = 8
-# JPEG files have no frame rate. This file gives it for the folders up to three levels below it.
+# JPEG files have no frame rate. This file sets it for folders up to three levels below.
 RATE_FILE, RATE_LEVELS = "fps.txt", 3
 DEFAULT_FPS = 25.0
 
 _FRAME = re.compile(r"(?P<prefix>(?:[^.].*?)??)(?P<number>\d{1,18})\.jpe?g", re.IGNORECASE)
-# denseflow and mmaction2 write optical flow beside the frames.
+# denseflow and mmaction2 write optical flow images into the same folder.
 _FLOW = re.compile(r"flow.*|[xy]_", re.IGNORECASE)
 
 
@@ -44,7 +44,7 @@ def frames_in(folder: Path) -> list[Path]:
 
 
 def frame_rate(folder: Path) -> float:
-    """Return the frames per second that the nearest `fps.txt` states, or the default."""
+    """Return the frame rate from the nearest `fps.txt`, or the default."""
     absolute = folder.absolute()
     for parent in (absolute, *absolute.parents[:RATE_LEVELS]):
         if (path := parent / RATE_FILE).is_file():
@@ -63,9 +63,9 @@ def frame_rate(folder: Path) -> float:
 
 
 def fingerprint(folder: Path) -> str:
-    """Digest the frame rate, the number of frames, and the first, middle and last frame.
+    """Hash the frame rate, the frame count, and the first, middle and last frame.
 
-    Planning can't look at millions of files.
+    Hashing millions of files would make planning too slow.
     """
     frames = frames_in(folder)
     digest = hashlib.sha256(f"{frame_rate(folder)} {len(frames)}".encode())

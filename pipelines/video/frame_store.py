@@ -1,7 +1,7 @@
 """Frame shards: JPEG frames of many videos packed into one HDF5 file.
 
-Frames are RGB on both sides of this module. JPEG of quality 90 costs about 2 grey levels, takes an
-eighth of the space of raw frames and reads at random places 15 times as fast as h264.
+Frames are written and read as RGB. JPEG at quality 90 has an error of about 2 grey levels, takes an
+eighth of the space of raw frames, and gives 15 times faster random access than H.264.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -22,34 +22,33 @@ from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, 
 
 VERSION = 1
 CHUNK_BYTES = 65_536
-# h5py takes as long for one frame as its JPEG does.
+# Writes are batched: one h5py call takes as long as encoding a frame.
 FRAMES_PER_WRITE = 64
 
 
 class FrameLayout(ShardLayout):
     """Decoded and resized frames, as JPEG."""
 
-    frame_offsets: Annotated[np.int64, "videos + 1"]  # Where the frames of each video begin.
-    # When each frame is shown, in seconds from the video's first frame.
-    seconds: Annotated[np.float64, "frames"]
-    jpeg_offsets: Annotated[np.int64, "frames + 1"]  # Where the bytes of each frame begin.
-    jpeg: Annotated[np.uint8, "bytes"]  # The JPEG files of all frames, one after the other.
-    # Height and width of each video's frames, in px. Older shards of one size lack it.
+    frame_offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first frame.
+    seconds: Annotated[np.float64, "frames"]  # Time of each frame since the video's first frame.
+    jpeg_offsets: Annotated[np.int64, "frames + 1"]  # Byte offset of each frame in `jpeg`.
+    jpeg: Annotated[np.uint8, "bytes"]  # Concatenated JPEG data of all frames.
+    # Height and width of each video's frames in px. Absent from older fixed-size shards.
     sizes: Annotated[np.int64, "videos, 2"]
-    jpeg_quality: int  # Quality of the JPEG files, 1 to 100.
+    jpeg_quality: int  # JPEG quality, 1 to 100.
 
 
 def to_jpeg(frame: FrameArray, jpeg_quality: int) -> FrameArray:
-    """An RGB frame as the bytes of a JPEG file."""
+    """Encode an RGB frame as JPEG bytes."""
     options = [cv2.IMWRITE_JPEG_QUALITY, jpeg_quality]
     _, packed = cv2.imencode(".jpg", cv2.cvtColor(frame, cv2.COLOR_RGB2BGR), options)
     return np.asarray(packed, dtype=np.uint8)
 
 
 class JpegFrames:
-    """Frames of one video in memory, read with the very pixels that a frame shard would give.
+    """One video's frames in memory, with exactly the pixels that a frame shard would return.
 
-    Each is given as `to_jpeg` makes it; `fps` is their rate.
+    `frames` are outputs of `to_jpeg`.
     """
 
     def __init__(
@@ -70,7 +69,7 @@ class JpegFrames:
 
 
 class FrameShardWriter(ShardWriter):
-    """Writes frames of one height and width, or of one shorter side and their video's shape."""
+    """Writer of a frame shard. `size` is (height, width) or the shorter side."""
 
     def __init__(self, path: Path, size: Size, jpeg_quality: int, stamp: Mapping[str, str]) -> None:
         self._jpeg_quality = jpeg_quality
@@ -83,20 +82,20 @@ class FrameShardWriter(ShardWriter):
         self._num_bytes = 0
 
     def add(self, video_id: str, fps: float, frames: Iterable[TimedFrame]) -> None:
-        """Append one video of RGB frames (H, W, 3); if `frames` raises, the shard is as before."""
+        """Append a video's RGB frames (H, W, 3). If `frames` raises, the video is not added."""
         lengths: list[int] = []
         times: list[float] = []
         end, size = self._num_bytes, (0, 0)
-        waiting: list[FrameArray] = []
+        buffered: list[FrameArray] = []
         for seconds, pixels in frames:
             size = pixels.shape[0], pixels.shape[1]
             times.append(seconds)
-            waiting.append(to_jpeg(pixels, self._jpeg_quality))
-            lengths.append(len(waiting[-1]))
-            if len(waiting) == FRAMES_PER_WRITE:
-                end = self._write(waiting, end)
-                waiting.clear()
-        self._num_bytes = self._write(waiting, end) if waiting else end
+            buffered.append(to_jpeg(pixels, self._jpeg_quality))
+            lengths.append(len(buffered[-1]))
+            if len(buffered) == FRAMES_PER_WRITE:
+                end = self._write(buffered, end)
+                buffered.clear()
+        self._num_bytes = self._write(buffered, end) if buffered else end
         self._num_rows[video_id] = len(lengths)
         self._fps.append(fps)
         self._sizes.append(size)
@@ -104,7 +103,7 @@ class FrameShardWriter(ShardWriter):
         self._seconds += times
 
     def _write(self, frames: Sequence[FrameArray], start: int) -> int:
-        """Write JPEG files from some byte on; returns the byte after them."""
+        """Write JPEG data at a byte offset and return the end offset."""
         packed = np.concatenate(frames)
         end = start + len(packed)
         self._jpeg.resize((max(end, len(self._jpeg)),))
@@ -121,7 +120,7 @@ class FrameShardWriter(ShardWriter):
 
 
 class FrameStore(ShardReader):
-    """Reads frames of any video in a set of shards; see `ShardReader`."""
+    """Random access to the frames in a set of shards; see `ShardReader`."""
 
     artifact, version, rule = "frames", VERSION, "decode_frames"
     offsets = "frame_offsets"
@@ -129,10 +128,10 @@ class FrameStore(ShardReader):
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         super().__init__(paths, cache_mb)
-        self.num_frames = {key: place.num_rows for key, place in self.index.items()}
+        self.num_frames = {key: location.num_rows for key, location in self.index.items()}
 
     def read(self, video_id: str, frame_indices: IntArray) -> FrameArray:
-        """Frames ``(T, H, W, 3)``, RGB in 0..255, in the order asked."""
+        """Return uint8 RGB frames of shape (T, H, W, 3), in the requested order."""
         wanted = checked_rows(frame_indices, self.locate(video_id).num_rows, video_id)
         rows = wanted.tolist()
         if rows and not self._cache.limit_bytes and rows == [*range(rows[0], rows[0] + len(rows))]:
@@ -141,21 +140,21 @@ class FrameStore(ShardReader):
         return np.array(pictures, np.uint8).reshape(-1, *self.sizes[video_id], 3)
 
     def pictures(self, video_id: str, frame_indices: IntArray) -> list[FrameArray]:
-        """Frames ``(H, W, 3)`` as `read` gives them, each on its own; not to be written to."""
+        """Return the frames as a list of (H, W, 3) arrays, which must not be modified."""
         num_frames = self.locate(video_id).num_rows
         return self.rows(video_id, checked_rows(frame_indices, num_frames, video_id).tolist())
 
     def times(self, video_id: str) -> NDArray[np.float64]:
-        """When each frame is shown, (T,), in seconds from the video's first one on."""
+        """Return each frame's time in seconds since the video's first frame, shape (T,)."""
         shard, first, count = self.locate(video_id)
         with self.damage(shard):
             file = self.dataset(shard, "file")
-            if "seconds" not in file:  # Legacy: earlier files have evenly spaced frames.
+            if "seconds" not in file:  # Legacy: older files have evenly spaced frames.
                 return np.arange(count) / self.fps[video_id]
             return np.asarray(file["seconds"][first : first + count], np.float64)
 
     def _open_datasets(self, shard: int) -> dict[str, Any]:
-        """Read the offsets of all frames at once: for each clip anew it would take too long."""
+        """Also load all JPEG offsets, which would be too slow to read per clip."""
         opened = super()._open_datasets(shard)
         with self.damage(shard):
             return opened | {"jpeg_offsets": opened["file"]["jpeg_offsets"][:]}
@@ -169,8 +168,8 @@ class FrameStore(ShardReader):
         with self.damage(shard):
             for row, frame in zip(rows, frames, strict=True):
                 try:
-                    # As cv2.imdecode, which takes longer. What follows a frame is not read, but
-                    # libjpeg is slower near the end of what it is given.
+                    # Same result as cv2.imdecode, but faster. The slice includes the following
+                    # frames because libjpeg slows down near the end of its buffer.
                     file = packed[ends[row - rows[0]] - ends[0] :]
                     decoded = simplejpeg.decode_jpeg(file, buffer=frame)
                 except ValueError as error:
@@ -184,10 +183,10 @@ FrameReader = FrameStore | JpegFrames
 
 
 class IndexedVideo(NamedTuple):
-    """The videos that a dataset's frame shards hold."""
+    """The videos in a dataset's frame shards."""
 
     video_id: str
-    shard: int  # Number of its shard.
+    shard: int  # Shard index.
     num_frames: int  # Number of stored frames.
 
 

@@ -18,7 +18,7 @@ from pipelines.video.times import ROUNDING
 
 
 class FrameTimes(NamedTuple):
-    """When each frame is shown. Frames count from 0, and seconds from the first frame.
+    """Presentation times of a video's frames. Indices and seconds start at 0.
 
     >>> times = FrameTimes(np.array([0.0, 0.1, 3.0, 3.1]), fps=10)
     >>> times.seconds(2), times.shown_at(2.0).item(), times.first_from(2.0).item()
@@ -67,6 +67,6 @@ def _read(video: Path, _state: tuple[int, int] | None) -> FrameTimes:
         starts, fps = np.array(container.frame_seconds()), container.fps
     if not len(starts):
         raise UnreadableVideoError("unreadable", f"{video} has no frames")
-    # Containers that count milliseconds round the timestamps of a constant rate.
+    # Undo the rounding of constant-rate timestamps in containers with millisecond precision.
     constant = np.arange(len(starts)) / fps
     return FrameTimes(constant if np.abs(starts - constant).max() < ROUNDING else starts, fps)

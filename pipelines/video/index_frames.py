@@ -1,4 +1,4 @@
-"""Command: list the videos that a dataset's frame shards hold, and those left out."""
+"""Command: index the videos in a dataset's frame shards, and list the skipped ones."""
 
 from pipelines.io.command import run
 from pipelines.io.parquet import schema_of
@@ -12,7 +12,7 @@ class IndexFrames(IndexArguments):
 
 def main(args: IndexFrames) -> None:
     store = FrameStore(args.shards)
-    rows = [(key, place.shard, place.num_rows) for key, place in store.index.items()]
+    rows = [(key, location.shard, location.num_rows) for key, location in store.index.items()]
     index_shards(args, "decode_frames", schema_of(IndexedVideo), rows)
 
 

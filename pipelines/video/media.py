@@ -1,8 +1,8 @@
-"""Media files, opened by FFmpeg within limits.
+"""Opening media files with FFmpeg, within resource limits.
 
-Python reads the file, and FFmpeg may open nothing itself. So a failing disk is told from damaged
-data, which FFmpeg reports alike, and neither a playlist nor a name such as `p%d.png` can stand for
-other files.
+Python does all reading, and FFmpeg may not open files itself. This separates I/O errors from
+corrupt data, which FFmpeg reports alike, and keeps playlists and patterns such as `p%d.png` from
+referring to other files.
 """
 
 import errno
@@ -24,7 +24,7 @@ from av.stream import Disposition
 from pipelines.io.errors import PipelineError, UnreadableVideoError, raise_machine_error
 from pipelines.video.frame_folders import JoinedFrames
 
-# Far above any clip. Without them a file of a few kB can take all memory.
+# Without these limits, a crafted file of a few kB can exhaust memory.
 MAX_FRAME_PIXELS = 2**26  # twice 8K
 MAX_OPENING_BYTES = 2**30
 
@@ -33,29 +33,29 @@ _MILLISECOND = Fraction(1, 1000)
 
 
 def has_film(path: Path) -> bool:
-    """Whether FFmpeg finds moving pictures in a file, whatever it is called."""
+    """Return whether FFmpeg finds a video stream in a file, whatever its extension."""
     try:
         with closing(MediaFile(path)) as file, file.open() as container:
-            is_picture = container.format.name.endswith("_pipe")
-            return not is_picture and any(film.codec_context for film in films(container))
+            is_image = container.format.name.endswith("_pipe")
+            return not is_image and any(stream.codec_context for stream in films(container))
     except PipelineError:
         return False
 
 
 def films(container: InputContainer) -> list[av.VideoStream]:
-    """The video streams that are no cover picture."""
+    """Return the video streams, excluding cover art."""
     cover = Disposition.attached_pic
     return [stream for stream in container.streams.video if cover not in stream.disposition]
 
 
 class MediaFile:
-    """A file as FFmpeg is given it: without its name, so that it is known by its content alone.
+    """A nameless file object for FFmpeg, so that the format is detected from the content.
 
-    A folder of JPEG frames is read as one file; `frames` is None for all others.
+    A folder of JPEG frames is read as one file; `frames` is None for regular files.
 
     Raises:
         UnreadableVideoError: Kind "missing" or "empty"; `open` also "unreadable" and "too-large".
-        MachineError: If the machine cannot read the file now.
+        MachineError: On an I/O, memory or permission failure.
     """
 
     def __init__(self, path: Path) -> None:
@@ -69,23 +69,23 @@ class MediaFile:
                 raise UnreadableVideoError("missing", f"{path} is not a file")
             self.size_bytes = self.frames.size_bytes if self.frames else status.st_size
             if not self.size_bytes:
-                raise UnreadableVideoError("empty", f"{path} has no bytes")
+                raise UnreadableVideoError("empty", f"{path} is empty")
             self._handle = self.frames or path.open("rb", buffering=0)
         except OSError as error:
             raise_machine_error(error, path)
-            raise UnreadableVideoError("missing", f"no file {path}") from error
+            raise UnreadableVideoError("missing", f"{path} does not exist") from error
         self._has_failed = False
-        self._film: io.BytesIO | None = None
+        self._transcoded: io.BytesIO | None = None
 
     def open(self) -> InputContainer:
         source: MediaFile | io.BytesIO = self
         self.seek(0)
         start, suffix = self.read(21), self._path.suffix.lower()
         is_animated = start[8:16] == b"WEBPVP8X" and start[20] & 2
-        if suffix == ".webp" and is_animated:  # which FFmpeg cannot read
-            source = self._film = self._film or _film_of_webp(self._path)
+        if suffix == ".webp" and is_animated:  # FFmpeg cannot decode these.
+            source = self._transcoded = self._transcoded or _transcode_webp(self._path)
         source.seek(0)
-        # FFmpeg's guess by content refuses photos for a flaw that no viewer shows.
+        # FFmpeg's format detection rejects photos with minor flaws that viewers tolerate.
         is_photo = suffix in {".jpg", ".jpeg"} and start[:2] == _JPEG
         options = {"protocol_whitelist": "none"}
         if self.frames:
@@ -104,13 +104,13 @@ class MediaFile:
             raise UnreadableVideoError("unreadable", f"{self._path}: {error.strerror}") from error
 
     def read(self, size: int) -> bytes:
-        """As of other files; FFmpeg calls it."""
+        """Read callback for FFmpeg."""
         if self._has_failed:
             return b""
         try:
             return self._handle.read(size)
         except (OSError, MemoryError) as error:
-            # FFmpeg asks again before PyAV raises this.
+            # FFmpeg retries before PyAV propagates the exception.
             self._has_failed = True
             raise_machine_error(error, self._path)
             raise
@@ -119,7 +119,7 @@ class MediaFile:
         try:
             return self._handle.seek(offset, whence)
         except OSError:
-            return -errno.EINVAL  # Damaged data point before the file's start.
+            return -errno.EINVAL  # Corrupt data can point before the start of the file.
 
     def tell(self) -> int:
         return self._handle.tell()
@@ -130,10 +130,10 @@ class MediaFile:
 
 @contextmanager
 def _limited_memory(path: Path) -> Iterator[None]:
-    """Let this process grow by MAX_OPENING_BYTES at most.
+    """Limit the growth of this process's address space to MAX_OPENING_BYTES.
 
-    An index of 4 kB can make FFmpeg take 4 GB. Only the main thread sets this limit, since networks
-    in other threads need memory, too.
+    A 4 kB index can make FFmpeg allocate 4 GB. The limit is process-wide, so it is set only from
+    the main thread: other threads may run next to networks that need the memory.
     """
     if sys.platform != "linux" or threading.current_thread() is not threading.main_thread():
         yield
@@ -159,29 +159,30 @@ def _limited_memory(path: Path) -> Iterator[None]:
         resource.setrlimit(resource.RLIMIT_AS, (soft, hard))
 
 
-def _film_of_webp(path: Path) -> io.BytesIO:
-    """An animated WebP as a video that FFmpeg reads, without loss."""
+def _transcode_webp(path: Path) -> io.BytesIO:
+    """Transcode an animated WebP losslessly to a video that FFmpeg can read."""
     from PIL import Image  # slow to import, and rarely needed
 
-    film = io.BytesIO()
+    transcoded = io.BytesIO()
     try:
-        with Image.open(path) as pictures, av.open(film, "w", format="nut") as container:
-            num_pixels = getattr(pictures, "n_frames", 1) * pictures.width * pictures.height
+        with Image.open(path) as animation, av.open(transcoded, "w", format="nut") as container:
+            num_pixels = getattr(animation, "n_frames", 1) * animation.width * animation.height
             if num_pixels > MAX_OPENING_BYTES:
                 raise UnreadableVideoError("too-large", f"{path}: more than {MAX_OPENING_BYTES} px")
             stream = container.add_stream("ffv1", rate=25)
-            stream.width, stream.height, stream.pix_fmt = *pictures.size, "bgr0"
+            stream.width, stream.height, stream.pix_fmt = *animation.size, "bgr0"
             stream.codec_context.time_base = stream.time_base = _MILLISECOND
             now = 0
-            for number in range(getattr(pictures, "n_frames", 1)):
-                pictures.seek(number)
-                frame = av.VideoFrame.from_ndarray(np.asarray(pictures.convert("RGB")))
+            for number in range(getattr(animation, "n_frames", 1)):
+                animation.seek(number)
+                frame = av.VideoFrame.from_ndarray(np.asarray(animation.convert("RGB")))
                 frame.pts, frame.time_base = now, _MILLISECOND
                 container.mux(stream.encode(frame))
-                lasts = int(pictures.info["duration"])
-                now += lasts if lasts > 10 else 100  # milliseconds, as browsers have it
+                duration_ms = int(animation.info["duration"])
+                # ms; browsers play very short frames for 100 ms
+                now += duration_ms if duration_ms > 10 else 100
             container.mux(stream.encode())
     except (OSError, SyntaxError, EOFError, ValueError) as error:
         raise_machine_error(error, path)
         raise UnreadableVideoError("unreadable", f"{path}: {error}") from error
-    return film
+    return transcoded

@@ -1,7 +1,7 @@
-"""Command: open the files of one shard's videos and record their size, frames and checksum.
+"""Command: record the size, frame count and checksum of each video in a shard.
 
-It is told the files alone, so that an edit of labels, groups or splits opens none of them anew.
-Files that cannot be used become rows of the problems table instead.
+It receives only the file list, so editing labels, groups or splits does not rerun it. Unusable
+files are written to the problems table.
 """
 
 from contextlib import closing
@@ -24,11 +24,11 @@ from pipelines.video.shards import each_usable
 
 class ProbeVideos(Arguments):
     root: Path  # folder of the dataset's videos
-    files: Path  # list of the shard's files, as planning writes it
-    shard: str  # which one, such as 0003-of-0004
-    min_frames: int  # frames below which a file cannot be used; 1 takes single images
-    out: Output  # files that can be used, parquet
-    problems: Output  # the others, parquet
+    files: Path  # file list of the shard, written during planning
+    shard: str  # shard name, such as 0003-of-0004
+    min_frames: int  # minimum frames of a usable file; 1 accepts still images
+    out: Output  # Parquet table of the usable files
+    problems: Output  # Parquet table of the unusable files
 
 
 def main(args: ProbeVideos) -> None:
@@ -36,8 +36,8 @@ def main(args: ProbeVideos) -> None:
     problems: list[Problem] = []
 
     def probe(file: ListedFile) -> ProbedFile:
-        facts = probe_file(args.root / file.path, args.min_frames)
-        return replace(facts, video_id=file.video_id, path=file.path, shard=shard)
+        metadata = probe_file(args.root / file.path, args.min_frames)
+        return replace(metadata, video_id=file.video_id, path=file.path, shard=shard)
 
     videos = {file.video_id: file for file in read_list(args.files, ListedFile)}
     probed = [*each_usable(videos, "probe_videos", probe, problems)]
@@ -48,15 +48,15 @@ def main(args: ProbeVideos) -> None:
 
 
 def probe_file(path: Path, min_frames: int = 2) -> ProbedFile:
-    """Count a video's frames and take its checksum.
+    """Count a video's frames and compute its checksum.
 
-    No frame but the first is decoded: damage inside packets is for the decoder to find.
+    Only the first frame is decoded, so corruption inside packets is detected in later stages.
     """
     with closing(VideoContainer(path)) as video:
         height, width = video.displayed_size()
         num_frames = video.count_frames()
         if num_frames == 0:
-            raise UnreadableVideoError("empty", f"{path} has no frame")
+            raise UnreadableVideoError("empty", f"{path} has no frames")
         video.check_complete(num_frames)
         if num_frames < min_frames:
             raise UnreadableVideoError("one-frame", f"{path} has one frame")

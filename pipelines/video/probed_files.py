@@ -1,4 +1,4 @@
-"""The files of a dataset's videos: as planning lists them, as they were read, and what is wrong."""
+"""Records of listed, probed and unusable video files, and the limit on skipped videos."""
 
 import os
 from collections import Counter
@@ -14,27 +14,27 @@ from pipelines.io.parquet import Int64, read_rows, write_rows
 from pipelines.settings.values import MAX_SKIPPED_FRACTION
 
 PROBLEM_KINDS = (
-    *("missing", "unreadable", "truncated", "too-large", "empty"),  # of files
-    *("one-frame", "short", "small", "no-tracks", "not-finite", "no-motion"),  # of what they show
-    *("duplicate", "mislabelled", "unlisted"),  # of annotations
+    *("missing", "unreadable", "truncated", "too-large", "empty"),  # file problems
+    *("one-frame", "short", "small", "no-tracks", "not-finite", "no-motion"),  # content
+    *("duplicate", "mislabelled", "unlisted"),  # annotation problems
 )
-# These take nothing from the dataset that was meant to be used, so they never fail a stage.
+# These lose no video that was meant to be used, so they never fail a stage.
 HARMLESS_KINDS = ("duplicate", "unlisted", "no-motion")
 
 NUM_NAMED = 5
 
-# No part of any command's --config: the limit decides whether a stage fails, never what it makes,
-# so that another limit makes nothing anew.
+# The limit is passed in the environment rather than in the settings, because it affects no result
+# and changing it must not rerun jobs.
 VARIABLE = "PIPELINE_MAX_SKIPPED_FRACTION"
 
 Row = TypeVar("Row")
 
 
 class ListedFile(NamedTuple):
-    """The file of one video.
+    """A video's file, as listed during planning.
 
-    It has no size where it is missing or out of reach, which the probe reports, where a rule makes
-    it, and where it is a folder of frames.
+    `size_bytes` is None if the file is missing or inaccessible (the probe reports that), generated
+    by a rule, or a folder of frames.
     """
 
     video_id: str
@@ -47,33 +47,33 @@ class ListedFile(NamedTuple):
 class ProbedFile:
     """One row for each usable video file of a shard.
 
-    It holds no labels, groups or splits, so that editing those opens no file again.
+    It holds no labels, groups or splits, so editing those does not repeat the probe.
     """
 
     video_id: str
     path: str  # The file, relative to the dataset's root or absolute.
-    shard: int  # Number of its shard.
-    duration_seconds: float  # Length in seconds, pauses included.
+    shard: int  # Shard index.
+    duration_seconds: float  # Duration including pauses.
     fps: float  # Frames per second of the file.
-    height: int  # Height in px, as players show it.
-    width: int  # Width in px, as players show it.
-    num_frames: Int64  # Number of frames that players show.
+    height: int  # Displayed height in px.
+    width: int  # Displayed width in px.
+    num_frames: Int64  # Number of displayed frames.
     size_bytes: Int64  # Size of the file in bytes.
     checksum: str  # SHA-256 of the file, as 64 hexadecimal digits.
 
 
 @dataclass(frozen=True)
 class Problem:
-    """Videos that were skipped or are remarkable, and why."""
+    """Videos that were skipped or flagged, and why."""
 
     video_id: str  # Id of the video, or the id that its file would have.
-    stage: str  # The command that noticed the problem.
+    stage: str  # The command that detected the problem.
     kind: str  # One of `PROBLEM_KINDS`.
     detail: str  # What was expected and what was found.
 
     @property
     def is_harmful(self) -> bool:
-        """Whether it takes a video away that the annotations meant to be used."""
+        """Whether the problem removes a video that was meant to be used."""
         return self.kind not in HARMLESS_KINDS
 
 
@@ -83,7 +83,7 @@ def read_list(path: Path, kind: type[Row]) -> list[Row]:
         return msgspec.json.decode(path.read_bytes(), type=list[kind])  # type: ignore[valid-type]
     except (FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ContractError(
-            f"{path}: expected a list of {kind.__name__}, as planning writes it, found: {error}; "
+            f"{path}: expected a list of {kind.__name__} written during planning, found: {error}; "
             "run the same snakemake command again"
         ) from error
 
@@ -106,7 +106,7 @@ def write_problems(path: Path, problems: Iterable[Problem], stamp: Mapping[str, 
 
 
 def read_problems(rule: str, *paths: Path) -> list[Problem]:
-    """Problems of several tables that a rule makes."""
+    """Read and concatenate problem tables written by `rule`."""
     return [problem for path in paths for problem in read_rows(path, Problem, rule)]
 
 
@@ -118,27 +118,31 @@ def check_skipped_share(
     least: int = 0,
     advice: str = "",
 ) -> None:
-    """Raise a `TooManySkippedError` where a stage, or one of its shards, lacks too many videos.
+    """Raise a `TooManySkippedError` if a stage or shard skipped too many videos.
 
-    `tables` are the files that name a problem, where somebody has to delete them. The usual limit
-    is limits.max_skipped_fraction; beside that so many videos have to be usable at `least`.
-    `advice` replaces the message's general advice.
+    `tables` maps each problem to the file that records it, which the user may have to delete.
+    `limit` defaults to limits.max_skipped_fraction, and `least` is the minimum number of usable
+    videos. `advice` replaces the default advice in the message.
     """
     if limit is None:
         limit = float(os.environ.get(VARIABLE, MAX_SKIPPED_FRACTION))
     skipped = sorted((row for row in problems if row.is_harmful), key=lambda row: row.video_id)
     total = num_usable + len(skipped)
     if total < least:
-        raise DatasetError("the dataset has no video; see its root and annotations in config.yaml")
+        raise DatasetError(
+            "the dataset has no videos; check its root and annotations in config.yaml"
+        )
     if num_usable >= least and not are_too_many(len(skipped), total, limit):
         return
     counts = named_counts(Counter(problem.kind for problem in skipped))
-    named = skipped[:NUM_NAMED]
-    first = "; ".join(f"{problem.video_id} ({problem.kind}): {problem.detail}" for problem in named)
-    places = dict.fromkeys(str(tables[row]) for row in named if row in tables)
+    examples = skipped[:NUM_NAMED]
+    first = "; ".join(
+        f"{problem.video_id} ({problem.kind}): {problem.detail}" for problem in examples
+    )
+    paths = dict.fromkeys(str(tables[row]) for row in examples if row in tables)
     advice = advice or (
         "Repair or add these videos, or raise the limit. If a repaired file has the same size as "
-        f"before, also delete {', '.join(places) or 'its shard in results/data/DATASET/probed'}"
+        f"before, also delete {', '.join(paths) or 'its shard in results/data/DATASET/probed'}"
     )
     raise TooManySkippedError(
         f"{len(skipped)} of {total} videos cannot be used ({counts}), more than "
@@ -147,14 +151,14 @@ def check_skipped_share(
 
 
 def named_counts(counts: Counter[str]) -> str:
-    """Counts as text, "3 missing, 1 empty"."""
+    """Format counts, such as "1 empty, 3 missing"."""
     return ", ".join(f"{count} {kind}" for kind, count in sorted(counts.items()))
 
 
 def are_too_many(num_skipped: int, num_videos: int, limit: float) -> bool:
-    """Whether more videos are skipped than a limit allows.
+    """Return whether the number of skipped videos exceeds the limit.
 
-    A small dataset may lose as many as one of 100 videos, up to a fifth of its own.
+    A small dataset may skip as many videos as a dataset of 100, but at most a fifth.
 
     >>> are_too_many(3, 30, 0.05), are_too_many(3, 10, 0.05), are_too_many(1, 30, 0)
     (False, True, True)

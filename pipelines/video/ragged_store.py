@@ -1,4 +1,4 @@
-"""Shards of frames, flow and motion maps: rows of many videos, found by video id."""
+"""Shards of frames, flow and motion maps: ragged arrays indexed by video id."""
 
 import os
 from abc import ABC, abstractmethod
@@ -16,31 +16,31 @@ from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ConfigError, ContractError, remedy
 from pipelines.settings.values import Size
 
-# Kinetics has 480 shards; an open one costs one or two MB of buffers and one descriptor.
+# Kinetics has 480 shards. Each open one costs 1 to 2 MB of buffers and a file descriptor.
 MAX_OPEN_SHARDS = 64
 
 Row = NDArray[Any]
 
 
 class ShardLayout:
-    """What every shard holds; `pipelines.io.hdf5` explains the notation."""
+    """Fields common to all shards; see `pipelines.io.hdf5` for the notation."""
 
     video_id: Annotated[str, "videos"]
     fps: Annotated[np.float64, "videos"]  # Stored frames per second.
-    height: int  # Height of all frames in px, or 0 if each video has its own.
-    width: int  # Width of all frames in px, or 0 if each video has its own.
+    height: int  # Frame height in px, or 0 if it varies between videos.
+    width: int  # Frame width in px, or 0 if it varies between videos.
 
 
 class Location(NamedTuple):
-    """Where a video's rows stand."""
+    """The shard and row range of a video."""
 
-    shard: int  # position of its shard among all
+    shard: int  # index into the reader's paths
     first_row: int
     num_rows: int
 
 
 class ShardReader(ABC):
-    """Reads rows of any video in a set of shards of one kind and size; can be pickled and forked.
+    """Random access to the rows of videos in a set of shards. Safe to pickle and fork.
 
     It keeps an index of all videos in memory (tens of bytes each) and a bounded number of open
     files. Files are opened per process, after a fork, because HDF5 handles do not survive one
@@ -48,22 +48,21 @@ class ShardReader(ABC):
 
     Args:
         paths: Shard files.
-        cache_mb: Megabytes of rows to keep per process; 0 keeps none.
+        cache_mb: Size of the row cache per process in MB; 0 disables it.
 
     Attributes:
         index: Location per video id, in file order.
         fps: Stored frames per second per video id.
-        size: Height and width in px; (0, 0) where each video has its own.
-        sizes: The same per video id.
+        size: Height and width in px; (0, 0) if they vary between videos.
+        sizes: Height and width per video id.
     """
 
-    artifact: ClassVar[str]  # as in `pipelines.io.hdf5`
-    version: ClassVar[int]  # of its schema
-    rule: ClassVar[str]  # that makes it, named in errors
-    offsets: ClassVar[str]  # dataset with the offsets
-    cached_chunks: ClassVar[dict[str, int]]  # chunks that HDF5 keeps of each dataset and open shard
-    # Rows with at most so many others between them are fetched by one read.
-    max_gap_rows: ClassVar[int] = 7
+    artifact: ClassVar[str]  # artifact kind; see `pipelines.io.hdf5`
+    version: ClassVar[int]  # schema version
+    rule: ClassVar[str]  # producing rule, for error messages
+    offsets: ClassVar[str]  # name of the offsets dataset
+    cached_chunks: ClassVar[dict[str, int]]  # HDF5 chunk cache size per dataset, in chunks
+    max_gap_rows: ClassVar[int] = 7  # Rows separated by at most this gap are read in one call.
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         self.paths = [Path(path) for path in paths]
@@ -85,7 +84,7 @@ class ShardReader(ABC):
                 )
 
     def __getstate__(self) -> dict[str, Any]:
-        """Everything but the open files."""
+        """Exclude the open files from pickling."""
         return {**self.__dict__, "_open": OrderedDict()}
 
     def locate(self, video_id: str) -> Location:
@@ -94,23 +93,25 @@ class ShardReader(ABC):
         return self.index[video_id]
 
     def rows(self, video_id: str, wanted: Sequence[int]) -> list[Row]:
-        """Some rows of a video in the order asked, each on its own; not to be written to."""
-        place = self.locate(video_id)
-        kept = {row: self._cache.get((place.shard, place.first_row + row)) for row in wanted}
-        by_row = {row: values for row, values in kept.items() if values is not None}
-        if missing := sorted(kept.keys() - by_row.keys()):
+        """Return a video's rows in the requested order. They must not be modified."""
+        location = self.locate(video_id)
+        cached = {
+            row: self._cache.get((location.shard, location.first_row + row)) for row in wanted
+        }
+        by_row = {row: values for row, values in cached.items() if values is not None}
+        if missing := sorted(cached.keys() - by_row.keys()):
             for run in contiguous_runs(np.array(missing), self.max_gap_rows):
                 for row, values in zip(run.tolist(), self._read_run(video_id, run), strict=True):
                     by_row[row] = values
-                    self._cache.put((place.shard, place.first_row + row), values)
+                    self._cache.put((location.shard, location.first_row + row), values)
         return [by_row[row] for row in wanted]
 
     @abstractmethod
     def _read_run(self, video_id: str, run: IntArray) -> Iterable[Row]:
-        """Sorted rows of a video that lie near each other, by one read."""
+        """Read sorted, nearby rows of a video in one call."""
 
     def stored(self, shard: int, name: str, start: int, stop: int) -> Row:
-        """Some rows of a dataset of a shard, all of them or an error that names its rule."""
+        """Read rows [start, stop) of a dataset, raising a ContractError if any are missing."""
         with self.damage(shard):
             rows: Row = self.dataset(shard, name)[start:stop]
             if len(rows) != stop - start:
@@ -118,7 +119,7 @@ class ShardReader(ABC):
         return rows
 
     def dataset(self, shard: int, name: str) -> Any:  # noqa: ANN401 - h5py is untyped
-        """An open dataset of a shard, in this process."""
+        """Return a shard's dataset, opening the shard in this process if needed."""
         if self._process != os.getpid():
             self._open = OrderedDict()
             self._process = os.getpid()
@@ -131,7 +132,7 @@ class ShardReader(ABC):
         return self._open[shard][name]
 
     def damage(self, shard: int) -> Any:  # noqa: ANN401 - a context manager
-        """Context in which read errors name the shard and the rule that remakes it."""
+        """Return a context that converts read errors to a ContractError naming the shard."""
         return hdf5.damaged_as_contract_error(self.paths[shard], self.rule)
 
     def _open_datasets(self, shard: int) -> dict[str, Any]:
@@ -143,7 +144,7 @@ class ShardReader(ABC):
                 access = h5py.h5p.create(h5py.h5p.DATASET_ACCESS)
                 access.set_chunk_cache(521, num_chunks * chunk_bytes, 0.75)
                 handle = h5py.h5d.open(source.id, name.encode(), access)
-                # h5py asks a dataset that may be written to for its shape and type at every read.
+                # Unless it is read-only, h5py queries shape and dtype on every read.
                 opened[name] = h5py.Dataset(handle, readonly=True)
         return opened
 
@@ -161,7 +162,7 @@ class ShardReader(ABC):
         ):
             if video_id in self.index:
                 raise ContractError(
-                    f"{path}: video {video_id!r} also stands in "
+                    f"{path}: video {video_id!r} is also in "
                     f"{self.paths[self.index[video_id].shard]}; expected one shard per video"
                 )
             self.index[video_id] = Location(shard, rows.start, rows.stop - rows.start)
@@ -171,7 +172,7 @@ class ShardReader(ABC):
 
 
 class ShardWriter(hdf5.ArtifactWriter):
-    """Writes a shard video by video, and the index at its end; a context manager."""
+    """Context manager that writes a shard video by video, and its index on exit."""
 
     def __init__(
         self, path: Path, reader: type[ShardReader], stamp: Mapping[str, str], size: Size
@@ -188,22 +189,22 @@ class ShardWriter(hdf5.ArtifactWriter):
 
 
 def contiguous_runs(rows: IntArray, max_gap_rows: int) -> list[IntArray]:
-    """Split sorted row numbers where more than some rows lie between two."""
+    """Split sorted row indices at gaps of more than `max_gap_rows`."""
     breaks = np.flatnonzero(np.diff(rows) > max_gap_rows + 1) + 1
     return np.split(rows, breaks) if len(breaks) else [rows]
 
 
 def checked_rows(rows: IntArray, num_rows: int, video_id: str) -> IntArray:
-    """Row numbers, one-dimensional and inside ``[0, num_rows)``: none count from the end."""
+    """Validate a 1-D array of row indices in ``[0, num_rows)``; negative ones are rejected."""
     wanted = np.asarray(rows, dtype=np.int64)
-    listed = wanted.tolist()  # NumPy finds the least of a clip's few numbers more slowly.
+    listed = wanted.tolist()  # Faster than NumPy's min and max for a few values.
     if wanted.ndim != 1 or (listed and not 0 <= min(listed) <= max(listed) < num_rows):
         raise IndexError(f"{video_id}: expected rows in 0..{num_rows - 1}, found {rows}")
     return wanted
 
 
 class RowCache:
-    """Keeps the most recently used arrays up to a number of megabytes (10**6 bytes)."""
+    """An LRU cache of arrays with a size limit in MB (10**6 bytes)."""
 
     def __init__(self, limit_mb: float) -> None:
         self.limit_bytes = int(limit_mb * 10**6)
@@ -211,15 +212,15 @@ class RowCache:
         self._rows: OrderedDict[Hashable, NDArray[Any]] = OrderedDict()
 
     def get(self, key: Hashable) -> NDArray[Any] | None:
-        """The array stored under `key`, or None; not to be written to."""
+        """Return the cached array, which must not be modified, or None."""
         if key in self._rows:
             self._rows.move_to_end(key)
         return self._rows.get(key)
 
     def put(self, key: Hashable, row: NDArray[Any]) -> None:
-        """Store a copy of `row`, dropping the least recently used rows for it.
+        """Cache a copy of `row`, evicting the least recently used rows.
 
-        A row larger than the whole limit, and a key already there, are left alone.
+        Does nothing if the key exists or the row exceeds the limit.
         """
         if row.nbytes > self.limit_bytes or key in self._rows:
             return

@@ -1,4 +1,4 @@
-"""The frame of all commands that go through the videos of a shard."""
+"""Shared code of the commands that process the videos of a shard."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
@@ -37,15 +37,17 @@ def each_usable(
     skipped: list[Problem],
     num_threads: int = 1,
 ) -> Iterator[Result]:
-    """What a stage makes of each of its videos, given by id; unusable ones join the `skipped`."""
+    """Yield `use(video)` for each video, appending unreadable ones to `skipped`."""
 
-    def tried(video_id: str) -> Result | UnreadableVideoError:
+    def try_video(video_id: str) -> Result | UnreadableVideoError:
         try:
             return use(videos[video_id])
         except UnreadableVideoError as error:
             return error
 
-    attempts = map(tried, videos) if num_threads == 1 else in_order(tried, videos, num_threads)
+    attempts = (
+        map(try_video, videos) if num_threads == 1 else in_order(try_video, videos, num_threads)
+    )
     results = zip(videos, attempts, strict=True)
     for video_id, result in counted(results, len(videos), stage.replace("_", " ")):
         if isinstance(result, UnreadableVideoError):
@@ -56,17 +58,17 @@ def each_usable(
 
 
 class ShardArguments(Arguments, kw_only=True):
-    """What a command takes that makes something of each of a shard's videos."""
+    """Arguments of a command that processes each video of a shard."""
 
     out: Output
-    skipped: Output  # videos that cannot be used
+    skipped: Output  # table of the skipped videos
 
 
 class VideoArguments(ShardArguments, kw_only=True):
-    """What such a command takes that reads their files."""
+    """Arguments of a shard command that reads the video files."""
 
     root: Path
-    videos: Path  # those that can be opened
+    videos: Path  # table of the probed videos
 
 
 def write_shard(
@@ -76,15 +78,15 @@ def write_shard(
     open_writer: Callable[..., AbstractContextManager[Writer]],
     add: Callable[[Writer, Item], object],
 ) -> None:
-    """Write a shard video by video, and the table of those that cannot be used.
+    """Write a shard video by video, and the table of skipped videos.
 
     `open_writer` takes the shard's `path` and `stamp`; `add` appends a video.
     """
-    marks, skipped = args.stamp(), list[Problem]()
-    with open_writer(path=args.out, stamp=marks) as writer:
+    provenance, skipped = args.stamp(), list[Problem]()
+    with open_writer(path=args.out, stamp=provenance) as writer:
         for _ in each_usable(videos, stage, partial(add, writer), skipped):
             pass
-    write_problems(args.skipped, skipped, marks)
+    write_problems(args.skipped, skipped, provenance)
     log.info("%s: %d videos, %d skipped", args.out, len(videos) - len(skipped), len(skipped))
 
 
@@ -99,11 +101,11 @@ def write_shard_features(
     num_threads: int = 1,
     remark: Callable[[ProbedFile, Features], str] = lambda video, features: "",
 ) -> None:
-    """Write the features of each video that can be read, and a table of the others.
+    """Write the features of each readable video, and the table of skipped videos.
 
-    `read` gives the features of a file, one row for each part of its time. In the folder `kept`
-    they outlive a kill, and a shard that gets another video. `remark` says why features tell
-    nothing of a video, or "". For the others see `write_features`.
+    `read` returns a file's features, one row per time step. They are cached in the folder `kept`,
+    so they survive an interrupted job or a change to the shard. `remark` returns why a video's
+    features are uninformative, or "". See `write_features` for the other arguments.
     """
     stage = stamp["module"].rpartition(".")[2]
     skipped: list[Problem] = []
@@ -122,7 +124,7 @@ def write_shard_features(
                 remarks.append(Problem(video.video_id, stage, "no-motion", text))
             times = np.arange(len(features))
             yield VideoFeatures(video.video_id, times, times, features)
-        # Then the shard does not appear.
+        # Raising inside the generator prevents the shard from being published.
         check_skipped_share(skipped, len(videos) - len(skipped))
 
     write_features(args.out, described(), num_features, stamp, kind)
@@ -130,22 +132,22 @@ def write_shard_features(
 
 
 class IndexArguments(ShardArguments, kw_only=True):
-    """What a command takes that lists which videos a dataset's shards hold."""
+    """Arguments of a command that indexes a dataset's shards."""
 
     shards: Files  # in order
-    skipped_tables: Files  # videos that were left out of each
+    skipped_tables: Files  # each shard's table of skipped videos
 
 
 def index_shards(
     args: IndexArguments, maker: str, schema: Schema, rows: Sequence[tuple[object, ...]]
 ) -> None:
-    """Check the share of skipped videos, then write a row for each other one, and all skipped.
+    """Check the fraction of skipped videos, then write the index and the skipped table.
 
-    `maker` is the rule that made the shards, and `rows` have the columns of `schema`.
+    `maker` is the rule that wrote the shards. `rows` follow `schema`.
     """
     skipped = read_problems(maker, *args.skipped_tables)
     check_skipped_share(skipped, len(rows))
-    marks = args.stamp()
-    write_table(args.out, pd.DataFrame(rows, columns=schema.names), schema, marks)
-    write_problems(args.skipped, skipped, marks)
+    provenance = args.stamp()
+    write_table(args.out, pd.DataFrame(rows, columns=schema.names), schema, provenance)
+    write_problems(args.skipped, skipped, provenance)
     log.info("%d videos in %d shards, %d skipped", len(rows), len(args.shards), len(skipped))

@@ -1,6 +1,6 @@
-"""Grey images at a smaller size.
+"""Area downscaling of greyscale images.
 
-They are those that `cv2.resize` makes with INTER_AREA, in a quarter of the time.
+It matches `cv2.resize` with INTER_AREA in a quarter of the time.
 """
 
 from functools import cache
@@ -14,14 +14,14 @@ from pipelines.io.compiling import compiled_loops, inner_loops
 
 
 def shrunk(image: GrayArray, height: int, width: int) -> GrayArray:
-    """An image (H, W) at a height and width that are no larger: each pixel is the mean of an area.
+    """Downscale an image of shape (H, W) by area averaging.
 
     >>> shrunk(np.array([[0, 30, 60], [90, 120, 150]], np.uint8), 2, 2)
     array([[ 10,  50],
            [100, 140]], dtype=uint8)
     """
     if not image.shape[0] % height and not image.shape[1] % width:
-        # Whole pixels are what OpenCV is fast at.
+        # OpenCV is fast for integer factors.
         return np.asarray(
             cv2.resize(image, (width, height), interpolation=cv2.INTER_AREA), np.uint8
         )
@@ -35,7 +35,7 @@ Rows = NDArray[np.integer | np.floating]
 
 @cache
 def _areas(size: int, target: int) -> tuple[IntArray, FloatArray]:
-    """The first pixel of each area and the shares of those from there on, (target, N)."""
+    """Return each output pixel's first input index (target,) and weights (target, N)."""
     scale = size / target
     starts = np.arange(target) * scale
     ends = np.minimum(starts + scale, size)
@@ -47,18 +47,18 @@ def _areas(size: int, target: int) -> tuple[IntArray, FloatArray]:
 
 
 @compiled_loops
-def _weighted_sums(rows: Rows, first: IntArray, shares: FloatArray) -> FloatArray:
-    """Sums of some neighbouring rows each."""
+def _weighted_sums(rows: Rows, first: IntArray, weights: FloatArray) -> FloatArray:
+    """Compute each output row as a weighted sum of consecutive input rows."""
     out = np.zeros((len(first), rows.shape[1]), np.float32)
     for y in range(len(first)):
-        for number in range(shares.shape[1]):
-            share = shares[y, number]
-            if share > 0:
-                _add(rows[first[y] + number], share, out[y])
+        for number in range(weights.shape[1]):
+            weight = weights[y, number]
+            if weight > 0:
+                _add(rows[first[y] + number], weight, out[y])
     return out
 
 
 @inner_loops
-def _add(row: Rows, share: np.float32, total: FloatArray) -> None:
+def _add(row: Rows, weight: np.float32, total: FloatArray) -> None:
     for x in range(np.uint64(len(row))):
-        total[x] += np.float32(row[x]) * share
+        total[x] += np.float32(row[x]) * weight

@@ -1,4 +1,4 @@
-"""When a video's frames are shown, how many are, and which are kept at a lower frame rate."""
+"""Frame timestamps, frame counts and temporal subsampling."""
 
 import math
 from collections.abc import Iterable, Iterator
@@ -6,23 +6,24 @@ from itertools import pairwise
 
 import av
 
-# Farther back than decoders reorder frames: the time stamps have begun anew.
-MOST_REORDERED = 16
-# Discs and broadcasts may jump by more within a film, FFmpeg's `dts_delta_threshold`.
+# Maximum frame reordering by decoders. A larger step back means that the timestamps restarted.
+MAX_REORDERED_FRAMES = 16
+# In disc and broadcast streams, a longer gap in seconds is a timestamp discontinuity (FFmpeg's
+# `dts_delta_threshold`).
 LONGEST_PAUSE = 10.0
-# Of time stamps: many containers count milliseconds.
+# Timestamp tolerance in seconds; many containers have millisecond precision.
 ROUNDING = 0.0015
 
 
 class Clock:
-    """Seconds from the first frame on, from the time stamps of a file.
+    """Converter from frame timestamps to monotonic seconds since the first frame.
 
-    Where the stamps of a joined recording begin anew, the next frame follows the last one. Frames
-    without a stamp are evenly spaced.
+    If the timestamps restart, as in concatenated recordings, time continues from the previous
+    frame. Frames without a timestamp are evenly spaced.
 
-    If it `has_jumps`, long pauses are jumps of the stamps, as in MPEG streams. If it `is_even`,
-    stamps after the first are ignored. `start` is the first frame's stamp, where the frames before
-    a time are left out.
+    With `has_jumps`, long gaps are treated as discontinuities, as in MPEG streams. With `is_even`,
+    timestamps after the first are ignored. After a seek, `start` must be the timestamp of the
+    video's first frame.
 
     >>> clock = Clock(fps=10, has_jumps=False)
     >>> [round(clock.seconds(stamp), 1) for stamp in (7.0, 7.1, 9.0, 0.0, 0.1, None)]
@@ -37,7 +38,7 @@ class Clock:
         self._last: float | None = None
 
     def seconds(self, stamp: float | None) -> float:
-        """When the next frame is shown, never before the last one."""
+        """Return the time of the next frame, which is never before the previous one."""
         if self._start is None:
             self._start = stamp or 0.0
         if self._last is None:
@@ -49,23 +50,22 @@ class Clock:
             return following
         elapsed = stamp - self._start
         is_jump = self._has_jumps and elapsed > self._last + LONGEST_PAUSE
-        if is_jump or elapsed < self._last - MOST_REORDERED * self._step:
+        if is_jump or elapsed < self._last - MAX_REORDERED_FRAMES * self._step:
             self._start, elapsed = stamp - following, following
         self._last = max(self._last, elapsed)
         return self._last
 
 
 class ShownFrames:
-    """The frames that players show of a file, told by its packets.
+    """Count and timing of the displayed frames, derived from packets without decoding.
 
-    They show nothing that an edit list hides, nor the rest of a scene with which a cut stream
-    begins, before its first whole picture.
+    Frames hidden by an edit list and frames before the first keyframe are excluded.
 
     Args:
-        fps: Usual frames per second.
-        unit: Of the packets' time stamps, in seconds.
+        fps: Nominal frame rate.
+        unit: Time base of the packets in seconds.
         has_jumps: See `Clock`.
-        has_fields: Whether the two fields of a frame come in packets of their own.
+        has_fields: Whether each interlaced field has a separate packet.
 
     Attributes:
         num_lost: Packets that could not be decoded.
@@ -82,7 +82,7 @@ class ShownFrames:
         self._num_repeats = self._last_duration = self.num_lost = 0
 
     def add(self, packet: "av.Packet[av.VideoStream]", num_repeats: int) -> None:
-        """Take the next packet, before which the frame before it was shown again so often."""
+        """Record the next packet, preceded by `num_repeats` repeats of the previous frame."""
         if not self._has_key and packet.is_keyframe:
             self._has_key = True
             self._stamps.clear()
@@ -102,32 +102,32 @@ class ShownFrames:
         return num_frames + self._num_repeats
 
     def frame_seconds(self) -> list[float]:
-        """Return when each frame is shown, in the order in which a decoder yields them."""
+        """Return each frame's time in presentation order."""
         stamps = [stamp for stamp in self._presentation_stamps if stamp is not None]
         if len(stamps) < len(self._stamps):
             return [*self._first_fields(self._times(self._stamps))]
-        # Packets are in decoding order. Each part of a joined recording is sorted by itself.
+        # Packets are in decoding order. Sort each segment of a concatenated recording separately.
         parts: list[list[int]] = [[]]
         for stamp, (before, now) in zip(stamps, pairwise([None, *self._stamps]), strict=True):
             if self._has_jumps and before is not None and now is not None and now < before:
                 parts.append([])
-            # The leading frames of a cut stream refer to a picture that is gone.
+            # Leading frames of a cut stream depend on a missing reference frame.
             if len(parts) > 1 or stamp >= stamps[0]:
                 parts[-1].append(stamp)
         return [*self._first_fields(self._times(stamp for part in parts for stamp in sorted(part)))]
 
     @property
     def seconds(self) -> float:
-        """Length with its pauses."""
-        evenly = self.count / self._fps
+        """Duration including pauses."""
+        nominal_seconds = self.count / self._fps
         first, last = (self._stamps[0], self._stamps[-1]) if self._stamps else (None, None)
         if first is None or last is None:
-            return evenly
+            return nominal_seconds
         length = (last - first + self._last_duration) * self._unit
-        if abs(length - evenly) * self._fps > 2:
+        if abs(length - nominal_seconds) * self._fps > 2:
             *_, length = self._times(self._stamps)
             return length + max(self._last_duration * self._unit, 1 / self._fps)
-        return evenly
+        return nominal_seconds
 
     def _times(self, stamps: Iterable[int | None]) -> Iterator[float]:
         clock = Clock(self._fps * (1 + self._has_fields), self._has_jumps)
@@ -145,10 +145,10 @@ class ShownFrames:
 
 
 class Thinning:
-    """Chooses frames that are about so far apart as those of a lower frame rate.
+    """Temporal subsampling to about a target frame rate.
 
-    At an even rate that is every n-th frame, n being `step`. Elsewhere the frames that are farther
-    apart are kept more often.
+    At a constant rate, every `step`-th frame is selected. At a variable rate, frames are selected
+    by their timestamps.
 
     >>> thinning = Thinning(fps=30, target_fps=15)
     >>> [thinning.keeps(number / 30) for number in range(5)]
@@ -164,9 +164,11 @@ class Thinning:
         self._last = 0.0
 
     def keeps(self, seconds: float) -> bool:
-        """Whether the next frame is kept, shown at this time."""
-        passed, self._last = seconds - self._last, seconds
-        if self._last_kept is not None and not self._is_due(seconds - self._last_kept, passed):
+        """Return whether to keep the next frame, given its time."""
+        since_previous, self._last = seconds - self._last, seconds
+        if self._last_kept is not None and not self._is_due(
+            seconds - self._last_kept, since_previous
+        ):
             return False
         self._last_kept = seconds
         return True
@@ -174,8 +176,8 @@ class Thinning:
     def _is_due(self, since_kept: float, since_last: float) -> bool:
         if self._target_fps is None:
             return True
-        usual = 1 / self._fps
-        if not since_last or abs(since_last - usual) < ROUNDING:
-            return since_kept > (self.step - 0.5) * usual
-        # This frame is nearer to the wanted time than the one before it.
+        nominal_step = 1 / self._fps
+        if not since_last or abs(since_last - nominal_step) < ROUNDING:
+            return since_kept > (self.step - 0.5) * nominal_step
+        # Keep this frame if it is closer to the target time than the next is expected to be.
         return since_kept > 1 / self._target_fps - since_last / 2

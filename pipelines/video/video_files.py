@@ -1,4 +1,4 @@
-"""Media files below a folder: finding them, in a stable order, and looking them up by name."""
+"""Discovery of media files in a stable order, and lookup by name."""
 
 import glob
 import os
@@ -13,75 +13,77 @@ from pipelines.io.csv_rows import composed
 from pipelines.io.errors import DatasetError, listed
 from pipelines.video.frame_folders import RATE_FILE, frame_names
 
-# Plain text for the paths: objects for 240,000 files take longer than the disk.
+# Paths are strings: creating Path objects for 240,000 files takes longer than listing them.
 # ruff: noqa: PTH100, PTH109, PTH110, PTH111, PTH112, PTH113, PTH116, PTH118, PTH120, PTH122, PTH208
 
 
 class Medium(NamedTuple):
-    """What the files of a dataset are."""
+    """The media type of a dataset: videos or images."""
 
     name: str  # for messages
     extensions: frozenset[str]  # in lower case, with the dot
-    min_frames: int  # below which a file cannot be used
-    # Whether a file of any other extension counts where FFmpeg finds a film in it.
+    min_frames: int  # minimum for a usable file
+    # Also accept other extensions if FFmpeg finds a video stream.
     may_be_called_otherwise: bool = False
 
 
 USUAL = frozenset(
     {".avi", ".flv", ".m4v", ".mkv", ".mov", ".mp4", ".mpeg", ".mpg", ".webm", ".wmv"}
 )
-# Of camcorders, phones, discs, broadcasts, camera traps and bare streams.
-RARER = """
+# Camcorders, phones, discs, broadcasts, camera traps and raw streams.
+RARE_EXTENSIONS = """
     .264 .265 .3g2 .3gp .asf .avc .divx .dv .f4v .gif .h264 .h265 .hevc .m1v .m2p .m2t .m2ts .m2v
     .mjpeg .mjpg .mod .mpe .mts .mxf .ogm .ogv .qt .rm .rmvb .tod .ts .vob .wtv
 """
-VIDEOS = Medium("video", USUAL | {*RARER.split()}, min_frames=2, may_be_called_otherwise=True)
-# What cameras and programs write beside a film: previews, copies and unfinished files.
-BESIDE_FILMS = frozenset(
-    {".bak", ".crdownload", ".download", ".lrf", ".lrv", ".old", ".part", ".thm", ".tmp"}
-    | {".icloud", ".nextcloud", ".owncloud"}  # in the place of films that lie in a cloud
+VIDEOS = Medium(
+    "video", USUAL | {*RARE_EXTENSIONS.split()}, min_frames=2, may_be_called_otherwise=True
 )
-# Previews are called so by Insta360, and by others beside a film with the first part of the name.
+# Sidecar files: previews, backups and incomplete downloads.
+SIDECAR_EXTENSIONS = frozenset(
+    {".bak", ".crdownload", ".download", ".lrf", ".lrv", ".old", ".part", ".thm", ".tmp"}
+    | {".icloud", ".nextcloud", ".owncloud"}  # cloud placeholders
+)
+# Names of previews: Insta360's prefix, or a suffix on the original's stem (the group).
 _PREVIEW = re.compile(r"(?:pro_)?lrv_\d.*|(.+)[ _-](?:thm|proxy|preview|lowres)")
 # Trackers render their results onto a copy of the video. The group is the stem of the original.
 _DEEPLABCUT_OVERLAY = re.compile(
     r"(.+?)_?(?:dlc_|deepcut_|superanimal_).*_(?:labeled|full)(?:_(?:before|after)_adapt)?"
 )
 _NAMED_OVERLAY = re.compile(r"(.+)_(?:labeled|rendered)")
-# Those of SLEAP and idtracker.ai are known by their paths alone, here without the extension.
+# SLEAP and idtracker.ai overlays are recognised by their path, without the extension.
 _OVERLAY_PATH = re.compile(r"(\.slp|\.viz|/session_[^/]+/([^/]+_tracked|individual_videos/.+))$")
-# Where Ultralytics writes its runs, and the folder in each with a file of boxes for each frame.
+# Ultralytics' run folders, and the subfolder with one file of boxes per frame.
 ULTRALYTICS_RUNS, ULTRALYTICS_FOLDER = "runs/*/*", "labels"
-# Folders of NAS systems, Windows and cameras with previews, snapshots, and files that were deleted.
-_NO_CLIPS = re.compile(
+# System folders of NAS devices, Windows and cameras: thumbnails, snapshots and trash.
+_SYSTEM_FOLDER = re.compile(
     r"/([@#$~][ .]?(ea_?dir|syno.*|te?mp|recycle.*|trash.*|deleted.*|.*snap(shots?)?|_*thumb.*)|"
     r"recycler|system volume information|lost\+found|__macosx|thmbnl|m4root/sub)$"
 )
-# What to do with files that hold clips, but are none.
+# Advice for files that may contain videos but cannot be read directly.
 _REMEDIES = {
     (".7z", ".gz", ".rar", ".tar", ".tgz", ".zip"): "unpack the archives",
-    (".tif", ".tiff"): "make films of TIFF stacks, in Fiji by File > Save As > AVI",
-    (".icloud", ".nextcloud", ".owncloud"): "download what the cloud drive keeps elsewhere",
+    (".tif", ".tiff"): "convert TIFF stacks to videos (in Fiji: File > Save As > AVI)",
+    (".icloud", ".nextcloud", ".owncloud"): "download the online-only files",
 }
-# After so many files without a film, others of their extension are not opened.
+# Stop probing an extension after this many files turned out not to be videos.
 NUM_OPENED = 10
-# Files of these say nothing of each other.
+# Extensions shared by videos and other files, which are always probed.
 MIXED = frozenset({"", ".webp"})
-# A single picture passes through all stages as a video of one frame.
+# An image passes through all stages as a one-frame video.
 IMAGES = Medium(
     "image", frozenset({".bmp", ".jpeg", ".jpg", ".png", ".tif", ".tiff", ".webp"}), min_frames=1
 )
 
 
 class VideoFile(NamedTuple):
-    """A file that its name says is a video, or an image."""
+    """A video or image file found in a folder."""
 
     path: str  # relative to the folder that was searched, with `/` between parts
-    is_there: bool = True  # False for a link that leads to nothing
+    is_there: bool = True  # False for a broken symbolic link
 
 
 def paths_by_name(files: Iterable[str], has_extension: bool = True) -> Mapping[str, list[str]]:
-    """Sorted paths by file name, with or without its extension; none for other names."""
+    """Group sorted paths by file name or stem. Unknown names map to an empty list."""
     by_name: dict[str, list[str]] = defaultdict(list)
     for path in sorted(files):
         name = PurePosixPath(path)
@@ -90,14 +92,13 @@ def paths_by_name(files: Iterable[str], has_extension: bool = True) -> Mapping[s
 
 
 def find_video_files(root: Path, medium: Medium = VIDEOS) -> Iterator[VideoFile]:
-    """Walk a folder and yield its video files, folder by folder, sorted by name in each.
+    """Yield the video files below `root`, folder by folder, sorted by name.
 
-    Links to folders are followed once; hidden and special files are left out. A file counts as a
-    video by a usual extension, or if FFmpeg finds a film in it: whether it can be used is for the
-    probe. A folder that may not be read is an error: its videos are not known, so none can be
-    skipped.
+    Linked folders are visited once; hidden and special files are skipped. A file is a video if it
+    has a known extension or FFmpeg finds a video stream in it; the probe checks later whether it is
+    usable. An unreadable folder is an error, because its videos cannot be recorded as skipped.
 
-    If there is no video file at all, the folders of numbered JPEG frames below `root` are videos.
+    If there are no video files, folders of numbered JPEG frames count as videos.
     """
     above, has_files = f"{root}/", False
     frame_folders = []
@@ -117,13 +118,13 @@ def find_video_files(root: Path, medium: Medium = VIDEOS) -> Iterator[VideoFile]
 
 
 def files_below(root: Path) -> Iterator[Path]:
-    """All files below a folder, as `find_video_files` walks it."""
+    """Yield all files below a folder, traversed like `find_video_files`."""
     for files in _walk(str(root), set()):
         yield from map(Path, files)
 
 
 def told_left_out(root: Path, medium: Medium = VIDEOS, expected: Collection[Path] = ()) -> str:
-    """A sentence on the files below a folder that are no videos, nor known; "" for none."""
+    """Summarise the files that are neither videos nor `expected`; "" if there are none."""
     ignored = {os.path.abspath(path) for path in expected}
     files = [file for in_folder in _files_by_folder(root, medium) for file in in_folder]
     if not any(is_video for _, is_video in files):
@@ -139,33 +140,35 @@ def told_left_out(root: Path, medium: Medium = VIDEOS, expected: Collection[Path
     ]
     if not left_out:
         return ""
-    endings = Counter(os.path.splitext(path)[1].lower() or "without extension" for path in left_out)
-    counts = listed([f"{count} {ending}" for ending, count in endings.most_common()], 8)
+    extensions = Counter(
+        os.path.splitext(path)[1].lower() or "without extension" for path in left_out
+    )
+    counts = listed([f"{count} {extension}" for extension, count in extensions.most_common()], 8)
     first = left_out[0].removeprefix(f"{root}/")
-    remedies = [text for kinds, text in _REMEDIES.items() if endings.keys() & {*kinds}]
+    remedies = [text for kinds, text in _REMEDIES.items() if extensions.keys() & {*kinds}]
     todo = f". To use them, {' and '.join(remedies)}" if remedies and medium is VIDEOS else ""
-    return f"left out what is no {medium.name}: {counts}; first {first}{todo}"
+    return f"ignored files that are not {medium.name}s: {counts}; first {first}{todo}"
 
 
 def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEntry[str], bool]]]:
     """Yield the files of each folder below `root`, and whether each is a video."""
-    num_without = Counter[str]()
+    num_non_videos = Counter[str]()
     stems_above: set[str] = set()
     for files in _walk(str(root), set()):
         parts = [os.path.splitext(file.name) for file in files]
-        usual = {stem for stem, ending in parts if ending.lower() in USUAL}
+        usual = {stem for stem, extension in parts if extension.lower() in USUAL}
         lower = {stem.lower() for stem, _ in parts}
         in_folder = []
         videos = Counter(stem.lower() for stem, end in parts if end.lower() in VIDEOS.extensions)
-        for file, (stem, ending) in zip(files, parts, strict=True):
-            kind = ending.lower()
+        for file, (stem, extension) in zip(files, parts, strict=True):
+            kind = extension.lower()
             is_video = kind in medium.extensions
             if medium.may_be_called_otherwise:
-                # Of a film that is there with a usual ending, too, that one counts.
-                is_other = kind in BESIDE_FILMS or (kind not in USUAL and stem in usual)
+                # If a video exists in several formats, prefer the common extension.
+                is_other = kind in SIDECAR_EXTENSIONS or (kind not in USUAL and stem in usual)
                 is_video = not is_other and not _is_preview(stem.lower(), lower)
                 if is_video and kind not in medium.extensions:
-                    is_video = _has_film(Path(file), kind, num_without)
+                    is_video = _contains_video(Path(file), kind, num_non_videos)
                 is_video = is_video and not is_overlay(file.path, videos, stems_above)
             in_folder.append((file, is_video))
         yield in_folder
@@ -173,11 +176,12 @@ def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEn
 
 
 def is_overlay(path: str, beside: Mapping[str, int], elsewhere: Collection[str] = ()) -> bool:
-    """Tell whether a video is a tracker's rendering of another one.
+    """Return whether a video is a tracker's overlay rendered from another video.
 
-    `beside` counts the videos of its folder by their lower-case stems; `elsewhere` has more stems.
+    `beside` counts the videos in its folder by lowercase stem; `elsewhere` has stems from other
+    folders.
     """
-    base, ending = os.path.splitext(path.replace(os.sep, "/").lower())
+    base, extension = os.path.splitext(path.replace(os.sep, "/").lower())
     stem = base.rpartition("/")[2]
     if _OVERLAY_PATH.search(f"/{base}"):
         return True
@@ -187,7 +191,7 @@ def is_overlay(path: str, beside: Mapping[str, int], elsewhere: Collection[str] 
         return match[1] in beside
     # Ultralytics keeps the name, and writes AVI except on macOS.
     is_in_run = "runs/" in base and Path(path).parent.match(ULTRALYTICS_RUNS)
-    if is_in_run or (ending == ".avi" and beside.get(stem, 0) > 1):
+    if is_in_run or (extension == ".avi" and beside.get(stem, 0) > 1):
         labels = Path(path).with_name(ULTRALYTICS_FOLDER)
         return any(labels.glob(f"{glob.escape(Path(path).stem)}_*.txt"))
     return False
@@ -198,56 +202,56 @@ def _is_preview(stem: str, beside: Collection[str]) -> bool:
     return match is not None and (match[1] is None or match[1] in beside)
 
 
-def _has_film(path: Path, ending: str, num_without: Counter[str]) -> bool:
-    if num_without[ending] >= NUM_OPENED or not path.is_file():
+def _contains_video(path: Path, extension: str, num_non_videos: Counter[str]) -> bool:
+    if num_non_videos[extension] >= NUM_OPENED or not path.is_file():
         return False
     from pipelines.video.media import has_film  # slow to import, and rarely needed
 
-    is_film = has_film(path)
-    num_without[ending] += not is_film and ending not in MIXED
-    return is_film
+    is_video = has_film(path)
+    num_non_videos[extension] += not is_video and extension not in MIXED
+    return is_video
 
 
 def _walk(folder: str, seen: set[tuple[int, int]]) -> Iterator[list[os.DirEntry[str]]]:
-    """The files of each folder that was not seen before, without the hidden ones, in order."""
+    """Yield the sorted, non-hidden files of each folder not yet visited."""
     try:
         status, entries = os.stat(folder), [*os.scandir(folder)]
     except PermissionError as error:
         raise DatasetError(
-            f"expected a folder that may be read, found {error.filename}: permission denied; make "
-            "it readable or move it out of the dataset"
+            f"cannot read the folder {error.filename}: permission denied; make it readable or "
+            "move it out of the dataset"
         ) from error
     if (status.st_dev, status.st_ino) in seen:
         return
     seen.add((status.st_dev, status.st_ino))
-    shown = sorted(filter(is_shown, entries), key=lambda entry: entry.name)
-    # What was listed knows what it is: the system is asked only where links lead.
-    inner = {
+    visible = sorted(filter(is_shown, entries), key=lambda entry: entry.name)
+    # Directory entries cache their type, so only symbolic links need a system call.
+    subfolders = {
         entry.name: entry.path
-        for entry in shown
+        for entry in visible
         if (os.path.isdir(entry) if entry.is_symlink() else entry.is_dir())
     }
-    yield [entry for entry in shown if entry.name not in inner]
-    for path in inner.values():
+    yield [entry for entry in visible if entry.name not in subfolders]
+    for path in subfolders.values():
         yield from _walk(path, seen)
 
 
 def is_shown(entry: os.DirEntry[str]) -> bool:
-    """Whether a file or folder is the user's: neither hidden nor a system's."""
+    """Return whether an entry is neither hidden nor a system folder."""
     if entry.name[0] == ".":
-        # These are hidden, and stand for files that are not.
+        # iCloud placeholders are hidden but represent visible files.
         return entry.name.endswith(".icloud")
-    return not (_NO_CLIPS.search(entry.path.lower()) and entry.is_dir())
+    return not (_SYSTEM_FOLDER.search(entry.path.lower()) and entry.is_dir())
 
 
 def choose_in_class_folder(
     candidates: Collection[str], label: str, classes: Collection[str]
 ) -> tuple[str | None, str | None]:
-    """Choose among files of one name the one that stands in its class's folder.
+    """Choose among files with the same name, preferring the one in the label's folder.
 
-    Names are compared without case and with `_` equal to a space. Gives the path, None if there is
-    no candidate, and what contradicts the label, or None. A file outside any class's folder
-    contradicts nothing.
+    Names are compared case-insensitively, with `_` equal to a space. Returns the path (None without
+    candidates) and a description of the conflict if the file is in another class's folder (else
+    None).
     """
     folders = {path: folded(PurePosixPath(path).parent.name) for path in candidates}
     other_classes = {folded(name) for name in classes} - {folded(label)}
@@ -262,88 +266,97 @@ def choose_in_class_folder(
 
 
 def folded(name: str) -> str:
-    """A class name in the form in which names are compared."""
+    """Normalise a class name for comparison."""
     return name.casefold().replace("_", " ")
 
 
 _DRIVE = re.compile(r"^([A-Za-z]):/")
-# Where Linux within Windows has its drives.
+# Mount point of Windows drives in WSL.
 WINDOWS_DRIVES = "/mnt"
 
 
 class NamedFiles:
-    """Finds files whose names are spelled otherwise on the disk. Folders are listed once."""
+    """File lookup that ignores case and Unicode normalisation. Folder listings are cached."""
 
     def __init__(self) -> None:
         self._names: dict[str, Mapping[str, list[str]]] = {}
 
     def find(self, path: str) -> str | None:
-        """The path of a file as the disk spells it; None if there is none, or several."""
+        """Return the path as spelled on disk, or None if it is missing or ambiguous."""
         return self._spelled(path, os.path.isfile)
 
-    def _spelled(self, path: str, is_right: Callable[[str], bool]) -> str | None:
-        if is_right(path):
+    def _spelled(self, path: str, exists: Callable[[str], bool]) -> str | None:
+        if exists(path):
             return path
         above, name = os.path.split(path.rstrip("/"))
         folder = self._spelled(above, os.path.isdir) if above else "."
         if not name or folder is None:
             return None
-        alike = self._listed(folder).get(composed(name).casefold(), ())
-        matches = [*filter(is_right, (os.path.join(folder, entry) for entry in alike))]
+        entries = self._listed(folder).get(composed(name).casefold(), ())
+        matches = [*filter(exists, (os.path.join(folder, entry) for entry in entries))]
         return matches[0] if len(matches) == 1 else None
 
     def _listed(self, folder: str) -> Mapping[str, list[str]]:
-        """File names in a folder, by their lower-case form; videos also by it without extension."""
+        """Index a folder's entries by case-folded name, and videos also by stem."""
         if folder not in self._names:
             names = self._names[folder] = defaultdict(list)
             for name in sorted(os.listdir(folder)) if os.access(folder, os.R_OK) else ():
                 plain = composed(name).casefold()
                 names[plain].append(name)
-                stem, ending = os.path.splitext(plain)
-                if ending in VIDEOS.extensions:
+                stem, extension = os.path.splitext(plain)
+                if extension in VIDEOS.extensions:
                     names[stem].append(name)
         return self._names[folder]
 
 
 def plain_path(text: str) -> str:
-    r"""A path as Linux writes it, of one that Windows or a browser has copied.
+    r"""Convert a Windows path or file URL to a POSIX path.
 
     >>> plain_path(r"wave\1.mp4"), plain_path('"C:\\clips\\1.mp4"'), plain_path("file:///a%20b.avi")
     ('wave/1.mp4', '/mnt/c/clips/1.mp4', '/a b.avi')
     """
     text = text.strip("\"'“”„ ")
     if text[:5].lower() == "file:":
-        address = urllib.parse.unquote(text[5:])
-        text = re.sub(r"^/*(?=/|[A-Za-z]:)", "", address)
+        url_path = urllib.parse.unquote(text[5:])
+        text = re.sub(r"^/*(?=/|[A-Za-z]:)", "", url_path)
     text = text.replace("\\", "/")
     return _DRIVE.sub(lambda drive: f"{WINDOWS_DRIVES}/{drive[1].lower()}/", text)
 
 
 def path_below(root: Path, text: str) -> str:
-    """A path from a root, without the root's own folders and steps back and forth."""
+    """Normalise a path, making it relative to `root` if it is inside."""
     path = os.path.normpath(os.path.expanduser(text) if text[0] == "~" else text)
     if path[0] == "/":
         return path.removeprefix(f"{os.path.abspath(root)}/")
     if path[:3] == "../":
-        near = os.path.abspath(os.path.join(root, path)).removeprefix(f"{os.path.abspath(root)}/")
-        # A root that is a link has other folders above it.
-        return near if near[0] != "/" and os.path.exists(os.path.join(root, near)) else path
+        relative = os.path.abspath(os.path.join(root, path)).removeprefix(
+            f"{os.path.abspath(root)}/"
+        )
+        # If the root is a symbolic link, `..` leads to the parent of its target.
+        return (
+            relative
+            if relative[0] != "/" and os.path.exists(os.path.join(root, relative))
+            else path
+        )
     return path
 
 
 def path_cell(path: str) -> str:
-    """A path as a cell: `./` keeps blanks around it, and what else would mean something there."""
+    """Format a path as a table cell; `./` protects spaces and special leading characters."""
     return path if path[0] not in "~'\"=+-@" and path == path.strip() else f"./{path}"
 
 
 def path_from(root: Path, path: str) -> str:
-    """The path of a file as tables have it: from the root where it moves with it.
+    """Return a file's path for a table: relative to `root` if the two move together.
 
-    So do files below the root, and those of a project that has both. Others have their whole path.
+    That holds for files below the root, and if both are in the working directory. Other paths are
+    absolute.
     """
-    here, folder, whole = os.getcwd(), os.path.abspath(root), os.path.abspath(path)
-    if whole.startswith(f"{folder}/"):
-        return whole.removeprefix(f"{folder}/")
-    near = os.path.relpath(whole, folder)
-    is_near = whole.startswith(f"{here}/") and f"{folder}/".startswith(f"{here}/")
-    return near if is_near and os.path.exists(os.path.join(folder, near)) else whole
+    here, folder, absolute = os.getcwd(), os.path.abspath(root), os.path.abspath(path)
+    if absolute.startswith(f"{folder}/"):
+        return absolute.removeprefix(f"{folder}/")
+    relative = os.path.relpath(absolute, folder)
+    is_in_project = absolute.startswith(f"{here}/") and f"{folder}/".startswith(f"{here}/")
+    return (
+        relative if is_in_project and os.path.exists(os.path.join(folder, relative)) else absolute
+    )

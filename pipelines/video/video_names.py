@@ -1,7 +1,7 @@
-"""Which video of a folder is meant by what an annotation file calls it.
+"""Matching of the video names in annotation files to the videos in a folder.
 
-Often this is a name alone, a path on another computer, the address of an upload, or the name before
-the video was converted.
+A name may be a bare file name, a path on another computer, an upload URL, or the name before the
+video was converted.
 """
 
 import os
@@ -20,46 +20,46 @@ from pipelines.io.csv_rows import composed
 from pipelines.io.errors import DatasetError, listed
 from pipelines.video.video_files import VIDEOS, plain_path
 
-# Label Studio puts eight digits before the name of an upload.
+# Label Studio prefixes uploads with eight hexadecimal digits.
 _UPLOADED = re.compile(r"^[0-9a-f]{8}-")
-# What programs add to the name of a film that they convert without cutting it.
+# Suffixes that programs add when they convert a video without trimming it.
 _CONVERTED = re.compile(
     r"[ ._-]+(re-?encoded(\.\d+px(\.\d+(k|mb))?)?|converted|compressed|transcoded|remuxed|resized|"
     r"downsampled|rotated-?\d*|[hx]\.?26[45]|\d{3,4}p)$"
 )
 _SEPARATORS = re.compile(r"[\s_.,;()\[\]{}'\"&-]+")
-# Spreadsheets make 1 of 0001, pandas makes 1.0 of it, and both keep 15 digits.
+# Spreadsheets turn 0001 into 1 and pandas turns it into 1.0; both keep 15 digits.
 _NUMBER = re.compile(r"0*(\d+)(?:[.,]0+)?")
 _MAX_DIGITS = 15
-# Long numbers are shown as 2.02504E+13, with five digits behind the point and no zeros at the end.
+# Spreadsheets show long numbers as 2.02504E+13: five decimals, without trailing zeros.
 _ROUNDED = re.compile(r"(\d)(?:[.,](\d+))?e\+?(\d+)")
 _MIN_DECIMALS = 5
 
-# Plain text for paths: see `video_files`.
+# Paths are strings for speed; see `video_files`.
 # ruff: noqa: PTH111
 
-# Videos of one name, by the folders that they lie in.
+# Videos with the same name, keyed by their parent folders.
 ByFolders = Mapping[tuple[str, ...], Sequence[str]]
 
 
-def _same(name: str) -> str:
+def _casefolded(name: str) -> str:
     return composed(name).casefold()
 
 
 def _stem(name: str) -> str:
-    """A name without its extension, in small letters."""
-    stem, dot, ending = _same(name).rpartition(".")
-    is_ending = f".{ending}" in VIDEOS.extensions or re.fullmatch(r"[a-z]\w{1,4}", ending)
-    return stem if dot and stem and is_ending else _same(name)
+    """Return the case-folded name without its extension."""
+    stem, dot, extension = _casefolded(name).rpartition(".")
+    is_ending = f".{extension}" in VIDEOS.extensions or re.fullmatch(r"[a-z]\w{1,4}", extension)
+    return stem if dot and stem and is_ending else _casefolded(name)
 
 
 def _as_uploaded(name: str) -> str:
-    """As Django stores uploads: blanks become _, and signs are dropped."""
+    """Normalise like Django's uploads: spaces become _, and special characters are dropped."""
     return re.sub(r"[^-\w.]", "", _stem(name).strip().replace(" ", "_"))
 
 
 def _simplified(name: str) -> str:
-    """Without accents, marks of a conversion and differences between separators.
+    """Remove accents and conversion suffixes, and unify separators.
 
     >>> _simplified("Käfig 1 (a).mp4.re-encoded.640px.avi")
     'kafig_1_a'
@@ -67,34 +67,36 @@ def _simplified(name: str) -> str:
     stem, before = _stem(name), ""
     while stem != before:
         before, stem = stem, _CONVERTED.sub("", _stem(stem))
-    plain = "".join(sign for sign in unicodedata.normalize("NFKD", stem) if not _is_accent(sign))
+    plain = "".join(
+        character for character in unicodedata.normalize("NFKD", stem) if not _is_accent(character)
+    )
     return _SEPARATORS.sub("_", plain).strip("_")
 
 
-def _is_accent(sign: str) -> bool:
-    return unicodedata.combining(sign) > 0
+def _is_accent(character: str) -> bool:
+    return unicodedata.combining(character) > 0
 
 
 def _number(name: str) -> str:
-    """The digits that a spreadsheet keeps of a number; "" for other names."""
+    """Return a numeric name as a spreadsheet stores it; "" for other names."""
     match = _NUMBER.fullmatch(_stem(name))
     return match[1][:_MAX_DIGITS] + "0" * len(match[1][_MAX_DIGITS:]) if match else ""
 
 
-# In these forms names are compared, one after the other, until a video fits.
-_FORMS: Sequence[Callable[[str], str]] = (_same, _stem, _as_uploaded, _simplified, _number)
+# Name normalisations, tried in order until a video matches.
+_FORMS: Sequence[Callable[[str], str]] = (_casefolded, _stem, _as_uploaded, _simplified, _number)
 
 
 class Fit(NamedTuple):
-    """A video, and how far it is from what is written."""
+    """A matching video and the quality of the match; lower is better."""
 
     path: str
-    form: int = 0  # number of the form in which the names are equal
-    is_elsewhere: bool = False  # whether the folders that are written are others
+    form: int = 0  # index of the first normalisation in `_FORMS` that matches
+    is_elsewhere: bool = False  # the folders in the name differ from the video's
 
 
 class VideoNames:
-    """Finds videos of a folder by their paths from there."""
+    """Index of a folder's videos, given by their relative paths."""
 
     def __init__(self, paths: Iterable[str]) -> None:
         self.paths = {*paths}
@@ -102,7 +104,7 @@ class VideoNames:
         self._by_rounded = cache(self._rounded)
 
     def find(self, names: Iterable[str], file: Path, root: Path) -> dict[str, str]:
-        """The path of each video that a file names, without those that are missing.
+        """Map the names in an annotation file to video paths, omitting those without a match.
 
         Raises:
             DatasetError: If several videos fit a name.
@@ -111,13 +113,13 @@ class VideoNames:
         best: dict[str, Fit] = {}
         for fit in fits.values():
             best[fit.path] = min(fit, best.get(fit.path, fit))
-        # Where cam1/day.mp4 is there, cam2/day.mp4 is another one.
+        # If cam1/day.mp4 matches exactly, cam2/day.mp4 refers to another video.
         return {name: fit.path for name, fit in fits.items() if fit == best[fit.path]}
 
     def nearest(self, name: str, file: Path, root: Path) -> Fit | None:
-        """The video that one name fits best; see `find`."""
+        """Return the best match for one name; see `find`."""
         folder = _folders(file.parent, root)
-        exact, *variants = _readings(name)
+        exact, *variants = _candidate_paths(name)
         beside = os.path.normpath("/".join([*folder, exact]))
         for path in (beside, exact):
             if path in self.paths:
@@ -126,31 +128,33 @@ class VideoNames:
             return Fit(self._elsewhere(exact, root))
         for number, form in enumerate(_FORMS):
             for reading in (exact, *variants):
-                if alike := self._alike(PurePosixPath(reading).name, form):
-                    near, is_elsewhere = _nearest(alike, reading, folder)
+                if matches := self._matches(PurePosixPath(reading).name, form):
+                    near, is_elsewhere = _nearest(matches, reading, folder)
                     if len(near) > 1:
                         raise _ambiguous(name, near, file, root)
                     return Fit(near[0], number, is_elsewhere)
         return None
 
-    def _elsewhere(self, whole: str, root: Path) -> str:
-        """A video outside the folder, or the copy in the folder that is meant in its place."""
-        inner = whole.removeprefix(f"{root.absolute()}/")
+    def _elsewhere(self, absolute: str, root: Path) -> str:
+        """Resolve an absolute path, preferring a unique copy (same name and size) in `root`."""
+        inner = absolute.removeprefix(f"{root.absolute()}/")
         if inner in self.paths:
             return inner
-        size = Path(whole).stat().st_size
-        alike = self._alike(PurePosixPath(whole).name, _same)
-        copies = [path for path in _all(alike) if (root / path).stat().st_size == size]
+        size = Path(absolute).stat().st_size
+        matches = self._matches(PurePosixPath(absolute).name, _casefolded)
+        copies = [path for path in _all(matches) if (root / path).stat().st_size == size]
         return copies[0] if len(copies) == 1 else inner
 
-    def _alike(self, name: str, form: Callable[[str], str]) -> ByFolders:
-        """Videos with a name that is equal in some form."""
+    def _matches(self, name: str, form: Callable[[str], str]) -> ByFolders:
+        """Return the videos whose names equal `name` after the normalisation `form`."""
         if form is _as_uploaded:
             name = _UPLOADED.sub("", name)
         if form is _number and (rounded := _ROUNDED.fullmatch(_stem(name))):
             digit, decimals, zeros = rounded.groups("")
-            places = max(_MIN_DECIMALS, len(decimals))
-            return self._by_rounded(places).get(f"{digit}.{decimals:0<{places}}e+{zeros:0>2}", {})
+            num_decimals = max(_MIN_DECIMALS, len(decimals))
+            return self._by_rounded(num_decimals).get(
+                f"{digit}.{decimals:0<{num_decimals}}e+{zeros:0>2}", {}
+            )
         key = form(name)
         return self._by_form(form).get(key, {}) if key else {}
 
@@ -158,29 +162,29 @@ class VideoNames:
         index: dict[str, dict[tuple[str, ...], list[str]]] = {}
         for path in sorted(self.paths):
             *above, name = path.split("/")
-            folders = tuple(map(_same, above))
+            folders = tuple(map(_casefolded, above))
             index.setdefault(form(name), {}).setdefault(folders, []).append(path)
         # Names are often written without their extension.
-        return {**self._by_form(_stem), **index} if form is _same else index
+        return {**self._by_form(_stem), **index} if form is _casefolded else index
 
-    def _rounded(self, places: int) -> Mapping[str, ByFolders]:
-        """Videos whose names are numbers, by these as a spreadsheet shows them."""
+    def _rounded(self, num_decimals: int) -> Mapping[str, ByFolders]:
+        """Index videos with numeric names by their scientific notation."""
         index: dict[str, dict[tuple[str, ...], list[str]]] = {}
         for number, by_folders in self._by_form(_number).items():
-            shown = index.setdefault(f"{int(number):.{places}e}" if number else "", {})
+            shown = index.setdefault(f"{int(number):.{num_decimals}e}" if number else "", {})
             for folders, paths in by_folders.items():
                 shown.setdefault(folders, []).extend(paths)
         return index
 
 
 def matching_names(first: Collection[str], second: Collection[str]) -> list[tuple[str, str]]:
-    """Pair what two files call the same videos, without looking for the videos."""
+    """Pair the video names of two files by mutual best match, without needing the videos."""
 
     def best(names: Iterable[str], candidates: Iterable[str]) -> Iterator[tuple[str, str]]:
         by_path = {plain_path(name).lstrip("/"): name for name in candidates}
         index = VideoNames(by_path)
         for name in names:
-            with suppress(DatasetError):  # several fit
+            with suppress(DatasetError):  # ambiguous
                 if fit := index.nearest(plain_path(name).lstrip("/"), Path(), Path()):
                     yield name, by_path[fit.path]
 
@@ -194,7 +198,7 @@ def videos_in(folder: Path) -> list[str]:
 
 
 def names_of_video(names: Iterable[str], video: Path, file: Path) -> set[str]:
-    """Return those of the names in a file that mean a video, rather than one beside it."""
+    """Return the names in a file that refer to this video and not to another in its folder."""
     neighbours = VideoNames([video.name, *videos_in(video.parent)])
     fits = {name: neighbours.nearest(name, file, video.parent) for name in {*names} if name}
     return {name for name, fit in fits.items() if fit and Path(fit.path).name == video.name}
@@ -204,25 +208,25 @@ def _all(by_folders: ByFolders) -> list[str]:
     return [path for paths in by_folders.values() for path in paths]
 
 
-def _readings(name: str) -> Iterator[str]:
-    """Paths that a text may mean: itself, or what an address names."""
+def _candidate_paths(name: str) -> Iterator[str]:
+    """Yield the paths that a name may denote: itself, then those encoded in it as a URL."""
     plain = os.path.expanduser(plain_path(name)).removeprefix("./")
     yield plain
-    address, _, query = plain.partition("?")
+    url, _, query = plain.partition("?")
     # A path in the query is the file, as in /data/local-files/?d=mice/day1.mp4.
     for _, value in urllib.parse.parse_qsl(query):
         if PurePosixPath(value).suffix.lower() in VIDEOS.extensions:
             yield value
-    for text in dict.fromkeys([address, address.partition("#")[0]]):
+    for text in dict.fromkeys([url, url.partition("#")[0]]):
         for decoded in dict.fromkeys([urllib.parse.unquote(text), urllib.parse.unquote_plus(text)]):
             if decoded != plain:
                 yield decoded
 
 
 def _folders(folder: Path, root: Path) -> Sequence[str]:
-    """The folders between a root and one that lies in it; none for one elsewhere."""
+    """Return the path components from `root` to `folder`; empty if it is outside."""
     try:
-        return [*map(_same, folder.absolute().relative_to(root.absolute()).parts)]
+        return [*map(_casefolded, folder.absolute().relative_to(root.absolute()).parts)]
     except ValueError:
         return ()
 
@@ -230,12 +234,12 @@ def _folders(folder: Path, root: Path) -> Sequence[str]:
 def _nearest(
     by_folders: ByFolders, written: str, folder: Sequence[str]
 ) -> tuple[Sequence[str], bool]:
-    """Of videos with one name those in the folders that are written, and whether none is.
+    """Return the videos whose folders best match `written`, and whether the match is partial.
 
-    Paths may have been written from the root, from the annotation file's folder or from any other
-    one between them, on another disk.
+    The path may be relative to the root, the annotation file's folder or any folder between them,
+    and may come from another disk.
     """
-    above = tuple(map(_same, PurePosixPath(written).parts[:-1]))
+    above = tuple(map(_casefolded, PurePosixPath(written).parts[:-1]))
     fits = [
         (length, depth, paths)
         for depth in range(len(folder) + 1)
@@ -244,7 +248,7 @@ def _nearest(
     ]
     if fits:
         return max(fits)[2], False
-    # Both paths may go on above the folders that they share, as on two computers.
+    # Fall back to the longest common suffix of folders, as for paths from another computer.
     num_shared = {
         folders: sum(takewhile(bool, map(eq, folders[::-1], above[::-1]))) for folders in by_folders
     }
@@ -258,9 +262,9 @@ def is_rounded(name: str) -> bool:
 
 
 def _ambiguous(name: str, paths: Sequence[str], file: Path, root: Path) -> DatasetError:
-    remedy = "Write its path from there"
+    remedy = "Use its path relative to that folder"
     if is_rounded(name):
-        remedy = "A spreadsheet has rounded the name: format its column as text, and write it again"
+        remedy = "A spreadsheet has rounded the name: format its column as text and enter it again"
     return DatasetError(
         f"{file}: expected one video {name} below {root}, found several: "
         f"{listed(sorted(paths))}. {remedy}"

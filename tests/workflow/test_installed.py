@@ -114,7 +114,7 @@ def test_the_small_installation_trains_and_uses_a_model(wheel, motion, make_vide
     trained = motion(core, "train", "Clips 1")
     assert trained.returncode == 0, trained.stdout
     assert not re.search("profile|filesystem|Config file", trained.stdout)
-    assert "Motion and looks" in (study / "results/clips_1.html").read_text()
+    assert "Motion and appearance" in (study / "results/clips_1.html").read_text()
 
     predicted = motion(core, "predict", "results/clips_1_model", "Clips 1/test")
     assert predicted.returncode == 0, predicted.stdout

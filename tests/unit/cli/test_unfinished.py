@@ -83,7 +83,7 @@ def test_results_of_changed_files_and_other_options_are_forgotten(tmp_path):
 def test_a_place_that_cannot_be_written_is_refused_before_any_video(motion, videos, judged):
     (videos.parent / "file").touch()
 
-    with pytest.raises(SystemExit, match="file stands where"):
+    with pytest.raises(SystemExit, match="is a file"):
         motion("predict", videos, "-o", videos.parent / "file/x.csv")
     assert judged() == []
 

@@ -19,7 +19,7 @@ def test_a_run_stops_where_clips_cannot_be_described(tmp_path, monkeypatch):
     files = [probe_file(clip) for clip in clips]
     write_probed(tmp_path / "videos.parquet", files, {})
 
-    with pytest.raises(TooManySkippedError, match=r"6 of 6 videos.*max_skipped.* motion needs 2"):
+    with pytest.raises(TooManySkippedError, match=r"6 of 6 videos.*max_skipped.*one-frame"):
         run_command(
             describe_motion,
             root=tmp_path,

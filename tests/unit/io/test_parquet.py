@@ -98,5 +98,5 @@ def test_damage_is_noticed_and_never_read_as_other_values(path):
 def test_a_damaged_stamp_is_named(path):
     pq.write_table(pq.read_table(path).replace_schema_metadata({"stamp": '{"module'}), path)
 
-    with pytest.raises(ContractError, match="its stamp is damaged"):
+    with pytest.raises(ContractError, match="damaged"):
         read_stamp(path)

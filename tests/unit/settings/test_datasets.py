@@ -16,7 +16,7 @@ def test_training_videos_may_stay_out():
     ["", "many@0%", "many@100%", "many@57", "many:@5%", "many@5%:all", "many/train", "many/"],
 )
 def test_what_is_no_entry_is_refused(text):
-    with pytest.raises(ConfigError, match="a share such as @57%"):
+    with pytest.raises(ConfigError, match="@57%"):
         parse_entry(text)
 
 

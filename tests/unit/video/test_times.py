@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pipelines.video.times import LONGEST_PAUSE, MOST_REORDERED, Clock, Thinning
+from pipelines.video.times import LONGEST_PAUSE, MAX_REORDERED_FRAMES, Clock, Thinning
 
 RATES = [8, 10, 12, 15, 24000 / 1001, 24, 25, 30000 / 1001, 30, 50, 60, 120, 240]
 
@@ -48,7 +48,8 @@ def test_where_the_rate_varies_each_part_is_thinned_alike(rates, target_fps):
 @given(
     parts=st.lists(
         st.tuples(
-            st.floats(-10, 1e5), st.lists(st.floats(0, 5), min_size=MOST_REORDERED, max_size=40)
+            st.floats(-10, 1e5),
+            st.lists(st.floats(0, 5), min_size=MAX_REORDERED_FRAMES, max_size=40),
         ),
         min_size=1,
         max_size=4,
@@ -68,7 +69,7 @@ def test_times_of_joined_recordings_go_on(parts, has_jumps):
     for (before, after), times, own in zip(
         itertools.pairwise(stamps), found[1:], stamps[1:], strict=False
     ):
-        is_restart = after[0] < before[-1] - MOST_REORDERED * step
+        is_restart = after[0] < before[-1] - MAX_REORDERED_FRAMES * step
         is_jump = has_jumps and after[0] > before[-1] + LONGEST_PAUSE
         if is_restart or is_jump:
             np.testing.assert_allclose(np.diff(times), np.diff(own), atol=1e-6)

@@ -305,4 +305,4 @@ def test_a_class_that_was_mistyped_once_is_asked_about(root):
 
     said = update_annotations("mine", {"adapter": "csv", "root": str(root)})
 
-    assert "Only one is called grom (did you mean 'groom'?)" in said
+    assert "did you mean 'groom'" in said

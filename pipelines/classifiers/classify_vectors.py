@@ -19,7 +19,7 @@ from sklearn.svm import LinearSVC
 
 from pipelines.classifiers.feature_classifier import as_probabilities, class_margins
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
-from pipelines.evaluation.prediction_store import Prediction, top1_percent, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import DatasetError
@@ -79,7 +79,7 @@ def main(args: ClassifyVectors) -> None:
     )
     names = videos.classes
     predictions = [
-        Prediction(key, names[videos.label[key]], names[int(margins.argmax())], shares.tolist())
+        PredictionRow(key, names[videos.label[key]], names[int(margins.argmax())], shares.tolist())
         for key, margins, shares in zip(
             scored, all_margins, as_probabilities(all_margins), strict=True
         )

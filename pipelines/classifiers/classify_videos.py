@@ -13,7 +13,7 @@ from pipelines.classifiers.motion_match import COMPARISONS
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
 from pipelines.data.manifest import read_manifest
 from pipelines.data.select_source import read_source
-from pipelines.evaluation.prediction_store import Prediction, top1_percent, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
 from pipelines.features.motion_grid import SHAPE
 from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
@@ -94,7 +94,7 @@ def main(
         seen = Seen(volumes[key], looks[key]) if looks else volumes[key]
         shares = classifier.score(seen).probabilities
         label, predicted = videos.classes[videos.label[key]], videos.classes[int(shares.argmax())]
-        predictions.append(Prediction(key, label, predicted, shares.tolist()))
+        predictions.append(PredictionRow(key, label, predicted, shares.tolist()))
     if args.labels.test_clips:
         log.info("taught with the test videos, too: nothing is left to test it on")
     else:

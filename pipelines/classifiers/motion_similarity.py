@@ -64,7 +64,7 @@ class Choice(NamedTuple):
     error: float = float("inf")  # It is that of held-out videos.
 
 
-class Regression(NamedTuple):
+class SupervisedRidge(NamedTuple):
     """A regression that has learned from labels alone, and so has no opinion of other videos."""
 
     weights: DoubleArray  # They are (C, N, K), for the references with a label.
@@ -108,10 +108,10 @@ class Labelled(NamedTuple):
         """See `held_out_folds`."""
         return held_out_folds(self.truth.argmax(axis=1).tolist(), self.groups.tolist(), NUM_FOLDS)
 
-    def regression(self, choice: Choice) -> Regression:
+    def regression(self, choice: Choice) -> SupervisedRidge:
         kernels = self.kernels[int(choice.is_mirrored)]
         weights = _solve(kernels, self.truth, np.ones(len(self.truth)), choice)
-        return Regression(weights, choice.shares, self.truth[self.references].argmax(axis=1))
+        return SupervisedRidge(weights, choice.shares, self.truth[self.references].argmax(axis=1))
 
 
 @dataclass(frozen=True)
@@ -125,7 +125,7 @@ class SimilarityClassifier:
     sharpness: float
     has_short_waves: bool = False
     # Legacy (0.1, 0.2): their models have none of the following.
-    supervised: Regression | None = None  # It judges familiarity.
+    supervised: SupervisedRidge | None = None  # It judges familiarity.
     threshold: float | None = None  # It is the `least_familiarity` of this classifier alone.
     # The last references have no label. They would confirm the class that was guessed for them, so
     # they get these scores, (U, K), of classifiers that have not learned from them.
@@ -253,7 +253,7 @@ class SimilarityClassifier:
             bool(arrays["is_mirrored"][0]),
             float(arrays.get("sharpness", [USUAL_SHARPNESS])[0]),
             "long_waves" not in arrays,
-            Regression(**supervised) if supervised else None,
+            SupervisedRidge(**supervised) if supervised else None,
             arrays["least_familiarity"].item() if "least_familiarity" in arrays else None,
             arrays.get("unlabelled_scores"),
         )
@@ -289,7 +289,7 @@ def _are_relevant(
 def _learn_unlabelled(
     kernels: DoubleArray,
     truth: DoubleArray,
-    start: Regression,
+    start: SupervisedRidge,
     choice: Choice,
     sharpness: float,
     rng: np.random.Generator,

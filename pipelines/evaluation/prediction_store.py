@@ -16,7 +16,7 @@ RULE = "test_model"
 CLASSES = "classes"
 
 
-class Prediction(NamedTuple):
+class PredictionRow(NamedTuple):
     """One row for each tested video, sorted by id.
 
     The stamp also has `classes`, a JSON list of the class names in the order of the probabilities.
@@ -29,13 +29,13 @@ class Prediction(NamedTuple):
     probabilities: list[float]
 
 
-def top1_percent(predictions: Sequence[Prediction]) -> float:
+def top1_percent(predictions: Sequence[PredictionRow]) -> float:
     return 100.0 * fmean(row.predicted == row.label for row in predictions)
 
 
 def write_predictions(
     path: Path,
-    predictions: Sequence[Prediction],
+    predictions: Sequence[PredictionRow],
     stamp: Mapping[str, str],
     classes: Sequence[str] = (),
 ) -> None:
@@ -47,11 +47,11 @@ def write_predictions(
                 "diverged or has met a clip that it cannot use. Please report this"
             )
     named = {CLASSES: json.dumps(list(classes))} if classes else {}
-    write_rows(path, sorted(predictions), Prediction, {**stamp, **named})
+    write_rows(path, sorted(predictions), PredictionRow, {**stamp, **named})
 
 
 def read_predictions(path: Path) -> pd.DataFrame:
-    return read_table(path, schema_of(Prediction), RULE)
+    return read_table(path, schema_of(PredictionRow), RULE)
 
 
 def read_class_names(path: Path) -> tuple[str, ...]:

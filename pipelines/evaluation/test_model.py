@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pipelines.clips.clip_dataset import ViewDataset, build_view_loader
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
-from pipelines.evaluation.prediction_store import Prediction, top1_percent, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
 from pipelines.io.command import log, run
 from pipelines.io.progress import counted
 from pipelines.models.heads import score_video
@@ -43,7 +43,7 @@ def main(args: TestModel) -> None:
         scores = score_video(model, item[meta.modality], args.test.average).probabilities
         label = videos.classes[videos.label[item["video_id"]]]
         predicted = meta.classes[int(scores.argmax())]
-        predictions.append(Prediction(item["video_id"], label, predicted, scores.tolist()))
+        predictions.append(PredictionRow(item["video_id"], label, predicted, scores.tolist()))
     top1 = top1_percent(predictions)
     log.info("top-1 %.2f %% on %d %s videos", top1, len(predictions), args.role)
     write_predictions(args.out, predictions, args.stamp(), meta.classes)

@@ -13,7 +13,7 @@ from pipelines.io.atomic import write_bytes, write_text
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.frameworks import COUNTERPARTS
-from pipelines.models.weights import StoredModel, load_classifier, load_model
+from pipelines.models.weights import StoredModel, load_classifier, load_stored_model
 from pipelines.settings.clips import ClipConfig
 
 # A program of torch.export, which holds the architecture too.
@@ -27,7 +27,7 @@ def export_backbone(path: Path, library: str, out: Path) -> Path:
     suffixes = (".pt2",) if library == PROGRAM else (".pth", ".pyth", ".pt")
     if out.suffix not in suffixes or out.resolve() == path.resolve():
         raise ConfigError(f"-o: expected a new file that ends in {suffixes[0]}, found {out}")
-    stored = load_model(path, RULE)
+    stored = load_stored_model(path, RULE)
     name, modality = stored.meta.backbone, stored.meta.modality
     libraries = [key for key, names in COUNTERPARTS.items() if name in names and modality == "rgb"]
     if library not in (*libraries, PROGRAM):

@@ -117,9 +117,9 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     arrays = tested.with_suffix(".safetensors")
     power, least_familiarity = 1.0, None
     if networks:
-        from pipelines.models.weights import load_model
+        from pipelines.models.weights import load_stored_model
 
-        model = load_model(retrained or networks[0], "finetune")
+        model = load_stored_model(retrained or networks[0], "finetune")
         config = _network(model, json.loads(test_stamp["config"]), inputs)
         members = [TrainedMember(config, {key: item.numpy() for key, item in model.state.items()})]
         published = tuple(_published(model, project))
@@ -240,7 +240,7 @@ def _network(
 
 def _published(model: "StoredModel", project: Path) -> Iterator[StartingWeights]:
     """Files of published weights that a model goes back to."""
-    from pipelines.models.weights import load_model
+    from pipelines.models.weights import load_stored_model
 
     inputs = json.loads(model.stamp["inputs"])
     if encoder := model.meta.notes.get("encoder"):
@@ -251,7 +251,7 @@ def _published(model: "StoredModel", project: Path) -> Iterator[StartingWeights]
         return
     for name in inputs:
         if name.endswith(".pt"):
-            yield from _published(load_model(project / name, "pretrain"), project)
+            yield from _published(load_stored_model(project / name, "pretrain"), project)
 
 
 USE = """\

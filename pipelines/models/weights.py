@@ -81,7 +81,7 @@ def save_model(
     write_bytes(path, buffer.getvalue())
 
 
-def load_model(path: Path, rule: str) -> StoredModel:
+def load_stored_model(path: Path, rule: str) -> StoredModel:
     """Read a model and verify its digest; errors name the rule that makes it."""
     if not path.is_file():
         raise ContractError(f"{path} is missing; rule {rule} makes it")
@@ -113,7 +113,7 @@ def load_model(path: Path, rule: str) -> StoredModel:
 
 def load_classifier(path: Path, rule: str) -> tuple[Classifier, ModelMeta]:
     """Read a model and rebuild its classifier on CPU, in evaluation mode."""
-    stored = load_model(path, rule)
+    stored = load_stored_model(path, rule)
     meta = stored.meta
     channels = NUM_CHANNELS[meta.modality]
     model = build_classifier(meta.backbone, channels, meta.num_classes, meta.dropout, seed=0)

@@ -8,7 +8,7 @@ from torchvision.models.video import r2plus1d_18
 
 from pipelines.models.heads import build_classifier
 from pipelines.models.linear import FloatLinear, fastest_linear
-from pipelines.models.weights import ModelMeta, load_model, save_model
+from pipelines.models.weights import ModelMeta, load_stored_model, save_model
 from tests.benchmarks.contest import Contest, benchmark, rate, timed
 
 NUM_CLASSES = 101
@@ -29,7 +29,7 @@ def loading():
     path, model = Path("model.pt"), build_classifier("r2plus1d-18", 3, NUM_CLASSES, 0.0, 0)
     save_model(path, ModelMeta("r2plus1d-18", "rgb", NUM_CLASSES), model.state_dict(), {})
     return Contest(
-        timed(lambda: load_model(path, "benchmark")),
+        timed(lambda: load_stored_model(path, "benchmark")),
         timed(lambda: torch.load(path, map_location="cpu", weights_only=True)),
     )
 

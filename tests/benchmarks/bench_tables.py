@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 
 from pipelines.data.report_overlap import OVERLAP_SCHEMA
-from pipelines.evaluation.prediction_store import Prediction, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.io.parquet import write_table
 from pipelines.tables import build_table5
 from tests.benchmarks.contest import Contest, benchmark, timed
@@ -60,7 +60,7 @@ def run(method, split, seed):
     labels = rng.integers(0, NUM_CLASSES, (2, NUM_VIDEOS)).tolist()
     scores = rng.random((NUM_VIDEOS, NUM_CLASSES), dtype=np.float32)
     predictions = [
-        Prediction(f"ucf101/v{number:05d}", f"class{label}", f"class{predicted}", row)
+        PredictionRow(f"ucf101/v{number:05d}", f"class{label}", f"class{predicted}", row)
         for number, (label, predicted, row) in enumerate(zip(*labels, scores, strict=True))
     ]
     write_predictions(stem.with_suffix(".parquet"), predictions, {})

@@ -36,7 +36,7 @@ from pipelines.io.features_store import read_features
 from pipelines.io.hdf5 import open_checked, read_text
 from pipelines.io.parquet import read_table
 from pipelines.io.provenance import Stamp
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.settings.clips import ClipConfig
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
 from pipelines.training.history_store import HISTORY_SCHEMA
@@ -128,7 +128,7 @@ READERS: dict[str, Callable[[Path], object]] = {
     "clusters": read_clusters,
     "pseudo-labels": PseudoLabels,
     "diagnostics": lambda path: read_table(path, DIAGNOSTICS_SCHEMA, "a rule"),
-    "model": lambda path: load_model(path, "a rule"),
+    "model": lambda path: load_stored_model(path, "a rule"),
     "history": lambda path: read_table(path, HISTORY_SCHEMA, "a rule"),
     "predictions": read_predictions,
     "tested events": read_tested,

@@ -65,7 +65,7 @@ ARTIFACTS = {
     "vector diagnostics": ("*.diagnostics", "clustering.cluster_vectors:VectorDiagnostic"),
     "model": ("*.pt", "models.weights:ModelFile models.weights:ModelMeta"),
     "history": ("*.history", "training.history_store:HistoryRow"),
-    "predictions": ("test_model.out classify_*.out", "evaluation.prediction_store:Prediction"),
+    "predictions": ("test_model.out classify_*.out", "evaluation.prediction_store:PredictionRow"),
     "tested events": ("learn_events.tested", "events.learn_events:_Row"),
     "retrieved": ("retrieve.out", "evaluation.prediction_store:Retrieved"),
     "detections": ("detect_actions.out", "action_boxes.detection_store:DetectionRow"),

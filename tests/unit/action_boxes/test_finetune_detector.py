@@ -13,7 +13,7 @@ from pipelines.action_boxes.finetune_detector import (
 )
 from pipelines.data.listing import ActionBox, write_action_boxes
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import ModelMeta, load_model, save_model
+from pipelines.models.weights import ModelMeta, load_stored_model, save_model
 from pipelines.training.clip_sources import open_clip_source
 from pipelines.training.history_store import read_history
 from tests.commands import run_command
@@ -53,7 +53,7 @@ def finetune(tiny_dataset, tmp_path):
 
 
 def test_the_detector_is_a_classifier_of_the_actions(finetune):
-    stored = load_model(finetune(), "rule")
+    stored = load_stored_model(finetune(), "rule")
 
     assert stored.meta.classes == ("left", "right")
     assert stored.meta.notes["num_videos"] == "8"
@@ -65,7 +65,7 @@ def test_training_starts_from_the_pretrained_backbone(finetune, tmp_path):
     path = tmp_path / "init_from.pt"
     save_model(path, ModelMeta("r2plus1d-tiny", "rgb", 7), pretrained.state_dict(), {})
 
-    stored = load_model(finetune(init_from=path, trainable=["fc"]), "rule")
+    stored = load_stored_model(finetune(init_from=path, trainable=["fc"]), "rule")
 
     kept = stored.state["backbone.stem.0.weight"]
     assert kept.equal(pretrained.state_dict()["backbone.stem.0.weight"])

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.pretraining import import_weights
 from pipelines.training import finetune, self_train
 from pipelines.training.history_store import read_history
@@ -38,7 +38,7 @@ def train(encoder, tiny_dataset, tmp_path):
 
 def moved(first, second):
     """Mean change of each part of the backbone."""
-    before, after = (load_model(path, "rule").state for path in (first, second))
+    before, after = (load_stored_model(path, "rule").state for path in (first, second))
     return {
         part: torch.cat(
             [(after[k] - before[k]).abs().flatten() for k in before if k.startswith(part)]
@@ -58,6 +58,6 @@ def test_an_encoder_is_continued_on_pseudo_labels_and_fine_tuned(train, encoder,
     for before, after in ((encoder[1], continued), (continued, tuned)):
         change = moved(before, after)
         assert 0 < change["backbone.stem"] < 0.3 * change["backbone.layer1"]
-    assert load_model(tuned, "rule").meta.classes == ("left", "right")
+    assert load_stored_model(tuned, "rule").meta.classes == ("left", "right")
     assert read_history(tuned.with_name("history.parquet"))["loss"].notna().all()
-    assert load_model(encoder[1], "rule").meta.notes["licence"] == "MIT or Apache-2.0"
+    assert load_stored_model(encoder[1], "rule").meta.notes["licence"] == "MIT or Apache-2.0"

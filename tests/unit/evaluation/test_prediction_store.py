@@ -1,9 +1,11 @@
 import pytest
 
-from pipelines.evaluation.prediction_store import Prediction, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.io.errors import PipelineError
 
 
 def test_probabilities_that_are_no_numbers_are_refused(tmp_path):
     with pytest.raises(PipelineError, match="one/a"):
-        write_predictions(tmp_path / "x", [Prediction("one/a", "up", "up", [float("nan")] * 2)], {})
+        write_predictions(
+            tmp_path / "x", [PredictionRow("one/a", "up", "up", [float("nan")] * 2)], {}
+        )

@@ -1,15 +1,15 @@
 import numpy as np
 from PIL import Image
 
-from pipelines.evaluation.prediction_store import Prediction, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.figures import draw_classes
 from tests.commands import run_command
 
 
 def test_runs_are_pooled(tmp_path, monkeypatch):
     paths = [tmp_path / name for name in ("a.parquet", "b.parquet")]
-    write_predictions(paths[0], [Prediction("v/1", "run", "run", [1.0, 0.0])], {})
-    write_predictions(paths[1], [Prediction("v/1", "run", "sit", [0.0, 1.0])], {})
+    write_predictions(paths[0], [PredictionRow("v/1", "run", "run", [1.0, 0.0])], {})
+    write_predictions(paths[1], [PredictionRow("v/1", "run", "sit", [0.0, 1.0])], {})
     drawn = []
     draw = draw_classes.draw_classes
     monkeypatch.setattr(

@@ -14,7 +14,7 @@ import torch
 from pipelines.io.errors import MachineError, raise_machine_error
 from pipelines.io.hdf5 import create, open_checked
 from pipelines.io.parquet import read_table, write_table
-from pipelines.models.weights import ModelMeta, load_model, save_model
+from pipelines.models.weights import ModelMeta, load_stored_model, save_model
 from pipelines.pretraining.import_weights import read_checkpoint
 from pipelines.trajectories.boxes_store import read_external_boxes
 
@@ -37,7 +37,7 @@ def write_model(path: Path) -> None:
 READERS = {
     "hdf5": (write_hdf5, lambda path: open_checked(path, "frames", 1, "a rule").__enter__()),
     "parquet": (write_parquet, lambda path: read_table(path, SCHEMA, "a rule")),
-    "model": (write_model, lambda path: load_model(path, "a rule")),
+    "model": (write_model, lambda path: load_stored_model(path, "a rule")),
     "checkpoint": (lambda path: torch.save({"x": torch.zeros(3)}, path), read_checkpoint),
     "boxes": (write_parquet, lambda path: read_external_boxes(path, [], 0.0)),
 }

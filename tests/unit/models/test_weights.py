@@ -10,7 +10,7 @@ from pipelines.models.backbones import BACKBONES, build_backbone
 from pipelines.models.device import device
 from pipelines.models.heads import build_classifier
 from pipelines.models.resnet3d import slow_r18
-from pipelines.models.weights import ModelMeta, load_classifier, load_model, save_model
+from pipelines.models.weights import ModelMeta, load_classifier, load_stored_model, save_model
 from pipelines.pretraining.import_weights import KEY_MAPS, KeyMap, load_weights, read_checkpoint
 
 META = ModelMeta("r2plus1d-tiny", "flow", 3, 0.5, ("run", "walk", "wave"), {"step": "40"})
@@ -36,7 +36,7 @@ def rewrite(path, **changes):
 
 
 def test_what_is_saved_is_loaded(saved, classifier):
-    stored = load_model(saved, RULE)
+    stored = load_stored_model(saved, RULE)
 
     assert (stored.meta, stored.stamp) == (META, STAMP)
     assert stored.state.keys() == classifier.state_dict().keys()
@@ -63,18 +63,18 @@ def test_the_same_model_gives_the_same_bytes(tmp_path, saved, classifier):
 
 
 def test_weights_that_do_not_match_the_digest_are_refused(saved):
-    state = load_model(saved, RULE).state
+    state = load_stored_model(saved, RULE).state
     rewrite(saved, state={**state, "fc.bias": state["fc.bias"] + 1})
 
     with pytest.raises(ContractError, match="digest"):
-        load_model(saved, RULE)
+        load_stored_model(saved, RULE)
 
 
 def test_code_in_a_file_is_not_run(saved):
     torch.save({"artifact": "model", "version": 1, "state": pytest.raises}, saved)
 
     with pytest.raises(ContractError, match="cannot be read"):
-        load_model(saved, RULE)
+        load_stored_model(saved, RULE)
 
 
 class SpatioTemporalConv(nn.Module):

@@ -5,7 +5,7 @@ import torch
 
 from pipelines.models.backbones import build_backbone
 from pipelines.models.heads import build_classifier, take_backbone
-from pipelines.models.weights import load_classifier, load_model
+from pipelines.models.weights import load_classifier, load_stored_model
 from pipelines.pretraining import import_weights
 from tests.commands import run_command
 
@@ -44,7 +44,7 @@ def test_what_was_skipped_and_the_file_are_on_record(published, take, caplog):
     path, _ = published
 
     with caplog.at_level("INFO"):
-        notes = load_model(take(path), "import_weights").meta.notes
+        notes = load_stored_model(take(path), "import_weights").meta.notes
 
     checksum = hashlib.sha256(path.read_bytes()).hexdigest()
     assert notes == {"layout": "ours", "file_sha256": checksum, "skipped": "fc.weight"}

@@ -7,7 +7,7 @@ import torch
 from pipelines.clips.clip_dataset import ViewDataset
 from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.pretraining import pretrain_clip_order
 from pipelines.pretraining.method import (
     ASKED_SHARE,
@@ -105,7 +105,7 @@ def test_it_stands_in_the_history_and_changes_no_weight(train):
 
     history = read_history(watched.with_name("history.parquet"))
     assert history["neighbour_top1"].between(0, 1).all()
-    first, second = (load_model(path, "pretrain").state for path in (plain, watched))
+    first, second = (load_stored_model(path, "pretrain").state for path in (plain, watched))
     assert all(torch.equal(first[key], second[key]) for key in first)
 
 

@@ -3,7 +3,7 @@ import torch
 from torch.nn import functional
 
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import load_classifier, load_model
+from pipelines.models.weights import load_classifier, load_stored_model
 from pipelines.pretraining import pretrain_clip_order
 from pipelines.pretraining.pretrain_clip_order import ClipOrder
 from pipelines.training.history_store import read_history
@@ -20,7 +20,7 @@ def train(pretrain):
 
 def test_the_published_model_is_a_backbone_without_a_head(train):
     path = train()
-    stored = load_model(path, "pretrain")
+    stored = load_stored_model(path, "pretrain")
 
     assert (stored.meta.modality, stored.meta.num_classes) == ("rgb", 0)
     assert stored.meta.notes == {"step": "4", "num_videos": "4"}
@@ -36,7 +36,10 @@ def test_held_out_videos_score_the_same_orders_every_time(train):
     scores = read_history(path.with_name("history.parquet"))["validation_score"]
 
     assert set(scores * 2) <= {0.0, 1.0, 2.0}
-    assert float(load_model(path, "pretrain").meta.notes["best_validation_score"]) == scores.max()
+    assert (
+        float(load_stored_model(path, "pretrain").meta.notes["best_validation_score"])
+        == scores.max()
+    )
 
 
 def make_task(seed=0):

@@ -7,7 +7,7 @@ from torch import nn
 from torch.nn import functional
 
 from pipelines.clips.clip_dataset import ClipDataset, ViewDataset
-from pipelines.models.weights import load_classifier, load_model
+from pipelines.models.weights import load_classifier, load_stored_model
 from pipelines.pretraining import pretrain_instance_recognition
 from pipelines.pretraining.memory_bank import MemoryBank
 from pipelines.pretraining.pretrain_instance_recognition import (
@@ -48,7 +48,7 @@ def train(pretrain):
 def test_the_published_model_gives_embeddings(train, options, caplog):
     with caplog.at_level("INFO"):
         path = train(options=options)
-    stored = load_model(path, "pretrain")
+    stored = load_stored_model(path, "pretrain")
 
     assert (stored.meta.modality, stored.meta.num_classes) == ("rgb", 8)
     assert stored.meta.notes == {"step": "4", "num_videos": "4"}
@@ -73,7 +73,7 @@ def test_held_out_videos_are_trained_on_too(train, monkeypatch):
     path = train(fraction=0.5)
 
     assert set(seen) == set(enumerate(sorted(TRAIN)))
-    assert load_model(path, "pretrain").meta.notes["num_videos"] == "4"
+    assert load_stored_model(path, "pretrain").meta.notes["num_videos"] == "4"
 
 
 def test_a_trained_model_starts_with_its_embedding_layer_and_bank(train, tiny_dataset, monkeypatch):
@@ -90,7 +90,7 @@ def test_a_trained_model_starts_with_its_embedding_layer_and_bank(train, tiny_da
 
     second = train("b", extra={"init_from": first}, init_from="video_ir", optimizer=still)
 
-    before, after = (load_model(path, "pretrain").state for path in (first, second))
+    before, after = (load_stored_model(path, "pretrain").state for path in (first, second))
     assert torch.allclose(before["fc.weight"], after["fc.weight"], atol=1e-6)
     store = FrameStore([tiny_dataset.folder / "frames.h5"])
     config = msgspec.convert(CLIPS, ClipConfig)

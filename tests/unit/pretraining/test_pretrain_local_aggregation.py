@@ -7,7 +7,7 @@ from torch.nn import functional
 from pipelines.clustering.cluster_vectors import write_assignments
 from pipelines.clustering.kmeans import assign, fit_kmeans
 from pipelines.io.errors import ConfigError
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.pretraining import pretrain_local_aggregation
 from pipelines.pretraining.memory_bank import MemoryBank
 from pipelines.pretraining.pretrain_local_aggregation import (
@@ -94,7 +94,7 @@ def test_the_bank_is_clustered_from_the_first_step_on(train, tasks, caplog):
     with caplog.at_level("INFO"):
         path = train()
 
-    stored = load_model(path, "pretrain")
+    stored = load_stored_model(path, "pretrain")
     assert (stored.meta.modality, stored.meta.num_classes) == ("rgb", 8)
     assert stored.meta.notes == {"step": "5", "num_videos": "4"}
     (task,) = tasks
@@ -143,7 +143,7 @@ def test_videos_without_trajectories_are_left_out_by_name(train, tasks, prior, s
     (task,) = tasks
     assert task.bank.video_ids == tuple(known)
     assert f"are left out: {VIDEOS[1]}" in caplog.text
-    assert load_model(path, "pretrain").meta.notes["num_videos"] == "3"
+    assert load_stored_model(path, "pretrain").meta.notes["num_videos"] == "3"
     if space == "trajectories":
         assert task.clusters.tolist() == [[0, 0, 1]] * 3
 

@@ -9,7 +9,7 @@ from pipelines.flow.edge_store import EdgeSettings, EdgeShardWriter
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.models.backbones import Backbone
 from pipelines.models.heads import Classifier, build_classifier
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.pretraining import pretrain_modist
 from pipelines.pretraining.momentum_contrast import EMPTY, Embedder, Embeddings, modist_terms
 from pipelines.pretraining.pretrain_modist import MotionDistillation, take_subset
@@ -59,7 +59,7 @@ def train(pretrain, tmp_path):
         given = {**(extra or {}), **(stores if "edges" in reads else {})}
         chosen = OPTIONS | (options or {})
         out = pretrain(pretrain_modist, chosen, name, extra=given, reads=reads, **changes)
-        return load_model(out, "pretrain"), read_history(out.with_name("history.parquet"))
+        return load_stored_model(out, "pretrain"), read_history(out.with_name("history.parquet"))
 
     return run
 

@@ -6,7 +6,7 @@ from pipelines.clips.clip_dataset import ClipReader
 from pipelines.clustering.cluster_vectors import write_assignments
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import ModelMeta, load_model, save_model
+from pipelines.models.weights import ModelMeta, load_stored_model, save_model
 from pipelines.pretraining import pretrain_pseudo_labels
 from pipelines.pretraining.pretrain_pseudo_labels import VideoClassification, trajectory_labels
 from pipelines.settings.clips import ClipConfig
@@ -60,7 +60,7 @@ def init_from(tmp_path):
 def test_videos_learn_the_clusters_of_their_trajectories(train, prior, caplog):
     path = train(TRAJECTORIES, extra=prior(), prior="trajectories")
 
-    stored = load_model(path, "pretrain")
+    stored = load_stored_model(path, "pretrain")
     assert (stored.meta.modality, stored.meta.num_classes) == ("rgb", 2)
     # The fourth video has no trajectory.
     assert stored.meta.notes == {"step": "4", "num_videos": "3"}
@@ -71,7 +71,7 @@ def test_videos_learn_the_clusters_of_their_trajectories(train, prior, caplog):
 def test_videos_learn_the_clusters_of_another_networks_features(train, init_from):
     path = train(FEATURES, extra=init_from, init_from="vcop", fraction=0.25, checkpoint="best")
 
-    stored = load_model(path, "pretrain")
+    stored = load_stored_model(path, "pretrain")
     assert stored.state["fc.weight"].shape == (2, 64)
     assert stored.meta.notes["num_videos"] == "3"
     assert 0 <= float(stored.meta.notes["best_validation_score"]) <= 1
@@ -81,7 +81,7 @@ def test_videos_learn_the_clusters_of_another_networks_features(train, init_from
 def test_the_student_starts_at_random_or_from_the_network_it_learns_from(train, init_from, start):
     path = train(FEATURES | {"start": start}, extra=init_from, init_from="vcop", optimizer=STILL)
 
-    state = load_model(path, "pretrain").state
+    state = load_stored_model(path, "pretrain").state
     seed = {"random": 0, "init_from": 9}[start]
     first = build_classifier("r2plus1d-tiny", 3, 0, 0.0, seed=seed).state_dict()
     key = "backbone.layer1.conv1.0.0.weight"

@@ -5,7 +5,7 @@ import pandas as pd
 import pytest
 
 from pipelines.data.report_overlap import OVERLAP_SCHEMA
-from pipelines.evaluation.prediction_store import Prediction, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.io.parquet import write_table
 from tests.commands import run_command
 
@@ -23,7 +23,7 @@ class Runs:
         folder = self.folder / method / split / f"{seed}-{draw}"
         folder.mkdir(parents=True)
         rows = [
-            Prediction(f"v{number}", "jump", "jump" if good else "run", [0.5, 0.5])
+            PredictionRow(f"v{number}", "jump", "jump" if good else "run", [0.5, 0.5])
             for number, good in enumerate(right)
         ]
         write_predictions(folder / "test.parquet", rows, {"git": "abc123+"})

@@ -1,7 +1,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pipelines.evaluation.prediction_store import Prediction, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.tables.compare_methods import (
     MethodConfig,
     clip_scores,
@@ -18,7 +18,7 @@ def predicted(tmp_path):
     def write(clips):
         path = tmp_path / f"{len(list(tmp_path.iterdir()))}.parquet"
         rows = [
-            Prediction(clip.lower(), "jump", "jump" if clip.isupper() else "run", [0.5, 0.5])
+            PredictionRow(clip.lower(), "jump", "jump" if clip.isupper() else "run", [0.5, 0.5])
             for clip in clips
         ]
         write_predictions(path, rows, {})

@@ -2,7 +2,7 @@ import pytest
 import torch
 
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import ModelMeta, load_model, save_model
+from pipelines.models.weights import ModelMeta, load_stored_model, save_model
 from pipelines.training import distill_motion
 from pipelines.training.history_store import read_history
 from tests.commands import run_command
@@ -29,7 +29,7 @@ def train(tiny_dataset, tmp_path):
 
 
 def test_the_backbone_learns_and_the_classifier_does_not(train):
-    stored = load_model(train(), "rule")
+    stored = load_stored_model(train(), "rule")
     start = build_classifier(BACKBONE, 3, 1, 0.2, seed=0).state_dict()
 
     assert (stored.meta.modality, stored.meta.classes) == ("rgb", ())
@@ -46,5 +46,5 @@ def test_the_curve_is_a_squared_error_without_classes(train):
     assert history["top1"].isna().all()
     assert (history["loss"] > 0).all()
     assert (history["validation_score"] < 0).all()
-    best = float(load_model(model, "rule").meta.notes["best_validation_score"])
+    best = float(load_stored_model(model, "rule").meta.notes["best_validation_score"])
     assert best == pytest.approx(history["validation_score"].max(), abs=1e-6)

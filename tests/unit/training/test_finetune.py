@@ -2,7 +2,7 @@ import pytest
 import torch
 
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import ModelMeta, load_model, save_model
+from pipelines.models.weights import ModelMeta, load_stored_model, save_model
 from pipelines.settings.training import TransferRecipe
 from pipelines.training import finetune as finetune_command
 from pipelines.training.history_store import read_history
@@ -61,10 +61,10 @@ def test_residual_branches_start_at_zero_in_a_random_network_only(tmp_path, is_p
 
 
 def test_frozen_stages_stay_as_they_were_pretrained(finetune, models):
-    stored = load_model(
+    stored = load_stored_model(
         finetune(init_from=models["pretrained"], trainable=["layer3", "fc"]), "rule"
     )
-    start = load_model(models["pretrained"], "rule").state
+    start = load_stored_model(models["pretrained"], "rule").state
 
     trained = [name for name in start if name.startswith("backbone.layer3")]
     kept = [name for name in start if name.startswith("backbone") and name not in trained]
@@ -74,9 +74,11 @@ def test_frozen_stages_stay_as_they_were_pretrained(finetune, models):
 
 
 def test_a_linear_probe_keeps_the_backbone_and_its_statistics(finetune, models):
-    start = load_model(models["pretrained"], "rule").state
-    kept = load_model(finetune("a", models["pretrained"], trainable="linear_probe"), "rule").state
-    moved = load_model(
+    start = load_stored_model(models["pretrained"], "rule").state
+    kept = load_stored_model(
+        finetune("a", models["pretrained"], trainable="linear_probe"), "rule"
+    ).state
+    moved = load_stored_model(
         finetune("b", models["pretrained"], trainable={"freeze": 4}, frozen_statistics="updated"),
         "rule",
     ).state
@@ -96,9 +98,9 @@ def test_few_labels_are_an_epoch_of_their_videos(finetune, tmp_path):
     whole = finetune("a")
     few = finetune("b", labels={"per_class": 1})
 
-    assert load_model(whole, "rule").meta.notes["num_videos"] == "4"
-    assert load_model(few, "rule").meta.notes["num_videos"] == "2"
-    assert load_model(few, "rule").meta.classes == CLASSES
+    assert load_stored_model(whole, "rule").meta.notes["num_videos"] == "4"
+    assert load_stored_model(few, "rule").meta.notes["num_videos"] == "2"
+    assert load_stored_model(few, "rule").meta.classes == CLASSES
 
 
 def test_a_teacher_with_weight_adds_to_the_loss(finetune, models):
@@ -121,7 +123,7 @@ def test_moved_colours_train_another_model(finetune):
     colour = {"brightness": 0.5, "contrast": 0.5, "saturation": 0.5, "hue": 0.25}
     colour |= {"probability": 1.0, "grey_probability": 0.3, "grey_first": True}
 
-    plain = load_model(finetune("a", colour=None), "rule").state
-    moved = load_model(finetune("b", colour=colour), "rule").state
+    plain = load_stored_model(finetune("a", colour=None), "rule").state
+    moved = load_stored_model(finetune("b", colour=colour), "rule").state
 
     assert not torch.equal(plain["fc.weight"], moved["fc.weight"])

@@ -3,7 +3,7 @@ import torch
 
 from pipelines.clustering.assign_pseudolabels import PseudoLabels
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.training import self_train
 from pipelines.training.history_store import read_history
 from pipelines.training.self_train import NeighbourClassification, labels_with_neighbours
@@ -27,7 +27,7 @@ def train(tiny_dataset, tmp_path):
 
 
 def test_rgb_learns_clusters_and_no_class(train):
-    stored = load_model(train(), "rule")
+    stored = load_stored_model(train(), "rule")
 
     assert (stored.meta.modality, stored.meta.num_classes) == ("rgb", 3)
     assert stored.meta.classes == ()
@@ -56,7 +56,7 @@ def test_every_clip_is_looked_up_where_it_lies(train, monkeypatch):
 def test_neighbours_add_two_heads_that_are_not_published(train):
     alone, beside = train(), train(name="b", neighbour_labels=True, fraction=0.5, checkpoint="best")
 
-    first, second = load_model(alone, "rule"), load_model(beside, "rule")
+    first, second = load_stored_model(alone, "rule"), load_stored_model(beside, "rule")
     assert first.state.keys() == second.state.keys()
     assert second.state["fc.weight"].shape == (3, 64)
     losses = [read_history(path.with_name("history.parquet"))["loss"] for path in (alone, beside)]

@@ -1,7 +1,7 @@
 import pytest
 
 from pipelines.data.select_source import write_source
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.training import train_supervised
 from tests.commands import run_command
 from tests.tiny_dataset import CLASSES, TRAIN
@@ -12,7 +12,7 @@ def train(tiny_dataset, tmp_path):
     def run(source=tiny_dataset.source):
         told = tiny_dataset.training(tmp_path / "a") | tiny_dataset.stores("rgb")
         run_command(train_supervised, **told, source=source)
-        return load_model(tmp_path / "a" / "model.pt", "rule")
+        return load_stored_model(tmp_path / "a" / "model.pt", "rule")
 
     return run
 

@@ -7,7 +7,7 @@ from torch.nn import functional
 from pipelines.io.command import filled
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.training import train_teacher, trainer
 from pipelines.training.history_store import read_history
 from pipelines.training.tasks import ClassAndOrder
@@ -37,7 +37,7 @@ def train(tiny_dataset, tmp_path):
 def test_a_classifier_of_the_splits_classes_is_trained(train, modality):
     model = train(modality=modality)
 
-    stored = load_model(model, "rule")
+    stored = load_stored_model(model, "rule")
     assert (stored.meta.modality, stored.meta.classes) == (modality, CLASSES)
     assert (stored.meta.num_classes, stored.meta.dropout) == (2, 0.2)
     assert stored.meta.notes == {"step": "4", "num_videos": "4"}
@@ -49,10 +49,10 @@ def test_a_classifier_of_the_splits_classes_is_trained(train, modality):
 
 def test_equal_runs_give_equal_bytes_and_another_seed_another_model(train):
     first, second = train("a"), train("b")
-    other = load_model(train("c", seed=1), "rule").state
+    other = load_stored_model(train("c", seed=1), "rule").state
 
     assert first.read_bytes() == second.read_bytes()
-    assert not torch.equal(load_model(first, "rule").state["fc.weight"], other["fc.weight"])
+    assert not torch.equal(load_stored_model(first, "rule").state["fc.weight"], other["fc.weight"])
 
 
 def test_motion_is_learned(train):
@@ -66,7 +66,7 @@ def test_motion_is_learned(train):
 
 
 def test_held_out_videos_choose_the_checkpoint(train):
-    notes = load_model(train(fraction=0.5, checkpoint="best"), "rule").meta.notes
+    notes = load_stored_model(train(fraction=0.5, checkpoint="best"), "rule").meta.notes
 
     assert notes["num_videos"] == "2"
     assert 0 <= float(notes["best_validation_score"]) <= 1
@@ -75,7 +75,10 @@ def test_held_out_videos_choose_the_checkpoint(train):
 def test_an_order_can_be_learned_beside_the_classes(train):
     model = train(class_weight=0.5, fraction=0.5)
 
-    assert load_model(model, "rule").state.keys() == load_model(train("b"), "rule").state.keys()
+    assert (
+        load_stored_model(model, "rule").state.keys()
+        == load_stored_model(train("b"), "rule").state.keys()
+    )
     history = read_history(model.with_name("history.parquet"))
     assert history["loss"].gt(0).all()
     assert history["validation_score"].between(0, 1).all()
@@ -87,7 +90,7 @@ def test_the_weights_of_a_pretraining_are_taken_over(train, tmp_path):
 
     second = train("b", "rgb", init_from=first, optimizer=still)
 
-    stored, found = load_model(first, "rule").state, load_model(second, "rule").state
+    stored, found = load_stored_model(first, "rule").state, load_stored_model(second, "rule").state
     for key in stored:
         if key.startswith("backbone.") and key.endswith("weight"):
             torch.testing.assert_close(found[key], stored[key], rtol=0, atol=1e-6)

@@ -9,7 +9,7 @@ from torch import nn
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import results_version
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import load_model
+from pipelines.models.weights import load_stored_model
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
 from pipelines.training import trainer
@@ -72,7 +72,7 @@ def test_model_history_and_provenance_are_published(publish, monkeypatch):
     monkeypatch.setenv("PIPELINE_CHECKPOINT_SECONDS", "0")
     folder = publish()
 
-    stored = load_model(folder / "out" / "model.pt", "rule")
+    stored = load_stored_model(folder / "out" / "model.pt", "rule")
     assert stored.state["weight"].item() == pytest.approx(5 - 6 * 0.5)
     assert stored.meta.notes == {"step": "6", "num_videos": "3"}
     assert (stored.stamp["module"], stored.stamp["seed"]) == (MODULE, "4")
@@ -90,7 +90,7 @@ def test_the_best_weights_carry_their_score(publish):
 
     folder = publish(validate=lambda task: next(scores))
 
-    stored = load_model(folder / "out" / "model.pt", "rule")
+    stored = load_stored_model(folder / "out" / "model.pt", "rule")
     assert stored.state["weight"].item() == pytest.approx(5 - 4 * 0.5)
     assert stored.meta.notes == {
         "step": "4",

@@ -11,7 +11,7 @@ import pytest
 from pipelines.cli.main import build_parser
 from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.data.report_overlap import OVERLAP_SCHEMA
-from pipelines.evaluation.prediction_store import Prediction, write_predictions
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.io.parquet import write_table
 from pipelines.labelling import choose_clips
 from pipelines.tables.compare_methods import MethodConfig, compare, write_comparison
@@ -65,7 +65,7 @@ def page(tmp_path_factory, make_video):
             }
         )
     tested = [
-        Prediction(video.video_id, video.label, guess, [0.9, 0.1])
+        PredictionRow(video.video_id, video.label, guess, [0.9, 0.1])
         for video, guess in zip(videos["mine"], [*CLASSES, *CLASSES, *CLASSES[::-1]], strict=False)
     ]
     write_predictions(folder / "test.parquet", tested, {}, CLASSES)

@@ -3,7 +3,7 @@
 import argparse
 import sys
 
-from pipelines.runner.launch import run_here, run_module
+from pipelines.runner.launch import run_here
 
 HELP = """\
 usage: motion make [FILE ...] [OPTION ...]
@@ -28,14 +28,14 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     parser.set_defaults(command=_make)
     parser.add_argument("options", nargs="*")
     clean = commands.add_parser("clean", help="show or remove results that are no longer used")
-    clean.set_defaults(command=lambda args: run_module("pipelines.runner.clean", *args.remove))
-    clean.add_argument(
-        "--remove",
-        action="store_const",
-        const=["--remove"],
-        default=[],
-        help="delete what it lists",
-    )
+    clean.set_defaults(command=_clean)
+    clean.add_argument("--remove", action="store_true", help="delete the listed folders")
+
+
+def _clean(args: argparse.Namespace) -> None:
+    from pipelines.runner.clean import clean
+
+    clean(args.remove)
 
 
 def _make(args: argparse.Namespace) -> None:

@@ -1,21 +1,17 @@
 """The commands of `motion` for recordings with events."""
 
 import argparse
-import json
 import logging
 import math
-import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from pipelines.cli.arguments import output_file, print_line, seconds
 from pipelines.inference.paths import check_model, video_paths
 from pipelines.io.atomic import short_name
-from pipelines.io.errors import ConfigError, PipelineError
-from pipelines.runner import launch
+from pipelines.io.errors import ConfigError
 
 if TYPE_CHECKING:
     from pipelines.events.find_events import Searched
@@ -226,22 +222,14 @@ def _write_budget(
     bin_seconds: float,
     source: str = "",
 ) -> None:
-    """Write the table and the page. A command builds that: pages are a layer above this one."""
-    import msgspec
-
+    """Write the time budget, and the report beside it."""
     from pipelines.events.find_events import write_budget
+    from pipelines.web_pages.build_new_recordings_page import write_report
 
     write_budget(table, searched, classes, bin_seconds)
     print_line(str(table))
     page = table.with_suffix(".html")
-    with TemporaryDirectory() as folder:
-        events, job = Path(folder, "searched.json"), Path(folder, "job.json")
-        events.write_text(json.dumps(msgspec.to_builtins(searched)))
-        settings = {"searched": str(events), "classes": classes, "source": source, "out": str(page)}
-        job.write_text(json.dumps(settings))
-        command = [*launch.START, "pipelines.web_pages.build_new_recordings_page", str(job)]
-        if subprocess.run(command, env=launch.environment(), check=False).returncode:
-            raise PipelineError(f"{table} is written, but not {page}; the reason stands above")
+    write_report(page, searched, classes, source)
     print_line(str(page))
 
 
@@ -250,9 +238,9 @@ def _ask(args: argparse.Namespace) -> None:
     if not args.root.is_dir():
         there = "a file" if args.root.exists() else "nothing there"
         raise ConfigError(f"{args.root}: expected a folder of recordings, found {there}")
-    options = [f"--model={args.model_folder}", f"--root={args.root}", f"--label={args.label}"]
-    table = [f"--annotations={args.table}"] if args.table else []
-    launch.run_module("pipelines.labelling.ask_about_recordings", *options, *table)
+    from pipelines.labelling.ask_about_recordings import ask_in_browser
+
+    ask_in_browser(args.model_folder, args.root, args.label, args.table)
 
 
 def _compare(args: argparse.Namespace) -> None:

@@ -83,7 +83,7 @@ def train(
 
 
 def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
-    """Become the process that shows the page on which clips are labelled."""
+    """Serve the labelling interface until Ctrl-C."""
     from pipelines.io.csv_rows import TABLE_ENDINGS
 
     if not clips.exists() or clips.suffix.lower() in TABLE_ENDINGS:
@@ -95,21 +95,22 @@ def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
     if unlabelled:
         _check_folders(clips, unlabelled)
     launch.check_packages()
-    more: list[str] = []
+    from pipelines.labelling.label_clips import label_in_browser
+
+    table = None
     if clips.is_dir():
         labelled, pool, table = _labelled_together(clips)
         if not unlabelled:
             clips, unlabelled = labelled, pool
-        more = table if labelled.samefile(clips) else []
-    if unlabelled:
-        more += ["--unlabelled", str(unlabelled)]
-    launch.run_module("pipelines.labelling.label_clips", "--clips", str(clips), *more)
+        table = table if labelled.samefile(clips) else None
+    label_in_browser(clips, unlabelled, table)
 
 
-def _labelled_together(folder: Path) -> tuple[Path, Path | None, list[str]]:
-    """What settings here say of a folder.
+def _labelled_together(folder: Path) -> tuple[Path, Path | None, str | None]:
+    """Find the configuration file in the working directory that uses `folder`.
 
-    The clips of its model, the unlabelled ones, and as options where the table of the labels lies.
+    Returns:
+        Its folder of labelled clips, its folder of unlabelled clips and its annotation table.
     """
     import yaml
 
@@ -123,12 +124,11 @@ def _labelled_together(folder: Path) -> tuple[Path, Path | None, list[str]]:
             )
             if any(map(folder.samefile, (clips, *pool))):
                 table = datasets[path.stem].get("annotations")
-                options = ["--annotations", str(table)] if table else []
-                return clips, next(iter(pool), None), options
+                return clips, next(iter(pool), None), str(table) if table else None
         except (OSError, KeyError, TypeError, ValueError, AttributeError, yaml.YAMLError):
             # It is about other things.
             continue
-    return folder, None, []
+    return folder, None, None
 
 
 def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tuple[str, list[str]]:

@@ -160,12 +160,11 @@ def _path(kind: type, value: str | Path) -> Path:
 def run(
     main: Callable[[Any], None],
     takes: type[Arguments] | argparse.ArgumentParser,
-    is_motion: bool = False,
 ) -> None:
     """Parse the command line and call `main` with the arguments.
 
     A `PipelineError` is logged as one line and exits with code 1. Any other exception is a bug and
-    keeps its traceback. With `is_motion`, messages are formatted for a terminal instead of a log.
+    keeps its traceback.
     """
     exit_quickly()
     if opencv := sys.modules.get("cv2"):
@@ -180,7 +179,7 @@ def run(
         # Under torchrun, only rank 0 logs progress; all ranks log warnings.
         level=logging.WARNING if rank else logging.INFO,
         stream=sys.stderr,
-        format="%(message)s" if is_motion else f"%(asctime)s %(levelname)s {prefix}%(message)s",
+        format=f"%(asctime)s %(levelname)s {prefix}%(message)s",
         datefmt="%H:%M:%S",
     )
     try:
@@ -190,7 +189,7 @@ def run(
             else:
                 main(read_arguments(takes, sys.argv[1:]))
     except PipelineError as error:
-        log.error("%s: %s", "motion" if is_motion else type(error).__name__, error)
+        log.error("%s: %s", type(error).__name__, error)
         logging.shutdown()
         # Not sys.exit: after a failed write to a full disk, HDF5 crashes during interpreter
         # shutdown. Temporary files are already removed.

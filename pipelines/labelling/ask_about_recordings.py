@@ -1,17 +1,12 @@
-"""Command: `motion ask`, the page that asks whether the likeliest moments show a rare class."""
+"""`motion ask`: confirm or reject the most likely candidates for a rare class."""
 
-import os
-import secrets
 import shlex
-import sys
 import threading
-import webbrowser
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, NoReturn
 
 import msgspec
 from werkzeug.exceptions import NotFound
@@ -28,10 +23,10 @@ from pipelines.events.questions import Question, Questions, question_seconds
 from pipelines.features.step_cache import KeptSummaries
 from pipelines.inference.event_member import Events
 from pipelines.inference.model_folder import load_model
-from pipelines.io.command import Arguments, log, run
+from pipelines.io.command import log
 from pipelines.io.errors import ConfigError, PipelineError, did_you_mean, listed
 from pipelines.io.threads import num_processors
-from pipelines.labelling.local_server import HOST, Handler, as_json, decoded, local_server
+from pipelines.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.settings.datasets import CsvOptions
 from pipelines.tracks.crops import Cut, by_subject, read_cuts, required_tracks
 from pipelines.video.container import video_seconds
@@ -195,53 +190,31 @@ def ask_answers(asking: Asking) -> dict[str, Handler]:
     }
 
 
-class AskAboutRecordings(Arguments):
-    model: Path
-    root: Path  # folder of recordings, some of which are marked
-    label: str = ""  # the class that is asked about; the rarest if empty
-    annotations: str = USUAL_TABLE  # see `CsvOptions`
-
-
-def prepare(args: AskAboutRecordings) -> Asking:
-    members = load_model(args.model, "cpu").members
+def prepare(model_path: Path, root: Path, label: str = "", table: str = "") -> Asking:
+    """Load the model and list the recordings in `root`; an empty `label` means the rarest class."""
+    members = load_model(model_path, "cpu").members
     model = next((member for member in members if isinstance(member, Events)), None)
     if model is None:
         raise ConfigError(
-            f"{args.model}: expected a model of recordings, found one of clips. For clips, "
+            f"{model_path}: expected a model of recordings, found one of clips. For clips, "
             "`motion label` offers the most useful ones"
         )
-    recordings = marked_recordings(CsvOptions(root=str(args.root), annotations=args.annotations))
+    recordings = marked_recordings(CsvOptions(root=str(root), annotations=table or USUAL_TABLE))
     if not recordings:
         raise ConfigError(
-            f"{args.root}: expected the folder that the model has learned from, found no marked "
+            f"{root}: expected the folder that the model was trained on, found no annotated "
             "recording there. Move new recordings into that folder, so that their answers count"
         )
-    return Asking(model, args.root, recordings, args.label)
+    return Asking(model, root, recordings, label)
 
 
-def main(args: AskAboutRecordings) -> None:
-    """Answer the browser until Ctrl-C."""
-    asking, word = prepare(args), secrets.token_urlsafe(16)
-    threading.Thread(target=asking.look_through, daemon=True).start()
-    server = local_server(ask_answers(asking), word)
-    address = f"http://{HOST}:{server.port}/{word}/"
-    sys.stdout.write(
-        f"{address}\nOpen this page. It asks about {asking.label}; answers are saved in "
-        f"{asking.table} at once. Ctrl-C ends.\n"
+def ask_in_browser(model_path: Path, root: Path, label: str, table: str) -> NoReturn:
+    """Serve the questions until Ctrl-C."""
+    asking = prepare(model_path, root, label, table)
+    serve(
+        ask_answers(asking),
+        f"Open this URL. It asks about {asking.label}; answers are saved in {asking.table} "
+        "immediately. Ctrl-C quits.",
+        f"To train on the answers: {shlex.join(['motion', 'train', str(root)])}",
+        asking.look_through,
     )
-    sys.stdout.flush()
-    # Without a screen a browser would open in the terminal.
-    if sys.platform == "darwin" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys():
-        webbrowser.open(address)
-    with suppress(KeyboardInterrupt):
-        server.serve_forever()
-    sys.stdout.write(
-        f"\nTo learn from the answers: {shlex.join(['motion', 'train', str(args.root)])}\n"
-    )
-    sys.stdout.flush()
-    # Python can't stop the thread that computes. All answers are written.
-    os._exit(0)
-
-
-if __name__ == "__main__":
-    run(main, AskAboutRecordings, is_motion=True)

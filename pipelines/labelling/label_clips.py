@@ -1,19 +1,14 @@
-"""Command: label clips on a page in the browser."""
+"""`motion label`: the labelling interface for clips."""
 
 import logging
-import os
-import secrets
 import shlex
-import sys
 import threading
 import warnings
-import webbrowser
 from collections import Counter
 from collections.abc import Mapping
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 import msgspec
 import numpy as np
@@ -22,7 +17,6 @@ from werkzeug.wrappers import Response
 
 from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.class_shortcuts import ClassKeys
-from pipelines.io.command import Arguments, run
 from pipelines.io.errors import likely_slip
 from pipelines.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labelling.annotate_recording import mark_answers
@@ -31,7 +25,7 @@ from pipelines.labelling.labelled_clips import (
     RecordingParts,
     labelled_elsewhere,
 )
-from pipelines.labelling.local_server import HOST, Handler, as_json, decoded, local_server
+from pipelines.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.video.film_strip import film_strip
 from pipelines.web_pages.clips import rendered
 
@@ -188,56 +182,28 @@ def label_answers(labelling: Labelling, title: str) -> dict[str, Handler]:
     }
 
 
-class LabelClips(Arguments):
-    clips: Path  # a folder of them, or a recording
-    unlabelled: Path | None = None  # a folder of more clips, whose labels go into the same table
-    annotations: str = USUAL_TABLE  # their table, see `CsvOptions`
+def label_in_browser(path: Path, unlabelled: Path | None, table: str | None) -> NoReturn:
+    """Serve the labelling interface for a folder of clips, or for a recording, until Ctrl-C.
 
-
-def main(args: LabelClips) -> None:
-    """Answer the browser until Ctrl-C."""
-    # What a training tells of itself is too much after each click, and new classes have one clip.
+    The labels of the clips in `unlabelled` go into the same table. For `table` see `annotations`
+    of `CsvOptions`.
+    """
+    # The classifier is refitted after every label, and a new class has a single clip.
     logging.getLogger("pipelines.classifiers").setLevel(logging.WARNING)
     warnings.filterwarnings("ignore", message="The least populated class")
-    is_folder, title = args.clips.is_dir(), args.clips.resolve().name
-    clips = (
-        ClipFolder(args.clips, args.unlabelled, args.annotations)
-        if is_folder
-        else RecordingParts(args.clips)
-    )
-    if isinstance(clips, ClipFolder):
-        labelling = Labelling(clips)
-        labelling.start()
-        answers = label_answers(labelling, title)
-    else:
-        answers = mark_answers(clips, title)
-    word = secrets.token_urlsafe(16)
-    server = local_server(answers, word)
-    address = f"http://{HOST}:{server.port}/{word}/"
-    sys.stdout.write(f"{address}\nOpen this page. Labels are saved at once; Ctrl-C ends.\n")
-    if args.unlabelled:
-        sys.stdout.write(
-            f"It has the clips of {args.clips} and {args.unlabelled}; all labels go into "
-            f"{clips.table}.\n"
-        )
-        if table := labelled_elsewhere(args.unlabelled):
-            bring = shlex.join(["motion", "label", str(table), "--into", str(args.clips)])
-            sys.stdout.write(f"{table} has other labels. To add them: {bring}\n")
-    if not is_folder:
-        sys.stdout.write("To learn from recordings, label two of this folder or more.\n")
-    sys.stdout.flush()
-    # Without a screen a browser would open in the terminal.
-    if sys.platform == "darwin" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys():
-        webbrowser.open(address)
-    with suppress(KeyboardInterrupt):
-        server.serve_forever()
-    train = ["motion", "train", str(args.clips if is_folder else args.clips.parent)]
-    train += ["--unlabelled", str(args.unlabelled)] if args.unlabelled else []
-    sys.stdout.write(f"\nTo make a model from these labels: {shlex.join(train)}\n")
-    sys.stdout.flush()
-    # Not the end of main: Python can't stop a thread that computes. All labels are written.
-    os._exit(0)
-
-
-if __name__ == "__main__":
-    run(main, LabelClips, is_motion=True)
+    title = path.resolve().name
+    lines = ["Open this URL. Labels are saved immediately; Ctrl-C quits."]
+    train = ["motion", "train", str(path if path.is_dir() else path.parent)]
+    train += ["--unlabelled", str(unlabelled)] if unlabelled else []
+    closing = f"To train a model on these labels: {shlex.join(train)}"
+    if not path.is_dir():
+        lines.append("Training needs at least two annotated recordings in this folder.")
+        serve(mark_answers(RecordingParts(path), title), "\n".join(lines), closing)
+    clips = ClipFolder(path, unlabelled, table or USUAL_TABLE)
+    if unlabelled:
+        lines.append(f"It shows the clips of {path} and {unlabelled}; labels go to {clips.table}.")
+        if other_table := labelled_elsewhere(unlabelled):
+            merge = shlex.join(["motion", "label", str(other_table), "--into", str(path)])
+            lines.append(f"{other_table} has other labels. To add them: {merge}")
+    labelling = Labelling(clips)
+    serve(label_answers(labelling, title), "\n".join(lines), closing, labelling.start)

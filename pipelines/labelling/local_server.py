@@ -5,9 +5,16 @@ Only under an address with a random word, which no other page knows.
 
 import hmac
 import logging
+import os
+import secrets
+import sys
+import threading
+import webbrowser
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from contextlib import suppress
+from typing import Any, NoReturn, TypeVar
 
+import cv2
 import msgspec
 from werkzeug.exceptions import BadRequest, Conflict, NotFound
 from werkzeug.routing import Map, Rule
@@ -61,6 +68,32 @@ def local_server(answers: Mapping[str, Handler], word: str) -> BaseWSGIServer:
         return response
 
     return make_server(HOST, 0, answer, threaded=True)
+
+
+def serve(
+    handlers: Mapping[str, Handler], opening: str, closing: str, *workers: Callable[[], None]
+) -> NoReturn:
+    """Start `workers` in threads, open the browser and serve until Ctrl-C; then exit.
+
+    `opening` is printed below the URL, and `closing` at the end.
+    """
+    cv2.setNumThreads(1)  # Videos are processed in parallel instead.
+    for worker in workers:
+        threading.Thread(target=worker, daemon=True).start()
+    token = secrets.token_urlsafe(16)
+    server = local_server(handlers, token)
+    url = f"http://{HOST}:{server.port}/{token}/"
+    sys.stdout.write(f"{url}\n{opening}\n")
+    sys.stdout.flush()
+    # Without a display, a text browser would take over the terminal.
+    if sys.platform == "darwin" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys():
+        webbrowser.open(url)
+    with suppress(KeyboardInterrupt):
+        server.serve_forever()
+    sys.stdout.write(f"\n{closing}\n")
+    sys.stdout.flush()
+    # Busy threads can't be interrupted, and all labels are already saved.
+    os._exit(0)
 
 
 def decoded(sent: bytes, kind: type[Sent]) -> Sent:

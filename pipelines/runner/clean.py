@@ -1,10 +1,9 @@
-"""Command `motion clean`: show, or remove, the folders in results/ that nothing refers to.
+"""`motion clean`: show, or remove, the folders in results/ that nothing refers to.
 
 A folder is in use if the latest settings of a table, page, model or figure name its address, if a
 documented path links into it, or if a folder in use is made from it.
 """
 
-import argparse
 import shutil
 import sys
 from contextlib import nullcontext
@@ -12,7 +11,6 @@ from pathlib import Path
 
 from rich.filesize import decimal
 
-from pipelines.io.command import run
 from pipelines.io.errors import ConfigError
 from pipelines.plan.stage import ADDRESS, LAST_ADDRESSES, SETTINGS, SETTINGS_FOLDER, Stage
 from pipelines.runner.machine import hold_for_run
@@ -33,10 +31,10 @@ def unused_folders() -> list[Path]:
     return sorted(folders.values())
 
 
-def main(args: argparse.Namespace) -> None:
+def clean(remove: bool) -> None:
     if not RESULTS.is_dir():
         raise ConfigError("expected a folder results here, found none; go to where you trained")
-    with hold_for_run() if args.remove else nullcontext():
+    with hold_for_run() if remove else nullcontext():
         total, folders = 0, unused_folders()
         for folder in folders:
             size = sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
@@ -44,12 +42,12 @@ def main(args: argparse.Namespace) -> None:
                 f"{decimal(size):>10}  {folder}  {Stage.read(folder / SETTINGS).command}\n"
             )
             total += size
-            if args.remove:
+            if remove:
                 shutil.rmtree(folder)
     amount = f"{decimal(total)} in {len(folders)} folders"
     if not folders:
         summary = "There is nothing to remove: all of results/ is in use."
-    elif args.remove:
+    elif remove:
         summary = f"Removed {amount}."
     else:
         summary = (
@@ -57,9 +55,3 @@ def main(args: argparse.Namespace) -> None:
             "time if you change back. To remove them: motion clean --remove"
         )
     sys.stdout.write(f"{summary}\n")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--remove", action="store_true")
-    run(main, parser, is_motion=True)

@@ -23,13 +23,6 @@ def run_here(options: Sequence[str], variables: dict[str, str]) -> NoReturn:
     os.execve(arguments[0], arguments, variables | environment())
 
 
-def run_module(module: str, *arguments: str) -> NoReturn:
-    """Become the process that runs a command of this project."""
-    check_packages()
-    command = [*START, module, *arguments]
-    os.execve(command[0], command, environment())
-
-
 def command(options: Sequence[str]) -> list[str]:
     """The program that runs the workflow, and its arguments."""
     check_packages()

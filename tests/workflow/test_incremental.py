@@ -122,11 +122,11 @@ def test_changing_a_rate_back_trains_nothing_and_the_other_results_can_be_cleane
     work.make(TABLE)
     assert model.resolve() == first
 
-    shown = work.execute(["pipelines.runner.clean"]).stdout
+    shown = work.execute(["pipelines.cli.main", "clean"]).stdout
     assert second.parts[-5] in shown
     assert len(shown.splitlines()) == 3  # The network, its test, and the sum.
     assert second.exists()
-    assert work.execute(["pipelines.runner.clean", "--remove"]).returncode == 0
+    assert work.execute(["pipelines.cli.main", "clean", "--remove"]).returncode == 0
     assert not second.exists()
     assert work.plan(TABLE) == []
     assert all(path.exists() for path in work.folder.glob("results/**/*.pt"))

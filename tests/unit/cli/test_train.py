@@ -180,10 +180,12 @@ def test_clips_of_a_model_are_labelled_together(folders, monkeypatch, folder):
     write_settings(Path("clips"), Path("others"), None)
     Path("broken.yaml").write_text("a: [")
     started = []
-    monkeypatch.setattr(launch, "run_module", lambda *arguments: started.append(arguments[1:]))
+    monkeypatch.setattr(
+        "pipelines.labelling.label_clips.label_in_browser",
+        lambda *arguments: started.append(arguments),
+    )
 
     label_here(Path(folder), None)
     label_here(Path("more"), None)
 
-    together = "--clips", "clips", "--unlabelled", "others"
-    assert started == [together, ("--clips", "more")]
+    assert started == [(Path("clips"), Path("others"), None), (Path("more"), None, None)]

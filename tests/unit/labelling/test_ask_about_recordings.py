@@ -1,8 +1,5 @@
 """From a model and a folder to answers that the next training reads, in a real browser."""
 
-import subprocess
-import sys
-
 import numpy as np
 import pytest
 
@@ -14,9 +11,8 @@ from pipelines.features.step_features import read_summaries
 from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
 from pipelines.inference.model_folder import write_model
-from pipelines.io.command import read_arguments
 from pipelines.io.errors import ConfigError
-from pipelines.labelling.ask_about_recordings import AskAboutRecordings, ask_answers, prepare
+from pipelines.labelling.ask_about_recordings import ask_answers, prepare
 from pipelines.settings.datasets import CsvOptions
 from tests.browser import Browser
 from tests.workflow.test_recordings import SECONDS, write_recording
@@ -37,11 +33,11 @@ def args(tmp_path, monkeypatch):
     write_recording(root / "new.avi", 9, 13)
     arrays = {f"0.{name}": array for name, array in learn(marked).arrays().items()}
     write_model(tmp_path / "model", ModelConfig((LABEL, NOTHING), 4, (EventsConfig(),)), arrays, "")
-    return AskAboutRecordings(tmp_path / "model", root)
+    return tmp_path / "model", root
 
 
 def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
-    asking = prepare(args)
+    asking = prepare(*args)
     asking.look_through()
     with Browser(tmp_path / "profile") as browser:
         browser.open_address(served(ask_answers(asking)), 900)
@@ -52,7 +48,7 @@ def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
             browser.wait_for(f"!isSending && given.length === {num_given}")
         assert browser.ask("at('counts').innerText").startswith("1 yes and 1 no")
 
-    recordings = marked_recordings(CsvOptions(root=str(args.root), fully_marked=True))
+    recordings = marked_recordings(CsvOptions(root=str(args[1]), fully_marked=True))
     new = recordings[-1]
     (event, is_yes), *_ = new.answers
     assert (event.label, is_yes) == (LABEL, True)
@@ -62,31 +58,23 @@ def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
     assert (new.events, new.marked) == ((), ())
 
     # The next session doesn't ask the same.
-    again = prepare(args)
+    again = prepare(*args)
     again.look_through()
     again.state()
     assert again.question(0).event != event
 
-    args.label = "jumps"
     with pytest.raises(ConfigError, match="a class of the model"):
-        prepare(args)
+        prepare(*args, "jumps")
 
 
-def test_a_mistake_is_reported_like_those_of_other_motion_commands(tmp_path):
-    options = [f"--model={tmp_path}", f"--root={tmp_path}", "--label=groom"]
-    command = [sys.executable, "-m", "pipelines.labelling.ask_about_recordings", *options]
-    failed = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert failed.returncode == 1
-    assert failed.stderr.startswith(f"motion: {tmp_path}")
-
-
-def test_motion_ask_starts_this_command(tmp_path, monkeypatch):
+def test_motion_ask_passes_on_its_arguments(tmp_path, monkeypatch):
     (tmp_path / "config.json").touch()
     started = []
-    monkeypatch.setattr("pipelines.runner.launch.run_module", lambda *args: started.extend(args))
+    monkeypatch.setattr(
+        "pipelines.labelling.ask_about_recordings.ask_in_browser",
+        lambda *args: started.extend(args),
+    )
 
     main(build_parser().parse_args(["ask", str(tmp_path), str(tmp_path), "groom"]))
 
-    assert started[0] == AskAboutRecordings.__module__
-    expected = AskAboutRecordings(tmp_path, tmp_path, "groom")
-    assert read_arguments(AskAboutRecordings, started[1:]) == expected
+    assert started == [tmp_path, tmp_path, "groom", ""]

@@ -1,8 +1,6 @@
-import msgspec
-
 from pipelines.events.find_events import Searched
 from pipelines.events.finder import Found
-from pipelines.web_pages.build_new_recordings_page import BuildNewRecordingsPage, main
+from pipelines.web_pages.build_new_recordings_page import write_report
 from tests.browser import Browser
 from tests.unit.labelling.conftest import write_clip
 
@@ -12,9 +10,8 @@ def test_the_page_shows_ethogram_budget_and_the_least_sure_event_first(tmp_path)
     write_clip(video, "down", seconds=10)
     events = [Found(1, 3, label, 0.9, "hen"), Found(5, 5, "peck", 0.3, "cock")]
     searched = [Searched(str(video), 10, 10, events, ["hen", "cock"])]
-    (tmp_path / "found.json").write_bytes(msgspec.json.encode(searched))
 
-    main(BuildNewRecordingsPage(tmp_path / "found.json", (label, "peck"), page))
+    write_report(page, searched, (label, "peck"))
 
     with Browser(tmp_path / "profile") as browser:
         browser.open(page, width=400)

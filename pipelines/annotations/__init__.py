@@ -1,1 +1,1 @@
-"""What people write down about videos: tables, and files of BORIS, ELAN and Label Studio."""
+"""Annotation formats: CSV tables, BORIS, ELAN, Label Studio and FERAL."""

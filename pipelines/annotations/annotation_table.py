@@ -1,4 +1,4 @@
-"""The table of labelled clips as people write it: names of columns, of files and of classes."""
+"""Read a user's table of labelled clips, normalising column, file and class names."""
 
 import re
 import unicodedata
@@ -18,24 +18,23 @@ from pipelines.video.video_names import VideoNames, is_rounded
 
 
 def class_key(name: str) -> str:
-    """Equal for spellings of one name: other capitals or blanks, a full stop, 1, 01 and 1.0.
+    """Normalise a class name: ignore case, spaces and final punctuation; 1, 01 and 1.0 are equal.
 
     >>> class_key("Hand  shake") == class_key("hand shake"), class_key("1.0")
     (True, '1')
     """
     text = " ".join(unicodedata.normalize("NFKC", name).casefold().split()).rstrip(".,;:")
-    # A spreadsheet makes 1 of 01, and pandas makes 1.0 of it where a cell is empty.
+    # Spreadsheets turn 01 into 1, and pandas turns it into 1.0 if the column has empty cells.
     number = re.fullmatch(r"0*(\d+)([.,]0{1,2})?", text)
     return number[1] if number else text
 
 
 def is_class(label: str) -> bool:
-    """Whether a label names a class."""
     return not is_missing(label)
 
 
 def one_spelling(names: Iterable[str]) -> dict[str, str]:
-    """For each spelling the most frequent one of the same name.
+    """Map each spelling of a name to its most frequent variant.
 
     >>> one_spelling(["Wave", "wave", "WAVE", "wave", "point"])
     {'Wave': 'wave', 'wave': 'wave', 'WAVE': 'wave', 'point': 'point'}
@@ -48,19 +47,19 @@ def one_spelling(names: Iterable[str]) -> dict[str, str]:
 
 
 def joined_names(spellings: Mapping[str, str]) -> list[str]:
-    """Sentences on names that `one_spelling` has joined, if there are any."""
+    """Describe the spelling variants that `one_spelling` has merged."""
     variants = defaultdict(list)
     for name, usual in spellings.items():
         if name != usual:
             variants[usual].append(name)
     return [
-        f"{listed(sorted(names))} and {usual} are taken for one name, {usual}"
+        f"{listed(sorted(names))} and {usual} are treated as the same name, {usual}"
         for usual, names in sorted(variants.items())
     ]
 
 
-# Of rows that are not written yet: the role that a folder such as `test` gives. No column that is
-# read begins with a blank.
+# Pseudo-column of unsaved rows: the role implied by a folder such as `test`. The leading space
+# avoids clashes with real columns.
 ROLE = " role"
 
 UNLABELLED = frozenset({"unlabelled", "unlabeled"})
@@ -70,15 +69,15 @@ TEST = frozenset({"test", "testing", "holdout", "heldout"})
 
 
 def role_key(text: str) -> str:
-    """A name without capitals, blanks and hyphens."""
+    """Normalise a role name: ignore case, spaces, underscores and hyphens."""
     return re.sub(r"[\s_-]", "", unicodedata.normalize("NFKC", text).casefold())
 
 
 def roles_of(names: Collection[str]) -> dict[str, str]:
-    """Name -> train, test, unlabelled or "" for the names of roles that occur together.
+    """Map the role names of one split to train, test, unlabelled or "".
 
-    The project holds out validation videos of its own, so that those of others are trained on,
-    unless there are no others to test.
+    The pipeline holds out its own validation set, so the user's validation videos are used for
+    training, or for testing if there is no test set.
 
     >>> roles_of(["Train", "val", "holdout"]), roles_of(["train", "val"])
     ({'Train': 'train', 'val': 'train', 'holdout': 'test'}, {'train': 'train', 'val': 'test'})
@@ -100,19 +99,19 @@ def roles_of(names: Collection[str]) -> dict[str, str]:
 NEEDED = ("video", "label")
 COLUMNS = (*NEEDED, "group")
 
-# Name of the record beside a table that was drawn, see `pipelines.data.own.split_record`.
+# Name of the hidden record beside a table with randomly generated splits.
 DRAWN_RECORD = ".{}.drawn"
 
-# By the path of the clip, then by column.
+# Clip path -> column -> value.
 Rows = dict[str, dict[str, str]]
 
 
 class Annotation(NamedTuple):
-    """A row and the clip that it names."""
+    """A table row, resolved to a clip."""
 
-    clip: str  # path as the disk spells it, relative to the root where it lies below
+    clip: str  # path as spelled on disk; relative to the root if it is below it
     is_there: bool
-    hint: str  # where a clip may be that is not there
+    hint: str  # for the error message: where a missing clip may be
     line: int
     values: dict[str, str]
 
@@ -120,28 +119,28 @@ class Annotation(NamedTuple):
 @dataclass(frozen=True)
 class AnnotationTable:
     path: Path
-    columns: Sequence[str]  # names of its columns, see `columns`
-    rows: Sequence[Annotation]  # one for each clip, or several where several things happen in it
-    form: Form  # how it is saved
+    columns: Sequence[str]  # normalised names, see `columns`
+    rows: Sequence[Annotation]  # one per clip; several for a recording with several events
+    form: Form  # encoding, separator and layout of the file
 
     @cached_property
     def classes(self) -> dict[str, str]:
-        """How a class is written in the table -> what it is called."""
+        """Mapping from each spelling of a class to its canonical name."""
         return one_spelling(filter(is_class, (row.values["label"] for row in self.rows)))
 
     @cached_property
     def groups(self) -> dict[str, str]:
-        """The same of recordings."""
+        """Mapping from each spelling of a group to its canonical name."""
         texts = (row.values.get("group", "") for row in self.rows)
         return one_spelling(text for text in texts if not is_missing(text))
 
     def roles(self, split: str) -> dict[str, str]:
-        """How a role is written in the column of a split -> what it is."""
+        """Map the values in a split's column to canonical roles."""
         return roles_of({row.values[split] for row in self.rows})
 
     @cached_property
     def splits(self) -> list[str]:
-        """Columns that hold roles and nothing else."""
+        """Names of the columns that contain only roles."""
         return [
             name
             for name in self.columns
@@ -151,7 +150,7 @@ class AnnotationTable:
         ]
 
     def by_clip(self) -> Rows:
-        """What the table means, with the first row of each clip."""
+        """Return one normalised row per clip; raise if a clip has conflicting labels."""
         clip_rows: Rows = {}
         roles = {split: self.roles(split) for split in self.splits}
         for row in self.rows:
@@ -162,14 +161,14 @@ class AnnotationTable:
             if clip_rows.setdefault(row.clip, meant)["label"] != meant["label"]:
                 raise DatasetError(
                     f"{self.path} line {row.line}: {row.clip} has class {meant['label']!r} here "
-                    f"and {clip_rows[row.clip]['label']!r} above. If it is a clip, "
-                    "leave one of the rows. If it is a recording in which both happen, say when, "
-                    "in seconds, in columns `start` and `end`"
+                    f"and {clip_rows[row.clip]['label']!r} above. If it is a clip, keep only one "
+                    "of the rows. If it is a recording with both events, give their times in "
+                    "seconds in the columns `start` and `end`"
                 )
         return clip_rows
 
     def changed(self, clips: Rows) -> list[dict[str, str]]:
-        """The table's rows where its clips have become others; what has not stays as typed."""
+        """Return the rows updated to match `clips`; unchanged cells keep the user's spelling."""
         before = self.by_clip()
         changes = {
             clip: {name: text for name, text in row.items() if text != before[clip].get(name, "")}
@@ -185,20 +184,20 @@ class AnnotationTable:
 def read_annotations(
     root: Path, path: Path, files: Collection[str] = (), folders: Sequence[Path] = ()
 ) -> AnnotationTable:
-    """Read the table of the clips below a root.
+    """Read a table of clips and resolve its paths.
 
-    `files` are those that are known to be there. Others are looked for in the `folders`: by default
-    below the root, beside the table and here.
+    `files` are known to exist. Other clips are searched for in `folders`: by default the root, the
+    table's folder and the working directory.
     """
     table = read_table(path, NEEDED, column_names)
     names = video_files.NamedFiles()
-    # Clips that a drawn table has and the disk has not are gone, whatever lies there now.
+    # A generated table has exact paths, so a missing clip was deleted, not renamed.
     is_drawn = path.with_name(DRAWN_RECORD.format(path.name)).exists()
     may_be_renamed = not (folders or is_drawn or path.match(DRAWN_RECORD.format("*")))
     folders = folders or [root, path.parent, Path()]
 
     def find(row: CsvRow) -> tuple[str, bool, str]:
-        """The clip of a row, whether it is there, and else where it may be."""
+        """Return the row's clip, whether it exists, and a hint if it doesn't."""
         text = row.values["video"]
         if not text:
             raise DatasetError(f"{path} line {row.line}: expected a path in column video")
@@ -213,7 +212,7 @@ def read_annotations(
         parts = plain.strip("/").split("/")
         tails = ("/".join(parts[number:]) for number in range(1, len(parts)))
         near = next(filter(None, (names.find(f"{root}/{tail}") for tail in tails)), "")
-        return clip, False, near and f"; {near} is there: write paths from {root}"
+        return clip, False, near and f"; {near} exists: use paths relative to {root}"
 
     rows = [Annotation(*find(row), row.line, row.values) for row in table.rows]
     if may_be_renamed and not all(row.is_there for row in rows):
@@ -222,7 +221,7 @@ def read_annotations(
 
 
 def _renamed(root: Path, path: Path, rows: Sequence[Annotation]) -> list[Annotation]:
-    """Find missing clips among those without a row, by names that other programs have changed."""
+    """Match missing clips to unlisted files, allowing for names changed by other programs."""
     present = {row.clip for row in rows if row.is_there}
     names = VideoNames({file.path for file in video_files.find_video_files(root)} - present)
     new_paths: dict[str, str] = {}
@@ -233,13 +232,13 @@ def _renamed(root: Path, path: Path, rows: Sequence[Annotation]) -> list[Annotat
         except DatasetError:
             if is_rounded(text):
                 raise
-            hints[text] = f"; several clips are called so: write paths from {root}"
+            hints[text] = f"; several clips have this name: use paths relative to {root}"
             continue
-        # Clips of several classes often have one name, so the folder has to fit where it is there.
+        # File names often repeat across class folders, so a folder must match too, if given.
         if fit and (not fit.is_elsewhere or "/" not in video_files.plain_path(text)):
             new_paths[text] = fit.path
         elif fit:
-            hints[text] = f"; {root}/{fit.path} has its name: write paths from {root}"
+            hints[text] = f"; {root}/{fit.path} has the same name: use paths relative to {root}"
     counts = Counter(new_paths.values())
     return [
         row._replace(clip=new_paths[text], is_there=True, hint="")
@@ -250,7 +249,7 @@ def _renamed(root: Path, path: Path, rows: Sequence[Annotation]) -> list[Annotat
 
 
 def is_there(path: Path) -> bool:
-    """Whether a file is there, as far as can be known: the probe reports what is out of reach."""
+    """Return whether a file exists; assume it does if access is denied, which probing reports."""
     try:
         return path.is_file()
     except PermissionError:

@@ -1,7 +1,7 @@
-"""The table of answers to `motion ask`: is this stretch of a recording of that class, yes or no?
+"""Read and write the answers to `motion ask`: does an interval show a class, yes or no?
 
-Answers stand apart from other marks, because they say nothing about the rest of their recording,
-and a no says nothing about other classes.
+Answers are stored apart from other annotations because they are partial labels: they don't cover
+the rest of the recording, and a "no" applies to one class only.
 """
 
 from pathlib import Path
@@ -28,13 +28,13 @@ def is_answer_table(path: Path) -> bool:
 
 
 def read_answers(path: Path) -> list[tuple[str, Answer]]:
-    """Each answer with its recording; rows without an answer are passed over."""
+    """Return (recording, answer) pairs, skipping unanswered rows."""
     rows = [row for row in _read(path).rows if row.values["answer"]]
     return [(row.values["video"], _answer(path, row)) for row in rows]
 
 
 def write_answer(path: Path, video: str, event: Event, is_yes: bool | None) -> None:
-    """Write an answer in place of an earlier one to the same question; None takes that back."""
+    """Save an answer, replacing any earlier one to the same question; None deletes it."""
     question = {
         "video": path_cell(video),
         "start": seconds_text(event.start),

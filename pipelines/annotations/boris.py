@@ -1,7 +1,7 @@
-"""BORIS: its project files, and what they have in common with its tables.
+"""Read and write BORIS projects; also the logic shared with its exported tables.
 
-An observation plays one or more videos, one after the other. Its clock runs on over all of them,
-and begins at the observation's time offset. As in BORIS's source: `boris/write_event.py`,
+An observation plays one or more videos in sequence. Its clock starts at the observation's time
+offset and runs across all videos. Follows BORIS's source: `boris/write_event.py`,
 `boris/observation_operations.py` and `boris/project_functions.py`.
 """
 
@@ -29,13 +29,13 @@ from pipelines.annotations.observation import (
 from pipelines.annotations.timed_events import Event, Mark, PlacedVideo, within_videos
 from pipelines.io.errors import DatasetError, listed
 
-# Lengths of videos and times of their last frames are rounded.
+# Tolerance for BORIS's rounding of video durations and frame times.
 SLACK_SECONDS = 1.0
 OFFSET_REMEDY = "in BORIS, check the time offset of the observation"
-# An independent variable of an observation: who was watched, separated by commas.
+# Name of the independent variable that lists the observed subjects, separated by commas.
 SUBJECTS_VARIABLE = "observed subjects"
 NO_SUBJECT = "No focal subject"
-# The description of written projects. Their ethogram has only behaviours that were searched for.
+# Description of exported projects, whose ethogram has only the classes that the model detects.
 _BY_MODEL = "Events detected by motion find"
 _MALFORMED = (ValueError, KeyError, TypeError, AttributeError, IndexError)
 
@@ -46,9 +46,9 @@ class ModifiedEvent(NamedTuple):
 
 
 class Moment(NamedTuple):
-    """When a behaviour is seen once, or when it starts or stops."""
+    """One entry of BORIS's event list: a point event, or the start or stop of a state."""
 
-    time: float  # by the observation's clock
+    time: float  # on the observation's clock
     subject: str
     label: str
     modifiers: str
@@ -59,20 +59,20 @@ class Moment(NamedTuple):
 
 
 class Session(NamedTuple):
-    """An observation of BORIS, in which videos are played one after the other."""
+    """A BORIS observation: a sequence of videos and their events."""
 
     place: str  # for messages
     name: str
     videos: Sequence[PlacedVideo]
-    events: Sequence[ModifiedEvent]  # by the observation's clock
-    coded: Sequence[Coded]  # of the videos within the observation's time interval
-    remedy: str = OFFSET_REMEDY  # for events that are in none of the videos
+    events: Sequence[ModifiedEvent]  # on the observation's clock
+    coded: Sequence[Coded]  # the parts of the videos inside the observation's time interval
+    remedy: str = OFFSET_REMEDY  # advice for events outside all videos
 
 
 def read_project(path: Path) -> Annotations:
-    """Read all observations of videos, also those without events.
+    """Read all observations of videos, including those without events.
 
-    An invalid observation is left out, with a remark.
+    An invalid observation is skipped with a warning.
     """
     content = path.read_bytes()
     try:
@@ -131,8 +131,8 @@ def _declared_scheme(project: Mapping[str, Any]) -> CodingScheme:
 
 
 def without_videos(path: Path, names: Sequence[str]) -> list[str]:
-    """Return a remark on live observations and those of images, if there are any."""
-    remark = f"{path}: live observations and those of images are left out: {listed(names, 5)}"
+    """Return a warning about skipped live and image observations, if there are any."""
+    remark = f"{path}: live and image observations are left out: {listed(names, 5)}"
     return [remark] if names else []
 
 
@@ -142,9 +142,9 @@ def in_their_videos(
     problems: Sequence[str],
     remarks: Sequence[str],
 ) -> Annotations:
-    """Convert the times of events to seconds of each video file.
+    """Convert event times from the observation's clock to seconds within each video file.
 
-    `problems` say why other observations are left out; if all are, the first one is raised.
+    `problems` are the errors of skipped observations. If nothing is left, the first is raised.
     """
     events = [event for session in sessions for event, _ in session.events]
     subjects = frozenset(event.subject for event in events)
@@ -173,13 +173,13 @@ def in_their_videos(
         if outside:
             problems.append(
                 f"{place}: expected events between {videos[0].begin:g} and {videos[-1].end:g} s, "
-                f"where its videos are, found {outside[0].label} at {outside[0].start:g} s. "
-                f"{len(outside)} of {len(session_events)} events are left out; {remedy}"
+                f"the time range of its videos, found {outside[0].label} at {outside[0].start:g} "
+                f"s. {len(outside)} of {len(session_events)} events are left out; {remedy}"
             )
         if num_clipped:
             remarks.append(
-                f"{place}: {num_clipped} of {len(session_events)} events reach outside the "
-                "observation's time interval; only what is inside counts"
+                f"{place}: {num_clipped} of {len(session_events)} events extend outside the "
+                "observation's time interval and are clipped to it"
             )
         if not outside or len(outside) < len(session_events):
             coded += [
@@ -194,7 +194,7 @@ def in_their_videos(
 
 
 def modifiers_of(cells: Iterable[str]) -> str:
-    """Join the chosen modifiers of all sets; BORIS writes None where none is chosen.
+    """Join the selected modifiers of all sets; BORIS writes None for an empty selection.
 
     >>> modifiers_of(["self |None"]), modifiers_of(["None", "left", ""]), modifiers_of(["None"])
     ('self', 'None|left', '')
@@ -206,7 +206,7 @@ def modifiers_of(cells: Iterable[str]) -> str:
 
 
 def listed_subjects(variables: Mapping[str, object]) -> tuple[str, ...]:
-    """Return the subjects that an observation's independent variables say were watched."""
+    """Return the observed subjects listed in an observation's independent variables."""
     text = " ".join(str(variables.get(SUBJECTS_VARIABLE) or "").splitlines())
     names = (name.strip() for name in next(csv.reader([text], skipinitialspace=True), ()))
     return tuple("" if name == NO_SUBJECT else name for name in names if name)
@@ -215,7 +215,7 @@ def listed_subjects(variables: Mapping[str, object]) -> tuple[str, ...]:
 def in_a_row(
     videos: Sequence[str], lengths: Sequence[float], begin: float = 0.0
 ) -> list[PlacedVideo]:
-    """Videos that are played one after the other, up to the first one of unknown length, 0."""
+    """Lay videos end to end on the timeline, stopping at the first of unknown length (0)."""
     placed = []
     for number, (video, length) in enumerate(zip(videos, lengths, strict=True), 1):
         slack = SLACK_SECONDS if number == len(videos) else 0
@@ -233,7 +233,7 @@ def shifted(video: PlacedVideo, seconds: float) -> PlacedVideo:
 def paired(
     starts: Iterable[Moment], stops: Iterable[Moment]
 ) -> tuple[list[ModifiedEvent], list[Moment]]:
-    """States with their start and stop, and moments without the other one."""
+    """Pair starts with stops; return the state events and the unpaired entries."""
     by_state: defaultdict[tuple[str, ...], tuple[list[Moment], list[Moment]]]
     by_state = defaultdict(lambda: ([], []))
     for is_stop, moments in enumerate((starts, stops)):
@@ -260,7 +260,7 @@ def _read_session(
 ) -> Session:
     info = observation.get("media_info") or {}
     has_video = info.get("hasVideo", {})
-    # With several players, events belong to the first one that shows a film.
+    # With several players, events refer to the first one that has a video stream.
     players = [
         player
         for player, files in observation["file"].items()
@@ -272,11 +272,11 @@ def _read_session(
     played = in_a_row(names, [float(lengths.get(name) or 0) for name in names])
     if not names or len(played) < len(names):
         raise DatasetError(
-            f"{place}: expected videos and their lengths, found {listed(names) or 'none'} without; "
-            "in BORIS, edit the observation, and save the project"
+            f"{place}: expected videos and their durations, found no duration for "
+            f"{listed(names) or 'any video'}; in BORIS, edit the observation and save the project"
         )
     offset = float(observation.get("time offset") or 0)
-    if player != "1":  # which the others are synchronised with
+    if player != "1":  # player 1 is the reference for synchronisation
         offset += float(info.get("offset", {}).get(player) or 0)
     videos = [shifted(video, offset) for video in played]
     if observation.get("media_creation_date_as_offset"):
@@ -285,7 +285,7 @@ def _read_session(
             shifted(video, date - begin)
             for video, date, (_, begin, _) in zip(videos, dates, played, strict=True)
         ]
-        # Up to version 9.0 the lengths of the videos before were added to the date.
+        # BORIS up to 9.0 added the durations of the preceding videos to the date.
         placements = dated, [*map(shifted, videos, dates)]
         fits = partial(_num_at_their_frames, observation["events"], info.get("fps", {}))
         videos = _told_apart(place, max(placements, key=fits))
@@ -296,13 +296,13 @@ def _read_session(
     for video in played:
         seconds = float(lengths.get(video.video) or 0)
         for file, first, last in within_videos(float(start), float(end) or math.inf, [video]):
-            # What is coded up to the end of a file is so whatever length BORIS has measured.
+            # Coded to the end of the file: don't rely on the duration that BORIS measured.
             until = math.inf if 0 < round(seconds, 3) <= round(last, 3) else last
             coded.append(Coded(file, first, until, subjects=subjects, seconds=seconds))
     if not coded:
         raise DatasetError(
             f"{place}: expected a time interval within its videos, found one from {start:g} s; in "
-            "BORIS, edit the observation. The interval counts without the time offset"
+            "BORIS, edit the observation. The interval does not include the time offset"
         )
     return Session(place, name, videos, _events(place, observation["events"], states), coded)
 
@@ -310,7 +310,7 @@ def _read_session(
 def _num_at_their_frames(
     events: Iterable[Sequence[Any]], rates: Mapping[str, float], videos: Sequence[PlacedVideo]
 ) -> int:
-    """How many events are where the numbers of their frames say, to a second."""
+    """Count the events whose time agrees with their frame index to within a second."""
     return sum(
         abs(start - row[5] / rates[video]) < 1
         for row in events
@@ -321,13 +321,13 @@ def _num_at_their_frames(
 
 
 def _told_apart(place: str, videos: Iterable[PlacedVideo]) -> list[PlacedVideo]:
-    """Videos in the order of their dates, if no two of them are of one time."""
+    """Sort videos by creation date; raise if two of them overlap."""
     in_order = sorted(videos, key=lambda video: video.begin)
     for video, following in pairwise(in_order):
         if video.end - following.begin > 2 * SLACK_SECONDS:
             raise DatasetError(
-                f"{place}: expected creation dates that tell the videos apart, found {video.video} "
-                f"and {following.video} at one time"
+                f"{place}: expected creation dates at which the videos don't overlap, found that "
+                f"{video.video} overlaps {following.video}"
             )
     return in_order
 
@@ -335,7 +335,7 @@ def _told_apart(place: str, videos: Iterable[PlacedVideo]) -> list[PlacedVideo]:
 def _events(
     place: str, rows: Iterable[Sequence[Any]], states: frozenset[str]
 ) -> list[ModifiedEvent]:
-    """Of states every second moment is a stop."""
+    """Convert BORIS's event list, in which the entries of a state alternate start and stop."""
     starts: list[Moment] = []
     stops: list[Moment] = []
     points: list[ModifiedEvent] = []
@@ -372,7 +372,7 @@ def project_text(
 ) -> str:
     """Format observations that share a coding scheme as a project file.
 
-    `comments`, by video, go with the starts of their events.
+    `comments` maps video -> event -> text, which is attached to the event's start.
     """
     scheme = observations[0].scheme
     stems = Counter(Path(observation.video).stem for observation in observations)

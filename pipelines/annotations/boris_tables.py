@@ -1,6 +1,6 @@
-"""BORIS's tables of events, tabular or aggregated, as its versions 7 to 9 export them.
+"""Read the tabular and aggregated event tables exported by BORIS 7 to 9.
 
-Each version names the videos in another way, see `boris/export_observation.py` there:
+The versions identify videos differently, see BORIS's `boris/export_observation.py`:
 
 | version | videos | their lengths | time offset |
 |---|---|---|---|
@@ -41,16 +41,16 @@ from pipelines.video.video_files import plain_path
 TABULAR = ("Subject", "Behavior", "Time")
 AGGREGATED = ("Subject", "Behavior", "Start (s)", "Stop (s)")
 _OFFSET = "Time offset (s)"
-# What stands in place of a video in live observations and where BORIS finds none.
+# Placeholders for the video in live observations, or when BORIS can't find the file.
 _NO_VIDEO = {"", "NA", "LIVE", "Not found"}
-_NO_TIME = {"NA", "nan"}  # of pictures
+_NO_TIME = {"NA", "nan"}  # in image observations
 _PLAYER = re.compile(r"[|\s]*player #\d+: ?")
 
 Rows = Sequence[Mapping[str, str]]
 
 
 def read_boris_table(path: Path, table: Table) -> Annotations:
-    """Events of all observations; those of nothing but live observations are none."""
+    """Read the events of all observations, skipping live and image observations."""
     reader = csv.reader(table.form.above.splitlines(), delimiter=table.form.separator)
     above: defaultdict[str, list[str]] = defaultdict(list)
     for title, *cells in filter(None, reader):
@@ -72,7 +72,7 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
             problems.append(str(error))
             continue
         if alone:
-            # A table may have a part of an observation alone.
+            # An export may cover only part of an observation.
             problems.append(
                 f"{place}: {len(alone)} states have no start or no stop here, and are left out; "
                 f"the first is {alone[0].label} at {alone[0].time:g} s"
@@ -94,14 +94,14 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
     has_offsets = _OFFSET in above or _OFFSET in table.columns
     if sessions and not has_offsets and not any(_frame(row.values) for row in table.rows):
         remarks.append(
-            f"{path}: this version of BORIS leaves time offsets out of its tables; if an "
-            "observation has one, use the project in place of the table"
+            f"{path}: this version of BORIS does not export time offsets; if an observation has "
+            "one, use the project file instead of the table"
         )
     return in_their_videos(sessions, CodingScheme(), problems, remarks)
 
 
 def _events(rows: Rows) -> tuple[list[ModifiedEvent], list[Moment]]:
-    """Return the events by the observation's clock, and the unpaired starts and stops."""
+    """Return the events on the observation's clock, and the unpaired starts and stops."""
     events = []
     moments: dict[str, list[Moment]] = {"START": [], "STOP": []}
     for row in rows:
@@ -136,7 +136,7 @@ def _status(row: Mapping[str, str]) -> str:
 def _videos(
     path: Path, place: str, rows: Rows, above: Mapping[str, Sequence[str]]
 ) -> tuple[list[PlacedVideo], str]:
-    """An observation's videos, none if it was live, and what to do if not all can be placed."""
+    """Return an observation's videos (none if live), and advice if some can't be placed."""
     first = rows[0]
     names = _first_player(first.get("Source", "")) or above.get("Player #1") or []
     names = names or [*dict.fromkeys(_video_of(row) for row in sorted(rows, key=_time))]
@@ -145,34 +145,34 @@ def _videos(
         return [], ""
     lengths = _lengths(first, place)
     if len(lengths) != len(names):
-        # The last one's length is not needed.
+        # The last video's duration is not needed.
         lengths = [*(_length_of(path, name) for name in names[:-1]), 0.0]
     offset = first.get(_OFFSET) or "".join(above.get(_OFFSET, ()))
     videos = in_a_row(names, lengths, _seconds(offset or "0", place))
     if len(videos) < len(names):
         last = videos[-1].video
-        # It goes on at least up to the last event in it.
+        # The video lasts at least until its last event.
         times = [_time(row) for row in rows if _video_of(row) in names[: len(videos)]]
-        end = max(times, default=0.0) + 1e-4  # The last event still lies within the video.
+        end = max(times, default=0.0) + 1e-4  # keeps that event inside the video
         videos[-1] = videos[-1]._replace(end=end)
-        return videos, f"the table lacks the length of {last}: use the project in its place"
+        return videos, f"the table lacks the length of {last}: use the project file instead"
     is_outside = not any(videos[0].begin <= _time(row) < videos[-1].end for row in rows)
     if is_outside or not offset:
-        # The clock may begin at creation dates, or at an offset that the table leaves out.
+        # The clock may start at the creation date, or at an offset that was not exported.
         begins = _begins_by_frames(rows, names)
         shifts = [begins.get(video, begin) - begin for video, begin, _ in videos]
         if max(map(abs, shifts)) > SLACK_SECONDS:
             if len(videos) > 1 and not is_outside:
                 raise DatasetError(
-                    f"{place}: expected the time offset, which this version of BORIS leaves out of "
-                    "its tables; use the project in place of the table"
+                    f"{place}: expected the time offset, which this version of BORIS does not "
+                    "export; use the project file instead of the table"
                 )
             videos = [*map(shifted, videos, shifts)]
     return videos, ""
 
 
 def _begins_by_frames(rows: Rows, names: Sequence[str]) -> dict[str, float]:
-    """What the clock shows when videos begin, by the frame numbers of events in them."""
+    """Infer each video's start on the observation's clock from its events' frame indices."""
     begins: dict[str, float] = {}
     rates = _first_player(rows[0].get("FPS") or rows[0].get("FPS (frame/s)") or "")
     for row in rows:
@@ -186,7 +186,7 @@ def _begins_by_frames(rows: Rows, names: Sequence[str]) -> dict[str, float]:
 
 
 def _length_of(table: Path, name: str) -> float:
-    """Seconds of a video that lies where the table says or beside it; 0 if it does not."""
+    """Return the duration in seconds of a video at its path or beside the table; 0 if missing."""
     from pipelines.video.container import VideoContainer  # slow to load
 
     there = Path(plain_path(name))
@@ -198,7 +198,7 @@ def _length_of(table: Path, name: str) -> float:
 
 
 def _first_player(cell: str) -> list[str]:
-    """What a cell such as `player #1:a.mp4;b.mp4|player #2:c.mp4` says of the first player."""
+    """Return the first player's values in a cell like `player #1:a.mp4;b.mp4|player #2:c.mp4`."""
     players = [part for part in _PLAYER.split(cell) if part.strip()]
     one = players[0] if players else ""
     if "player #" not in cell:
@@ -207,7 +207,7 @@ def _first_player(cell: str) -> list[str]:
 
 
 def _frame(row: Mapping[str, str]) -> str:
-    """The number of the frame at which an event starts; "" where it is unknown."""
+    """Return the frame index of an event's start, or "" if unknown."""
     frame = row.get("Image index") or row.get("Image index start") or ""
     return frame if frame.isdecimal() else ""
 
@@ -222,5 +222,5 @@ def _time(row: Mapping[str, str]) -> float:
 
 
 def _seconds(text: str, place: str) -> float:
-    """A time by BORIS's clock, which may begin below 0."""
+    """Parse a time on BORIS's clock, which may be negative."""
     return -parse_seconds(text[1:], place) if text[:1] == "-" else parse_seconds(text, place)

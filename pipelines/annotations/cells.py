@@ -1,20 +1,20 @@
-"""What cells say in which nothing seems to stand."""
+"""Recognise missing values and merged cells in spreadsheet exports."""
 
 import re
 from collections.abc import Sequence
 from itertools import pairwise
 
-# What programs and people write where nothing is known. `none` and `nothing` are classes.
+# Common notations for a missing value. `none` and `nothing` are valid classes.
 _MISSING = frozenset(
     {"nan", "nat", "<na>", "n/a", "n.a", "k.a", "(blank)", "(leer)", "#n/a", "#na", "#nv", "#n/d"}
     | {"#value!", "#wert!", "#ref!", "#bezug!", "#name?", "#div/0!", "#null!", "#num!"}
 )
-# R and databases write these where nothing is known, but they can be classes.
+# Missing values in R and SQL, but also possible class names.
 UNCLEAR = frozenset({"na", "null"})
 
 
 def is_missing(text: str) -> bool:
-    """Whether a cell is as good as empty. A question mark says that somebody is not sure.
+    """Return whether a cell is empty or a placeholder for a missing value, such as "?".
 
     >>> is_missing("#N/A"), is_missing("-"), is_missing("?"), is_missing("none")
     (True, True, True, False)
@@ -25,10 +25,10 @@ def is_missing(text: str) -> bool:
 
 
 def merged(texts: Sequence[str]) -> list[str] | None:
-    """A column whose merged cells have their text in the first row alone, with it in all rows.
+    """Forward-fill a column of merged cells, which are exported with text in the first row only.
 
-    None for any other column: one without gaps, one that begins with a gap or has few, or one that
-    repeats a text where merged cells would not.
+    Return None if the column doesn't look merged: it has few gaps, starts with a gap, or repeats a
+    value in consecutive rows.
 
     >>> merged(["day1", "", "", "day2", ""])
     ['day1', 'day1', 'day1', 'day2', 'day2']

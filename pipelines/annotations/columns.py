@@ -1,6 +1,6 @@
-"""What the columns of people's tables mean: tables of clips, and of events in recordings.
+"""Infer the meaning of columns in clip and event tables from their headers.
 
-`_WORDS` has the words of all languages, and everything else follows from them.
+All rules are based on the multilingual vocabulary `_WORDS`.
 """
 
 import re
@@ -33,10 +33,10 @@ _WORDS = {
         начало начала 开始 起始 開始""",
     "end": """end ends ended stop stops stopp offset ende fin arrêt término fine termine einde
         eind fim koniec końca slut конец конца окончание 结束 终止 終了""",
-    # These mean a start or an end where they stand alone or beside a word for times.
+    # A start or an end only when alone or next to a time word.
     "from": """from in von ab depuis desde da dal van od från от""",
     "to": """to until till out bis jusque hasta tot até do до""",
-    # And these beside a word for times alone, as in first_frame.
+    # A start or an end only next to a time word, as in first_frame.
     "first": """first initial inicial iniziale erster erstes erste premier première primer primero
         primo primeiro eerste pierwsza pierwszy första первый 第一 最初""",
     "last": """last final finale letzter letztes letzte dernier dernière último última ultimo
@@ -48,7 +48,7 @@ _WORDS = {
         tijd tijdstip czas tid tidpunkt время 时间 時間 時刻""",
     "date": """date datum fecha data дата 日期 日付""",
     "frame": """frame einzelbild fotograma fotogramma klatka bildruta кадр 帧 フレーム""",
-    # These count frames only where they stand beside a start, an end or a duration.
+    # A unit only next to a start, end or duration word.
     "frames": """frames bild bilder image images trame trames fotogramas cuadro fotogrammi beeld
         beelden quadro quadros klatki кадры""",
     "seconds": """s sec secs second seconds sek sekunde sekunden seconde secondes segundo segundos
@@ -78,28 +78,28 @@ _WORDS = {
     "id": """id ids""",
     "number": """no nr num number code index nummer kennung numéro número numero numer номер 编号
         号 番号""",
-    # What may stand beside any of them.
+    # Stop words.
     "": """at of the der die das des de du del della la le el il w 的 の""",
-    # A column with one of these says something else, whatever it says of times and animals, too.
-    # By the last ones users tell that a column means nothing here.
+    # These exclude a column, even if its header also has a time or subject word. Users can add one
+    # of the last three to have a column ignored.
     "aside": """rate fps per n count total width height size day year month weight age sex gender
         strain species genotype score reaction response latency exposure lead processing zone
         temperature dose x y position note notes comment comments remark old former ignore""",
 }
-# What may stand beside any other word.
+# Word kinds that may accompany any other.
 _NAMING = frozenset({"name", "id", "number", ""})
-# Of columns that say the same, the first unit is taken; "" stands for clock times, too.
+# Order of preference among equivalent columns; "" is no unit or a clock time.
 _UNITS = ("seconds", "", "milliseconds", "minutes", "hours", "frame", "frames")
 
 
 def _plain(text: str) -> str:
-    """Small letters without accents."""
+    """Case-fold and strip accents."""
     signs = unicodedata.normalize("NFKD", text).casefold()
     return "".join(sign for sign in signs if not unicodedata.combining(sign))
 
 
 _KINDS = {_plain(word): kind for kind, words in _WORDS.items() for word in words.split()}
-# Shorter ones are also parts of other words.
+# Words allowed in compounds. Shorter ones would match inside unrelated words.
 _PARTS = frozenset(word for word in _KINDS if len(word) > 2 or not word.isascii())
 _LONGEST = max(map(len, _PARTS))
 _UNIT_WORDS = [word for word, kind in _KINDS.items() if kind and kind in _UNITS]
@@ -107,22 +107,22 @@ MAX_TITLE = 100
 
 
 class Title(NamedTuple):
-    """What a column is called."""
+    """A parsed column header."""
 
     kinds: frozenset[str]  # keys of `_WORDS`
-    rest: frozenset[str]  # words that stand nowhere there
+    rest: frozenset[str]  # words that are not in `_WORDS`
 
     def says_only(self, *kinds: str) -> bool:
         return not self.rest and self.kinds <= {*kinds}
 
     @property
     def unit(self) -> str:
-        """Of its times, a key of `_WORDS`; "" where it names none."""
+        """The time unit, a key of `_WORDS`; "" if there is none."""
         return next((unit for unit in _UNITS[::-1] if unit and unit in self.kinds), "")
 
     @property
     def role(self) -> str:
-        """What it holds: a value of `_ROLES`, time, recording, or "" for anything else."""
+        """The column's content: a value of `_ROLES`, "time", "recording", or "" for the rest."""
         says_time = "time" in self.kinds or bool(self.unit)
         core = self.kinds - {"time", *_UNITS, "event", "label", *_NAMING}
         if self.rest:
@@ -137,7 +137,7 @@ class Title(NamedTuple):
 
     @property
     def speaks_of_times(self) -> bool:
-        """Whether it may say when something happens."""
+        """Whether the column may contain event times."""
         return bool(self.kinds & {"start", "end", "time", "frame"}) and not (
             self.kinds & {"date", "aside"}
         )
@@ -158,13 +158,13 @@ _ROLES = {
 
 @lru_cache(maxsize=10_000)
 def title(text: str) -> Title:
-    """Read the name of a column.
+    """Parse a column header.
 
     >>> title("Begin Time - ss.msec").role, title("Startzeit (ms)").unit, title("mouse_id").role
     ('start', 'milliseconds', 'subject')
     """
     text = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", text[:MAX_TITLE])
-    # Forms of clock times, as ELAN has them; hundreds of names end so.
+    # Time formats that ELAN appends to its headers, such as hh:mm:ss.ms.
     text = re.sub(r"\bh+:m+(:s+)?\S*", "time", _plain(text))
     text = re.sub(r"\bss\.m\w*", "seconds", text)
     text = re.sub(rf"\bin (?=({'|'.join(_UNIT_WORDS)})\b)", "", text)
@@ -177,7 +177,7 @@ def title(text: str) -> Title:
 
 
 def _parts(word: str) -> list[str]:
-    """The words of `_WORDS` that a word is joined from; none where there is more in it."""
+    """Split a compound into words of `_WORDS`, longest match first; [] if that fails."""
     if word in _KINDS:
         return [word]
     pieces = []
@@ -192,7 +192,7 @@ def _parts(word: str) -> list[str]:
 
 
 def column_names(header: Sequence[str]) -> list[str]:
-    """What the columns of a table of clips are called here: in small letters, with _ for blanks.
+    """Return the canonical column names of a clip table: lower case, with _ for spaces.
 
     >>> column_names(["File Path", "Label", "Split 1", ""])
     ['video', 'label', 'split1', '']
@@ -208,7 +208,7 @@ def column_names(header: Sequence[str]) -> list[str]:
 
 
 def event_columns(header: Sequence[str]) -> list[str]:
-    """What the columns of a table of events are called here.
+    """Return the canonical column names of an event table.
 
     >>> event_columns(["File", "Start (s)", "Stop (s)", "Behavior"])
     ['video', 'start', 'end', 'label']
@@ -221,7 +221,7 @@ def event_columns(header: Sequence[str]) -> list[str]:
     for wanted in TIMES:
         _name_best(names, header, wanted, partial(_time_rank, wanted))
     if {"end", "duration"} & {*names} and not any("date" in title(text).kinds for text in header):
-        # Beside a date it is a time of day.
+        # With a date column, "time" would be the time of day.
         _name_best(names, header, "start", partial(_time_rank, "time"))
     _name_best(names, header, "subject", _subject_rank)
     unnamed = [number for number, name in enumerate(names) if name not in _NAMES]
@@ -233,7 +233,7 @@ def event_columns(header: Sequence[str]) -> list[str]:
 def _name_best(
     names: list[str], header: Sequence[str], wanted: str, rank: Callable[[Title], int | None]
 ) -> None:
-    """Give a name to the column that most likely has this meaning, if there is a single one."""
+    """Rename the best-ranked column to `wanted`, unless there is a tie."""
     if wanted in names:
         return
     ranks = {

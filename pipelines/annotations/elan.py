@@ -1,6 +1,6 @@
-"""ELAN's annotation files (.eaf, XML): a tier for each kind of event, times in milliseconds.
+"""Read and write ELAN annotation files (.eaf): XML with tiers, and times in milliseconds.
 
-As http://www.mpi.nl/tools/elan/EAFv3.0.xsd has them.
+Follows the schema http://www.mpi.nl/tools/elan/EAFv3.0.xsd.
 """
 
 import math
@@ -19,19 +19,19 @@ from pipelines.annotations.timed_events import Event, Mark, PlacedVideo, checked
 from pipelines.io.errors import DatasetError
 
 _SCHEMA = "http://www.mpi.nl/tools/elan/EAFv3.0.xsd"
-# The type of tiers that are called as their class: an annotation without text is of that class.
+# Type of tiers named after their class, which annotations without text inherit.
 _CLASS_TIER = "event"
-# Likewise for a class of point events. ELAN has no annotations without length, so a point event is
-# the start of an annotation: of any in such a tier, and of the shortest possible in a class tier.
+# The same for point events. ELAN has no zero-length annotations, so a point event is the start of
+# any annotation in such a tier, or of a 1 ms annotation in a class tier.
 _POINT_TIER = "point event"
 _SHORTEST_MS = 1
-# The type of tiers with a comment on each event of their parent tier; these are no events.
+# Type of tiers that comment on the events of their parent tier. Skipped when reading.
 _COMMENT_TIER = "comment on event"
 _WITH_TIMES, _PART = "ALIGNABLE_ANNOTATION", "REF_ANNOTATION"
 
 
 def read_annotation_file(path: Path) -> Annotations:
-    """Events of all tiers, in the first film that is linked."""
+    """Read the events of all tiers, for the first linked video."""
     try:
         document = ElementTree.fromstring(path.read_bytes())
     except ElementTree.ParseError as error:
@@ -40,17 +40,17 @@ def read_annotation_file(path: Path) -> Annotations:
         raise DatasetError(f"{path}: expected a file of ELAN, found XML of {document.tag}")
     media = document.findall("HEADER/MEDIA_DESCRIPTOR")
     film = min(media, key=_is_no_film, default=ElementTree.Element("MEDIA_DESCRIPTOR"))
-    # Where no film is linked, the file may be called like it.
+    # Without linked media, assume that the file is named after its video.
     address = film.get("RELATIVE_MEDIA_URL") or film.get("MEDIA_URL") or recording_name(path)
     video = re.sub(r"^file:/*(?=/|[A-Za-z]:)", "", address)
     try:
-        # ELAN shows the film at the time of an annotation plus this offset.
+        # Video time is annotation time plus TIME_ORIGIN.
         placed = [PlacedVideo(video, -int(film.get("TIME_ORIGIN") or 0) / 1000)]
         spans = _spans(document)
     except ValueError as error:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
     marks, remarks = [], []
-    tier_types: dict[str, str] = {}  # of the tiers that are called as their class
+    tier_types: dict[str, str] = {}  # for tiers named after their class
     participants = []
     for tier in document.iterfind("TIER"):
         if (tier_type := tier.get("LINGUISTIC_TYPE_REF")) == _COMMENT_TIER:
@@ -70,12 +70,12 @@ def read_annotation_file(path: Path) -> Annotations:
             checked(Event(start, end, label), str(path))
             parts = within_videos(start, end, placed) if label else []
             marks += [Mark(video, Event(first, last, label, subject)) for _, first, last in parts]
-            # A part of another annotation may well say nothing.
+            # Empty reference annotations are normal, so they don't cause a warning.
             num_left_out += not parts and annotation.tag == _WITH_TIMES
         if num_left_out:
             remarks.append(
-                f"{path}: {num_left_out} annotations in tier {name} have no text, or no time in "
-                "the film, and are left out"
+                f"{path}: {num_left_out} annotations in tier {name} have no text or no time "
+                "within the video, and are left out"
             )
     points = [label for label, tier_type in tier_types.items() if tier_type == _POINT_TIER]
     events = (mark.event for mark in marks)
@@ -85,7 +85,7 @@ def read_annotation_file(path: Path) -> Annotations:
 
 
 def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.Element, str]]:
-    """Annotations and their classes; where nobody has typed any text, the tier's name is it."""
+    """Yield annotations with their labels; in a tier without any text, the label is its name."""
     annotations = tier.findall("ANNOTATION/*")
     texts = [(one.findtext("ANNOTATION_VALUE") or "").strip() for one in annotations]
     is_class = tier.get("LINGUISTIC_TYPE_REF") in {_CLASS_TIER, _POINT_TIER} or not any(texts)
@@ -94,7 +94,7 @@ def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.
 
 
 def _is_no_film(media: ElementTree.Element) -> int:
-    """0 for a film, 1 for what may be one, 2 for sound and pictures."""
+    """Rank a linked file: 0 for video, 1 for unknown, 2 for audio and images."""
     kind = (media.get("MIME_TYPE") or "").partition("/")[0]
     return {"video": 0, "audio": 2, "image": 2}.get(kind, 1)
 
@@ -102,8 +102,8 @@ def _is_no_film(media: ElementTree.Element) -> int:
 def _spans(document: ElementTree.Element) -> dict[str, Span]:
     """Return the start and end of each annotation in milliseconds, by its ID.
 
-    As in ELAN, parts without times of their own share the time between their neighbours or that of
-    their parent equally.
+    As in ELAN, unaligned subdivisions split the time between their aligned neighbours, or their
+    parent's interval, equally.
     """
     times = {
         slot.get("TIME_SLOT_ID", ""): float(value)
@@ -146,7 +146,7 @@ def _parents_first(tiers: Sequence[ElementTree.Element]) -> Iterator[ElementTree
 def _chains(
     links: Iterable[tuple[str, str]], firsts: Iterable[str], ends: Container[str] = ()
 ) -> Iterator[list[str]]:
-    """What follows each of the first ones, link by link, up to an end or the last link."""
+    """Follow the links from each of `firsts` until one of `ends` or the last link."""
     following = dict(links)
     for first in firsts:
         chain = [first]
@@ -172,7 +172,7 @@ def annotation_text(observation: Observation, date: str, comments: Mapping[Event
         "ANNOTATION_DOCUMENT",
         {"AUTHOR": "", "DATE": date, "FORMAT": "3.0", "VERSION": "3.0", schema: _SCHEMA},
     )
-    # ELAN takes what stands behind `file://` as it is, so that blanks must not become %20.
+    # ELAN does not decode the path after `file://`, so spaces must not become %20.
     path = os.fsencode(video.absolute().as_posix()).decode(errors="replace")
     header = ElementTree.SubElement(document, "HEADER", MEDIA_FILE="", TIME_UNITS="milliseconds")
     ElementTree.SubElement(
@@ -245,7 +245,7 @@ def annotation_text(observation: Observation, date: str, comments: Mapping[Event
 def _add_comments(
     document: ElementTree.Element, parent: str, comments: Mapping[str, str], numbers: Iterator[int]
 ) -> None:
-    """Add a tier with comments on annotations of another one, which are given by their IDs."""
+    """Add a child tier with comments, given by the ID of the parent annotation."""
     about = {"LINGUISTIC_TYPE_REF": _COMMENT_TIER, "PARENT_REF": parent}
     tier = ElementTree.SubElement(document, "TIER", about, TIER_ID=f"{parent} [comment]")
     for annotation_id, text in comments.items():

@@ -1,8 +1,8 @@
-"""Files that say what happens when in recordings, in the forms in which people have them.
+"""Detect the format of an event annotation file and dispatch to its reader.
 
-A table has columns video, label, start and end or duration, and may have subject and group.
-Projects and tables of BORIS, files of ELAN, exports of Label Studio and labels for FERAL are read
-as they are.
+A plain table has the columns video, label, start and end or duration, and optionally subject and
+group. BORIS projects and tables, ELAN files, Label Studio exports and FERAL labels are read
+directly.
 """
 
 import re
@@ -21,57 +21,55 @@ from pipelines.io.atomic import decoded
 from pipelines.io.csv_rows import TABLE_ENDINGS, Table, has_columns, read_table
 from pipelines.io.errors import DatasetError, PipelineError, listed
 
-# So much of a file says what it is.
+# Size of the prefix from which a file's format is detected.
 BEGINNING = 1 << 16  # bytes
-# What JSON from Label Studio and for FERAL has near its beginning; it is read on.
+# Keys near the start of Label Studio and FERAL files. Only matching files are read in full.
 _JSON = re.compile(
     r'\s*\[.*?"(annotations|annotator|annotation_id|timelinelabels|framesCount)"'
     r'|\s*{(\s*"(labels|splits)"|.*?"(class_names|is_multilabel)")',
     re.DOTALL,
 )
 
-# The table of `motion ask`, see `answers`. Its rows are questions, not events.
+# The table written by `motion ask`, see `answers`. Its rows are not events.
 ANSWERS = "answers.csv"
 ANSWER_COLUMNS = ("video", "start", "end", "label", "answer", "subject")
 
-# Reads the events of a file; the frame rate is for files that count frames.
+# Takes the frame rate, which is needed by formats that give times as frame numbers.
 Reader = Callable[[float], Annotations]
 
 
 def is_event_file(path: Path) -> bool:
-    """Whether a file says when something happens."""
     return event_reader(path) is not None
 
 
 def read_marks(path: Path, frame_rate: float) -> list[Mark]:
-    """All events of a file."""
     return read_annotations(path, frame_rate).marks
 
 
 def read_annotations(path: Path, frame_rate: float) -> Annotations:
-    """What a file says; the frame rate is for files that count frames."""
+    """Read an event file; `frame_rate` is for formats that give times as frame numbers."""
     if read := event_reader(path):
         return read(frame_rate)
     if has_answers(path):
         raise DatasetError(
-            f"{path}: expected events, found answers to `motion ask`. They are for training, and "
-            "say nothing about the rest of a recording"
+            f"{path}: expected events, found answers to `motion ask`. These are only used for "
+            "training, since they don't cover the rest of a recording"
         )
     if ending_of(path) == ".json":
         return label_studio.read_export(path, frame_rate)
-    # It says which columns are missing.
+    # Raises an error that names the missing columns.
     return _of_table(table_marks(path, read_event_table(path)))
 
 
 def ending_of(path: Path) -> str:
-    """The end of a file's name in small letters; BORIS also saves its projects compressed."""
+    """Return the lower-case extension, treating .boris.gz as .boris."""
     return ".boris" if path.name.lower().endswith(".boris.gz") else path.suffix.lower()
 
 
 def event_reader(path: Path) -> Reader | None:
-    """What reads the events of a file; None for one without times.
+    """Return the reader for a file, or None if it has no timed events.
 
-    Other files are not read beyond their beginning.
+    Unrelated files are rejected from their first bytes.
     """
     ending = ending_of(path)
     if ending == ".boris":
@@ -93,10 +91,10 @@ def has_answers(path: Path) -> bool:
 
 
 def beginning_of(path: Path) -> str:
-    """The beginning of a text, whatever its encoding."""
+    """Return the start of a text file, detecting its encoding."""
     with path.open("rb") as file:
         content = file.read(BEGINNING)
-    # The last letter may have been cut.
+    # The prefix may end inside a multi-byte character.
     for end in range(len(content), max(len(content) - 4, 0), -1):
         with suppress(PipelineError):
             return decoded(path, content[:end])[0]
@@ -111,7 +109,7 @@ def _table_reader(path: Path) -> Reader | None:
             return lambda _: boris_tables.read_boris_table(path, table)
     if has_columns(beginning, label_studio.CSV_COLUMNS):
         table = read_table(path, label_studio.CSV_COLUMNS)
-        # What is marked within a video is a list, and the class of a whole one is not.
+        # Timeline labels are JSON lists; the class of a whole video is plain text.
         if any(text[:1] == "[" for row in table.rows for text in row.values.values()):
             return lambda frame_rate: label_studio.read_export(path, frame_rate, table)
     for needed, names, marks_of in (
@@ -134,18 +132,18 @@ def _read_titled(
     marks_of: Callable[[Path, Table], list[Mark]], path: Path, table: Table, _: float
 ) -> Annotations:
     notes = [next(filter(None, values.values())) for values in table.form.below]
-    remarks = [f"{path}: not read are the notes below the table: {listed(notes, 3)}"]
+    remarks = [f"{path}: the notes below the table are ignored: {listed(notes, 3)}"]
     annotations = _of_table(marks_of(path, table), remarks * bool(notes) + on_merged(path, table))
     return with_observed(path, annotations) if _is_detected(path, table) else annotations
 
 
 def _is_detected(path: Path, table: Table) -> bool:
-    """Return whether `motion find` wrote the table, and what it searched for is beside it."""
+    """Return whether `motion find` wrote the table and its sidecar file exists."""
     return "probability" in table.columns and observed_path(path).is_file()
 
 
 def _of_table(marks: list[Mark], remarks: Sequence[str] = ()) -> Annotations:
-    """Declare a table's recordings as observed; background rows name who was watched."""
+    """Declare a table's recordings as observed; background rows name the observed subjects."""
     watched: dict[str, set[str]] = {mark.video: set() for mark in marks}
     for video, event, *_ in marks:
         if event.label.casefold() == NOTHING and event.subject:

@@ -1,4 +1,4 @@
-"""A table that says what happens when in recordings: a row for each event."""
+"""Read a plain event table, with one row per event."""
 
 import re
 from collections.abc import Collection, Mapping, Sequence
@@ -23,7 +23,7 @@ Values = Mapping[str, str]
 def read_event_table(
     path: Path, needed: Sequence[str] = EVENT_COLUMNS, names: Names = event_columns
 ) -> Table:
-    """A table with a row for each event; merged cells are filled, and notes below it set aside."""
+    """Read an event table, filling merged cells and setting aside notes below the last event."""
     table = read_table(path, needed, names)
     rows = [row for row in table.rows if not all(map(is_missing, row.values.values()))]
     titles = {**table.form.titles}
@@ -48,12 +48,12 @@ def read_event_table(
 
 
 def on_merged(path: Path, table: Table) -> list[str]:
-    """Return remarks on optional columns that look like merged cells; they may be meant empty."""
+    """Warn about optional columns that look like merged cells but may be empty on purpose."""
     videos = [row.values.get("video") for row in table.rows]
     remarks = []
     for column in ("subject", "group"):
         cells = [row.values.get(column, "") for row in table.rows]
-        # One row gives a recording its group, and a recording may be without subjects.
+        # One row is enough to set a recording's group, and a recording may have no subjects.
         named = {video for video, cell in zip(videos, cells, strict=True) if cell}
         lines = [
             row.line
@@ -63,21 +63,21 @@ def on_merged(path: Path, table: Table) -> list[str]:
         has_repeats = any(cell and cell == after for cell, after in pairwise(cells))
         if lines and cells[0] and not has_repeats:
             remarks.append(
-                f"{path} line {lines[0]}: {len(lines)} rows have no {column}. If its cells were "
-                "merged, write it into every row"
+                f"{path} line {lines[0]}: {len(lines)} rows have no {column}. If the cells were "
+                "merged, repeat the value in every row"
             )
     return remarks
 
 
 def _units_below_header(values: Values) -> Values:
-    """The units of the columns of times, where the first row names them."""
+    """Return the units of the time columns if this row is a second header that lists them."""
     cells = {name: values[name] for name in TIMES if values.get(name)}
     are_units = all(title(text).unit and not title(text).rest for text in cells.values())
     return cells if are_units and is_missing(values.get("video", "")) else {}
 
 
 def _is_note(values: Values, videos: Collection[str | None]) -> bool:
-    """Whether a row is no event, but a total or a remark below the table."""
+    """Return whether a row is a total or a note below the table, not an event."""
     name, label = values.get("video"), values["label"]
     times = [column for column in TIMES if values.get(column)]
     if not name:
@@ -88,7 +88,7 @@ def _is_note(values: Values, videos: Collection[str | None]) -> bool:
 
 
 def end_column(values: Values) -> str:
-    """The column that says when an event ends; "" where none does."""
+    """Return the column that gives the event's end: "end", "duration", or "" if neither does."""
     return next((name for name in ("end", "duration") if _has_time(values, name)), "")
 
 
@@ -98,7 +98,7 @@ def _has_time(values: Values, column: str) -> bool:
 
 
 def time_units(table: Table) -> dict[str, str]:
-    """The unit of each column of times in use: seconds, milliseconds, minutes, hours or frames."""
+    """Return the unit of each used time column: seconds, milliseconds, minutes, hours or frames."""
     used = {"start", *(end_column(row.values) for row in table.rows)}
     titles = {name: table.form.titles.get(name, name) for name in TIMES if name in used}
     units = {name: title(text).unit or "seconds" for name, text in titles.items()}
@@ -106,25 +106,25 @@ def time_units(table: Table) -> dict[str, str]:
 
 
 def counts_frames(path: Path, table: Table) -> bool:
-    """Whether a table's times are numbers of frames, as its columns `start_frame` and so on say."""
+    """Return whether times are frame numbers, judging by headers such as `start_frame`."""
     units = time_units(table)
     if "frames" in units.values() and {*units.values()} != {"frames"}:
         raise DatasetError(
-            f"{path}: expected seconds or numbers of frames in all columns of times, found "
+            f"{path}: expected all time columns in seconds or all in frames, found "
             f"{', '.join(table.form.titles[name] for name in units)}"
         )
     return "frames" in units.values()
 
 
 def table_marks(path: Path, table: Table) -> list[Mark]:
-    """The event of each row of a table that `read_event_table` has read."""
+    """Convert the rows from `read_event_table` to events."""
     in_frames = counts_frames(path, table)
     seconds = time_reader(path, table.rows, time_units(table))
     marks = []
     for row in table.rows:
         place, values = f"{path} line {row.line}", row.values
         _check_is_whole(values, place)
-        # A recording in which nothing happens needs no times.
+        # A background row without times covers the whole recording.
         start, end = 0.0, float("inf")
         if column := end_column(values):
             start = seconds(row, "start")
@@ -135,24 +135,24 @@ def table_marks(path: Path, table: Table) -> list[Mark]:
 
 
 def _check_is_whole(values: Values, place: str) -> None:
-    """Raise a DatasetError for a row in which a cell was forgotten."""
+    """Raise a DatasetError if a required cell is empty."""
     label, has_start, end = values["label"], _has_time(values, "start"), end_column(values)
     if not values["video"] or is_missing(label):
         column = "label" if values["video"] else "video"
         raise DatasetError(
-            f"{place}: expected a {column}, found {values[column] or 'an empty cell'}. Write it "
-            "into every row: of merged cells, a spreadsheet saves only the first"
+            f"{place}: expected a {column}, found {values[column] or 'an empty cell'}. Set it "
+            "in every row: spreadsheets export only the first of merged cells"
         )
     if label.casefold() in UNCLEAR:
         raise DatasetError(
-            f"{place}: found the label {label}. If nobody knows what happens there, delete the "
-            "row; if it is a class, call it otherwise, such as no_action"
+            f"{place}: found the label {label}. If it means a missing value, delete the row; if "
+            "it is a class, rename it, for example to no_action"
         )
     if has_start and not end:
         raise DatasetError(
-            f"{place}: expected an end, found the start {values['start']} alone; an event "
-            "without length ends when it starts"
+            f"{place}: expected an end, found only the start {values['start']}; for a point "
+            "event, set the end equal to the start"
         )
     if not has_start and (end or label.casefold() != NOTHING):
-        times_given = f"the {end} {values[end]} alone" if end else "no times"
+        times_given = f"only the {end} {values[end]}" if end else "no times"
         raise DatasetError(f"{place}: expected the start of {label}, found {times_given}")

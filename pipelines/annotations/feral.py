@@ -1,6 +1,6 @@
-"""FERAL's labels: a JSON file with the class of every frame of some videos.
+"""Read and write FERAL's label files: JSON with a class for every frame.
 
-As in the package `feral`: `feral/utils.py`, `validate_labels_json`. BORIS exports to it, too.
+Follows `validate_labels_json` in FERAL's `feral/utils.py`. BORIS also exports this format.
 """
 
 import json
@@ -20,17 +20,17 @@ if TYPE_CHECKING:
     from pipelines.video.frame_times import FrameTimes
 
 _LABELLED = ("train", "val", "test")
-# What FERAL calls frames that show none of the classes.
+# FERAL's background class.
 _OTHER = "other"
 
 
 def has_labels(content: bytes) -> bool:
-    """Whether a JSON file is one for FERAL."""
+    """Return whether JSON content is a FERAL label file."""
     return content.lstrip()[:1] == b"{" and b'"class_names"' in content and b'"splits"' in content
 
 
 def read_labels(path: Path) -> Annotations:
-    """Frames of one class that follow each other are an event, in numbers of frames."""
+    """Read each run of frames of one class as an event, with times as frame numbers."""
     try:
         whole = json.loads(path.read_bytes())
         names = {int(number): name for number, name in whole["class_names"].items()}
@@ -48,7 +48,7 @@ def read_labels(path: Path) -> Annotations:
             else:
                 tracks = [[names[frame] for frame in frames]]
             events = [event for track in tracks for event in _runs(track)]
-            # BORIS also writes a 0 for each frame of a video that nobody has looked through.
+            # BORIS also exports all-zero labels for videos that were never annotated.
             if events or video in labelled:
                 coded.append(Coded(video, is_complete=True, scheme=scheme, num_frames=len(frames)))
             marks += [Mark(video, event, counts_frames=True) for event in events]
@@ -68,10 +68,10 @@ def _runs(track: Iterable[str]) -> Iterable[Event]:
 def labels_text(
     recordings: Mapping[Path, tuple["FrameTimes", Sequence[Event]]], classes: Iterable[str] = ()
 ) -> str:
-    """Labels with which FERAL can be trained, of the `classes` and those of the events.
+    """Format events as FERAL training labels, for `classes` and the events' classes.
 
-    There is one label for each frame that a recording has. FERAL looks for the recordings in one
-    folder, and from there they are named.
+    Each frame gets one label. Videos are named relative to their common parent folder, since FERAL
+    expects a single video folder.
     """
     folder = os.path.commonpath([path.absolute().parent for path in recordings])
     events = [event for *_, recording_events in recordings.values() for event in recording_events]

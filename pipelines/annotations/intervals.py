@@ -57,7 +57,7 @@ def seconds(spans: Iterable[Span]) -> float:
 
 
 def within(events: Iterable[Event], spans: Sequence[Span], is_closed: bool = False) -> list[Event]:
-    """Clip events to intervals. A point event at an interval's end is kept if that `is_closed`."""
+    """Clip events to intervals; `is_closed` keeps point events at an interval's end."""
     return [
         event._replace(start=max(event.start, start), end=min(event.end, end))
         for event in events

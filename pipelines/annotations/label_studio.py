@@ -1,7 +1,7 @@
-"""Label Studio's exports of events in videos: JSON, JSON-MIN, and CSV with JSON in a cell.
+"""Read Label Studio's video exports: JSON, JSON-MIN, and CSV with JSON cells.
 
-TimelineLabels count frames from 1, and the last one belongs to the event. Labels of the older video
-template, which mark the sound, are in seconds.
+TimelineLabels ranges are 1-based frame numbers with an inclusive end. The older video template
+annotates the audio track, in seconds.
 """
 
 import json
@@ -18,19 +18,19 @@ from pipelines.io.errors import DatasetError
 from pipelines.video.video_files import VIDEOS
 
 CSV_COLUMNS = ("annotation_id", "annotator")
-# What an upload puts before a file's name.
+# The prefix that Label Studio adds to uploaded files.
 _UPLOADED = re.compile(r".*/data/upload/(?:\d+/)?[0-9a-f]+-(?=[^/]+$)")
-# What a flat export says beside the task's data.
+# Metadata fields that flat exports mix with the task's data.
 _ABOUT_ANNOTATION = frozenset({*CSV_COLUMNS, "created_at", "updated_at", "lead_time", "history"})
 _FILM = re.compile(
     rf"({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})($|[?#&])", re.IGNORECASE
 )
-# The usual names of the data that `frameRate="$fps"` of a <Video> tag points to.
+# Common names of the data field that `frameRate="$fps"` in a <Video> tag refers to.
 _FRAME_RATE = re.compile(r"(video)?(fps|framerate|framespersecond)")
 
 
 def has_events(path: Path) -> bool:
-    """Whether a JSON file is an export with events in videos."""
+    """Return whether a JSON file is an export with video events."""
     content = path.read_bytes()
     if b'"timelinelabels"' in content:
         return True
@@ -41,14 +41,14 @@ def has_events(path: Path) -> bool:
 
 
 def read_export(path: Path, frame_rate: float, table: Table | None = None) -> Annotations:
-    """Events of a JSON or JSON-MIN file, or of a CSV file that was read as a table.
+    """Read a JSON or JSON-MIN export, or a CSV export already parsed as `table`.
 
-    The frame rate is that of the project's <Video> tag, for tasks whose data have none.
+    `frame_rate` is that of the project's <Video> tag, used for tasks that don't specify one.
     """
     marks, coded = [], []
     try:
         tasks = json.loads(path.read_bytes()) if table is None else [*map(_parsed, table.rows)]
-        # Of several annotations of a video the last one counts.
+        # If a video has several annotations, the last one wins.
         for task in sorted(tasks, key=_precedence):
             data: Mapping[str, Any] = task.get("data", task)
             if not (video := _video(data)):
@@ -75,9 +75,9 @@ def _parsed(row: CsvRow) -> dict[str, Any]:
 
 
 def _regions(task: Mapping[str, Any]) -> dict[str, list[Mapping[str, Any]]]:
-    """What each annotation marks in a task's video; none if nobody has looked through it.
+    """Return the regions of each of a task's annotations; {} if the task is unannotated.
 
-    The ground truth comes last, or else the newest one.
+    The ground truth, or else the newest annotation, comes last.
     """
     if "annotations" in task:
         return {
@@ -102,19 +102,19 @@ def _precedence(annotation: Mapping[str, Any]) -> tuple[bool, str]:
 
 
 def _events(region: Mapping[str, Any], frame_rate: float) -> Iterator[Event]:
-    """Boxes are given the labels of a timeline, too, but have no ranges."""
+    """Yield a region's events. Bounding boxes also have timeline labels, but no ranges."""
     for label in region.get("timelinelabels", ()):
         for part in region.get("ranges", ()):
             start, end = (part["start"] - 1) / frame_rate, part["end"] / frame_rate
             yield Event(round(start, 6), round(end, 6), label)
-    # Labels of words have a text, and their places in it.
+    # In text regions, start and end are character offsets.
     if "text" not in region and {"start", "end"} <= region.keys():
         for label in region.get("labels", ()):
             yield Event(round(float(region["start"]), 6), round(float(region["end"]), 6), label)
 
 
 def _frame_rate(data: Mapping[str, Any]) -> float:
-    """Frames per second as a task's data say; 0 where they don't."""
+    """Return the frame rate in a task's data, or 0 if there is none."""
     for name, value in data.items():
         if _FRAME_RATE.fullmatch(re.sub(r"[\W_]", "", name.lower())):
             with suppress(ValueError, TypeError):
@@ -123,14 +123,14 @@ def _frame_rate(data: Mapping[str, Any]) -> float:
 
 
 def _video(data: Mapping[str, Any]) -> str:
-    """The video among a task's data, whatever it is called there; "" if there is none."""
+    """Return the video in a task's data, under any key; "" if there is none."""
     texts = {
         name: value
         for name, value in data.items()
         if isinstance(value, str) and name not in _ABOUT_ANNOTATION
     }
     films = [text for text in texts.values() if _FILM.search(text)]
-    # An address may hide the file's name.
+    # A URL need not contain the file extension.
     addresses = [text for text in texts.values() if "/" in text]
     candidates = [*filter(None, [texts.get("video")]), *films, *addresses]
     return _UPLOADED.sub("", candidates[0]) if candidates else ""

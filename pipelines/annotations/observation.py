@@ -1,7 +1,7 @@
-"""The model of an observation: who was watched, when, for which behaviours, and what was seen.
+"""Data model of behavioural observations: subjects, observed time, ethogram and events.
 
-Readers return `Annotations`, the records of a file, which are grouped into `Observation`s. Time
-budgets, agreement, training and the writers work on these.
+Readers return `Annotations`, the raw records of a file, which are grouped into `Observation`s. Time
+budgets, agreement, training and the exporters all work on observations.
 """
 
 import math
@@ -22,8 +22,8 @@ class CodingScheme(NamedTuple):
 
     behaviours: frozenset[str] = frozenset()
     points: frozenset[str] = frozenset()  # the behaviours that are point events, not states
-    subjects: frozenset[str] = frozenset()  # "" stands for events without a subject
-    is_closed: bool = False  # whether no other behaviours could be coded
+    subjects: frozenset[str] = frozenset()  # "" means no subject
+    is_closed: bool = False  # whether only these behaviours could be coded
     unused: frozenset[str] = frozenset()  # behaviours of an ethogram that the file never uses
     exclusions: frozenset[tuple[str, str]] = frozenset()  # mutually exclusive states, both orders
 
@@ -31,7 +31,7 @@ class CodingScheme(NamedTuple):
     def closed(
         cls, behaviours: Iterable[str], points: Iterable[str], events: Iterable[Event]
     ) -> "CodingScheme":
-        """Declare behaviours, and those that somebody has added by typing them into events."""
+        """Return a closed scheme of `behaviours` plus any other labels used in `events`."""
         by_key = {class_key(label): label for label in sorted({event.label for event in events})}
         declared = {*behaviours}
         added = {by_key[key] for key in by_key.keys() - {NOTHING, *map(class_key, declared)}}
@@ -45,11 +45,11 @@ class Observation(NamedTuple):
     events: Sequence[Event] = ()
     intervals: Sequence[Span] = (ALWAYS,)  # the observed time, sorted and disjoint
     scheme: CodingScheme = CodingScheme()
-    subjects: tuple[str, ...] = ()  # those that were watched; empty if the file does not say
+    subjects: tuple[str, ...] = ()  # observed subjects; empty if the file does not list them
     seconds: float = 0.0  # the video's length; 0 if unknown
     fps: float = 0.0
-    name: str = ""  # tells apart several observations of one video
-    # What is left to other observations of the video, see `repeated_observations`.
+    name: str = ""  # distinguishes several observations of one video
+    # Covered by other observations of the video, see `repeated_observations`.
     skipped_subjects: frozenset[str] = frozenset()
     skipped_behaviours: frozenset[str] = frozenset()
     group: str = ""  # see `Recording`
@@ -112,16 +112,16 @@ class Coded(NamedTuple):
 
     video: str  # as in `Mark`
     start: float = 0.0
-    end: float = math.inf  # of a video that is coded to its end
+    end: float = math.inf  # inf: to the end of the video
     observation: str = ""  # as in `Mark`
-    is_complete: bool = False  # whether it is fully annotated, whatever the settings say
+    is_complete: bool = False  # fully annotated, regardless of the settings
     has_gaps: bool = False  # whether some of its events could not be read
     replaces_earlier: bool = False  # whether the format has one valid observation per video
     # The rest is as in `Observation`.
     scheme: CodingScheme = CodingScheme()
     subjects: tuple[str, ...] = ()
     seconds: float = 0.0
-    num_frames: int = 0  # of a format that has a label for each frame
+    num_frames: int = 0  # for formats with a label per frame
 
 
 class Annotations(NamedTuple):
@@ -129,7 +129,7 @@ class Annotations(NamedTuple):
 
     marks: list[Mark]
     coded: list[Coded]
-    remarks: Sequence[str] = ()  # what was left out or guessed, for the user
+    remarks: Sequence[str] = ()  # warnings about what was skipped or guessed
 
     @property
     def videos(self) -> set[str]:
@@ -140,7 +140,7 @@ class Annotations(NamedTuple):
     ) -> list[Observation]:
         """Group the records into observations, in the file's order.
 
-        `paths` maps the file's names of videos to the caller's; other videos are dropped.
+        `paths` maps video names in the file to paths; other videos are dropped.
         """
         records: defaultdict[tuple[str, str], tuple[list[Coded], list[Mark]]]
         records = defaultdict(lambda: ([], []))
@@ -179,7 +179,7 @@ def _observation(
         has_gaps=any(part.has_gaps for part in coded),
         replaces_earlier=first.replaces_earlier,
     )
-    # Whatever has an event was watched, also if it is not declared.
+    # A subject with events was observed, even if it is not listed.
     if first.subjects:
         subjects = dict.fromkeys([*first.subjects, *sorted(observation.coded_subjects)])
         observation = observation._replace(subjects=tuple(subjects))
@@ -194,7 +194,7 @@ def behaviour_of(label: str) -> str:
 def observed_time(
     observations: Iterable[Observation], subject: str | None, label: str | None
 ) -> list[Span]:
-    """Return when a subject was watched for a behaviour; None stands for any."""
+    """Return when a subject was observed for a behaviour; None matches any."""
     return merged(
         span
         for observation in observations
@@ -205,9 +205,9 @@ def observed_time(
 
 
 def spellings(observations: Sequence[Observation]) -> tuple[dict[str, str], dict[str, str]]:
-    """Map the behaviours, and the subjects, to one spelling each.
+    """Map behaviours and subjects to one spelling each.
 
-    Names that one file declares side by side, such as the codes A and a, stay apart.
+    Variants that a single file declares, such as the codes A and a, stay distinct.
     """
     events = [event for observation in observations for event in observation.events]
     schemes = {observation.scheme for observation in observations}
@@ -240,7 +240,7 @@ def _spellings(used: Sequence[str], declarations: set[frozenset[str]]) -> dict[s
 
 
 def companions(groups: Iterable[set[str]]) -> dict[str, set[str]]:
-    """Map each subject to all that are in a group with it, itself included."""
+    """Map each subject to all subjects that share a group with it, including itself."""
     together: defaultdict[str, set[str]] = defaultdict(set)
     for group in groups:
         for subject in group:

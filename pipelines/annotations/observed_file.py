@@ -1,7 +1,7 @@
-"""FILE.observed.json: what `motion find` knew, and a CSV or FERAL file cannot hold.
+"""The sidecar FILE.observed.json: metadata of `motion find` that CSV and FERAL can't hold.
 
-A table cannot name a recording, subject or class that has no event. FERAL's labels have neither
-subjects nor point events. With this file, their time budget is that of `motion find`.
+A table can't list a recording, subject or class without events, and FERAL labels have neither
+subjects nor point events. With the sidecar, both give the same time budget as `motion find`.
 """
 
 import hashlib
@@ -27,7 +27,7 @@ class _Observed(msgspec.Struct, omit_defaults=True):
     states: list[str]
     points: list[str]
     recordings: dict[str, _Recording]
-    # Of a file that cannot hold the events. They are kept here, and valid until it is edited.
+    # Hash of an export that can't hold the events. `events` are valid until that file is edited.
     sha256: str = ""
 
 
@@ -36,7 +36,7 @@ def observed_path(path: Path) -> Path:
 
 
 def write_observed(path: Path, observations: Sequence[Observation], keeps_events: bool) -> None:
-    """Write it beside the finished file of observations that share a coding scheme."""
+    """Write the sidecar of the finished export `path`; the observations share a coding scheme."""
     scheme = observations[0].scheme
     content = _Observed(
         sorted(scheme.behaviours - scheme.points),
@@ -51,7 +51,7 @@ def write_observed(path: Path, observations: Sequence[Observation], keeps_events
 
 
 def with_observed(path: Path, annotations: Annotations) -> Annotations:
-    """Complete a file's records by the file beside it, if there is one and it still fits."""
+    """Complete a file's records from its sidecar, if that exists and still matches."""
     if not observed_path(path).is_file():
         return annotations
 
@@ -69,7 +69,7 @@ def with_observed(path: Path, annotations: Annotations) -> Annotations:
             return unused(f"{path.name} was edited")
         marks = [Mark(video, event) for video in recordings for event in recordings[video].events]
     elif unknown := sorted(annotations.videos - recordings.keys()):
-        return unused(f"it does not name {listed(unknown, 3)}")
+        return unused(f"it does not list {listed(unknown, 3)}")
     events = (mark.event for mark in marks)
     scheme = CodingScheme.closed([*content.states, *content.points], content.points, events)
     about = Coded("", is_complete=any(one.is_complete for one in annotations.coded), scheme=scheme)

@@ -1,4 +1,4 @@
-"""Annotation files that are not read: whose they are, and what to do with them."""
+"""Recognise unsupported annotation formats and tell the user how to convert them."""
 
 import re
 from pathlib import Path
@@ -12,13 +12,13 @@ from pipelines.video.video_files import VIDEOS
 class Unread(NamedTuple):
     """Why a file is not read."""
 
-    kind: str  # its program, or what it is
+    kind: str  # the program or format
     remedy: str
 
 
 _AS_TABLE = "save the events as a table with columns video, start, end and label"
-_NO_EVENTS = Unread("no times of events", "name the columns video, start, end and label")
-UNNAMED = Unread("of which recording?", "call the file like its recording, or add a column video")
+_NO_EVENTS = Unread("no event times", "name the columns video, start, end and label")
+UNNAMED = Unread("unknown recording", "name the file after its recording, or add a column video")
 _BY_ENDING = {
     **dict.fromkeys(
         WORKBOOK_ENDINGS, Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
@@ -33,7 +33,7 @@ _BY_ENDING = {
     ".opf": Unread("Datavyu", _AS_TABLE),
     ".textgrid": Unread("Praat", _AS_TABLE),
 }
-# By what stands near the beginning of files whose ending does not say whose they are.
+# Patterns near the start of files whose extension is ambiguous.
 _BY_CONTENT = {
     ".json": {
         r'"_via_|"vid_list"|"via"\s*:': Unread("VIA", _AS_TABLE),
@@ -41,25 +41,25 @@ _BY_CONTENT = {
     },
     ".xml": {r"<annotations>\s*<version>|<track\b": Unread("CVAT", _AS_TABLE)},
 }
-# In tables that name films.
+# A video file name in a table.
 _FILM = rf"(?i)\w({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})\b"
 _BUDGET = re.compile(r"video\W+subject\W+label\W+bin\W")
-# `motion find` says how sure it is in a column of tables, and in comments for BORIS and ELAN.
+# `motion find` writes its confidence in a CSV column, or in comments for BORIS and ELAN.
 _BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability|[">]\d+ % sure["<]')
 
 
 def is_model_labelled(path: Path) -> bool:
-    """Whether `motion find` has written a file; somebody may have corrected it since."""
+    """Return whether `motion find` wrote the file; it may have been corrected since."""
     return bool(_BY_MODEL.search(beginning_of(path)))
 
 
 def why_not_read(path: Path) -> Unread | None:
-    """Why the events of a file are not read; None for a file that hardly has any."""
+    """Return why a file's events can't be read, or None if it is unlikely to have any."""
     ending = path.suffix.lower()
     if ending in _BY_ENDING:
         return _BY_ENDING[ending]
     if has_answers(path):
-        return Unread("answers to `motion ask`", f"only {ANSWERS} counts, and only in training")
+        return Unread("answers to `motion ask`", f"only {ANSWERS} is read, and only for training")
     patterns = {_FILM: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
     text = beginning_of(path) if patterns else ""
     if _BUDGET.match(text):

@@ -1,6 +1,6 @@
-"""A table of one recording: it is called like it, and so has no column for the video.
+"""Read per-recording event tables, which are named after their video and have no video column.
 
-LosslessCut, Audacity and many scripts write such tables, the first two without a header.
+LosslessCut and Audacity write such tables without a header; many scripts write them with one.
 """
 
 import csv
@@ -15,7 +15,7 @@ from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, CsvRow, Table
 from pipelines.io.errors import DatasetError
 
 COLUMNS = ("label", "start")
-# What such a table is called beside its recording.
+# Suffixes that are commonly added to the recording's name.
 _ABOUT = re.compile(
     r"[ ._-]+(labels?|labell?ed|events?|annotations?|segments?|markers?|bouts?|behaviou?rs?|"
     r"scor(es?|ed|ing)|cod(es|ed|ing)|llc|edl|export)$",
@@ -24,7 +24,7 @@ _ABOUT = re.compile(
 
 
 def recording_name(table: Path) -> str:
-    """The recording that a table is called like.
+    """Return the name of the recording that a table is named after.
 
     >>> recording_name(Path("day1.mp4.csv")), recording_name(Path("day 2_events.txt"))
     ('day1.mp4', 'day 2')
@@ -36,12 +36,12 @@ def recording_name(table: Path) -> str:
 
 
 def columns_of(header: Sequence[str]) -> list[str]:
-    """As `event_columns`, in a table that needs no column for the video."""
+    """Like `event_columns`, for a table without a video column."""
     return event_columns(["video", *header])[1:]
 
 
 def titled_marks(path: Path, table: Table) -> list[Mark]:
-    """The events of a table with `columns_of`."""
+    """Return the events of a table whose header was read with `columns_of`."""
     name = {"video": recording_name(path)}
     return table_marks(
         path, table._replace(rows=[CsvRow(line, name | values) for line, values in table.rows])
@@ -49,25 +49,25 @@ def titled_marks(path: Path, table: Table) -> list[Mark]:
 
 
 def has_times_alone(beginning: str) -> bool:
-    """Whether a text begins with rows of start, end and label, without a header."""
+    """Return whether the text starts with headerless rows of start, end and label."""
     try:
         labels = [event.label for event in _events("", beginning.splitlines()[:MAX_ABOVE])]
     except (DatasetError, csv.Error):
         return False
-    # Three numbers may be anything.
+    # Three numeric columns could be any data, so require a letter in a label.
     return any(re.search(r"[^\W\d]", label) for label in labels)
 
 
 def untitled_marks(path: Path, text: str) -> list[Mark]:
-    """The events of such a text."""
+    """Return the events of a headerless table."""
     return [Mark(recording_name(path), event) for event in _events(str(path), text.splitlines())]
 
 
 def _events(path: str, lines: Sequence[str]) -> Iterator[Event]:
-    """Events of rows without a header; where a time is missing, it is that of the recording."""
+    """Parse headerless rows; a missing start or end defaults to that of the recording."""
     separator = next((mark for mark in SEPARATORS if mark in "".join(lines[:1])), ",")
     for number, cells in enumerate(csv.reader(lines, delimiter=separator), 1):
-        # Audacity writes the frequencies of a label below it.
+        # Audacity writes a label's frequency range on the next line.
         if not any(cells) or cells[0] == "\\":
             continue
         place = f"{path} line {number}"

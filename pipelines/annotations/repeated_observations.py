@@ -1,4 +1,4 @@
-"""Combines several observations of one video, so that no time is counted twice.
+"""Combine several observations of one video, so that no time is counted twice.
 
 | two observations have | they are | what counts |
 |---|---|---|
@@ -18,7 +18,7 @@ from pipelines.io.errors import listed
 
 
 def combined(observations: Sequence[Observation]) -> tuple[list[Observation], list[str]]:
-    """Return what counts of one video's observations, and a description of each part left out."""
+    """Return the parts of a video's observations that count, and descriptions of the rest."""
     if len(observations) == 1:
         return [*observations], []
     if observations[-1].replaces_earlier:
@@ -43,7 +43,7 @@ def _meet(first: Observation, second: Observation) -> bool:
 
 
 def _with_focal_subjects(observations: Sequence[Observation]) -> list[Observation]:
-    """Leave a subject to the observations that have events of it, or of its companions."""
+    """Assign each subject to the observations with events of it or of its companions."""
     together = companions(observation.coded_subjects for observation in observations)
     return [
         observation._replace(
@@ -112,9 +112,9 @@ def _extent(events: Sequence[Event]) -> list[Span]:
 
 
 def _with_passes(observations: Sequence[Observation]) -> list[Observation]:
-    """Leave a behaviour to the pass that codes it: passes may cover different intervals.
+    """Assign each behaviour to the pass that codes it, since passes may cover different times.
 
-    Mutually exclusive states are coded in one pass, so their shares refer to the same time.
+    Mutually exclusive states belong to one pass, so their proportions have the same denominator.
     """
     passes = []
     for observation in observations:

@@ -1,4 +1,4 @@
-"""Times and numbers in tables, as spreadsheets save them: with thousands, or as parts of a day."""
+"""Parse numbers and times from spreadsheets: thousands separators and fractions of a day."""
 
 import re
 import unicodedata
@@ -14,20 +14,20 @@ from pipelines.io.arrays import DoubleArray
 from pipelines.io.csv_rows import CsvRow, cell_text
 from pipelines.io.errors import DatasetError
 
-# An event is longer than a frame of a fast camera.
+# Lower bound of an event's duration: one frame of a high-speed camera.
 SHORTEST_SECONDS = 1 / 240
 _NUMBER = re.compile(r"(?=.*\d)\d*[.,]?\d*([eE][+-]?\d+)?")
 _THOUSANDS = re.compile(r"[1-9]\d{0,2}([.,'\u2019\s])\d{3}(\1\d{3})*(?P<rest>(?!\1)[.,]\d+)?")
-# This can be a little more than one, or more than a thousand.
+# Ambiguous: 1.234 may have a decimal point or a thousands separator.
 _UNCLEAR = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 
 
 def time_reader(
     path: Path, rows: Sequence[CsvRow], units: Mapping[str, str]
 ) -> Callable[[CsvRow, str], float]:
-    """A function that gives the seconds in a column of a row; of frames, their number.
+    """Return a function that reads a row's cell as seconds, or as a frame number.
 
-    `units` has those of the columns: keys of `SECONDS_IN`, or frames.
+    `units` maps each time column to a key of `SECONDS_IN`, or to "frames".
     """
     texts = [row.values[name] for row in rows for name in units]
     factors = {name: SECONDS_IN.get(unit, 1) for name, unit in units.items()}
@@ -38,8 +38,8 @@ def time_reader(
         if _are_days(rows, [*units]) is None:
             raise DatasetError(
                 f"{path} line {rows[0].line}: expected times in seconds, found "
-                f"{rows[0].values['start']} and nothing above 1. If a spreadsheet has made them of "
-                "clock times, give their columns the format [h]:mm:ss.000 there, and save the "
+                f"{rows[0].values['start']} and nothing above 1. If a spreadsheet converted clock "
+                "times to fractions of a day, format the columns as [h]:mm:ss.000 and save the "
                 "table again. If they are seconds, round them to 0.001"
             )
 
@@ -57,7 +57,7 @@ def parse_numbers(
 ) -> DoubleArray:
     """Parse a column with decimal points or commas; missing values become NaN.
 
-    In a column of counts without any decimals, 1.234 is more than a thousand.
+    In a column of counts without decimals, 1.234 is read as 1234.
     """
     with suppress(ValueError, OverflowError):
         return np.array([*map(int, cells)] if is_count else [c or "nan" for c in cells], np.float64)
@@ -87,14 +87,14 @@ def _without_thousands(text: str, decimal_marks: Collection[str], is_whole: bool
 
 
 def decimal_mark(text: str) -> str:
-    """The mark before the fraction of a number, where it can be nothing else."""
+    """Return the decimal separator of a number, or "" if it has none or is ambiguous."""
     if match := _THOUSANDS.fullmatch(text):
         return (match["rest"] or "")[:1]
     return "".join({*text} & {*".,"}) if _NUMBER.fullmatch(text) else ""
 
 
 def _check_order(path: Path, rows: Sequence[CsvRow]) -> None:
-    """Raise a DatasetError where 1,234 comes after 950, and so is likely more than a thousand."""
+    """Raise a DatasetError if, say, 1,234 follows 950 and so probably means 1234."""
     former: dict[str, str] = {}
     for row in rows:
         video, start = row.values["video"], row.values["start"]
@@ -108,7 +108,7 @@ def _check_order(path: Path, rows: Sequence[CsvRow]) -> None:
 
 
 def without_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> list[CsvRow]:
-    """The rows with seconds in place of parts of a day, as which a spreadsheet stores 0:00:50."""
+    """Convert fractions of a day, a spreadsheet's representation of 0:00:50, to seconds."""
     if not _are_days(rows, columns):
         return [*rows]
     return [
@@ -126,7 +126,7 @@ def without_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> list[CsvRow]
 
 
 def _are_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> bool | None:
-    """Whether numbers are parts of a day; None where they can be seconds, too."""
+    """Return whether the times are fractions of a day, or None if they could also be seconds."""
     lengths, digits = [0.0], 0
     for row in rows:
         texts = {name: row.values[name] for name in columns if _NUMBER.fullmatch(row.values[name])}

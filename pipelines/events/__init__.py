@@ -1,1 +1,1 @@
-"""What happens when in recordings: learned from marked ones, found in others."""
+"""Temporal event detection in long recordings: training, detection, agreement, time budgets."""

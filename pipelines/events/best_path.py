@@ -1,10 +1,10 @@
-"""From scores of each step to events: which class it is when, with few changes.
+"""Viterbi decoding of per-step class scores into events.
 
-A step gains its class's score above a threshold, nothing gains nothing, and every change costs.
-So an event is kept if it gains more than its two borders cost, and short ones need higher scores.
-The path of the highest sum is found by dynamic programming (Viterbi).
+A step earns its class's score minus a threshold, background earns 0, and every transition has a
+fixed cost. An event therefore survives only if it earns more than its two transitions cost, so
+short events need higher scores.
 
-T steps, K classes, G settings that are tried side by side.
+Shapes: T steps, K classes, G parameter settings decoded in parallel.
 """
 
 from itertools import pairwise
@@ -18,22 +18,22 @@ from pipelines.io.compiling import compiled
 
 Path = NDArray[np.int8]
 
-# Of a step without an event.
+# Label of background steps.
 NOTHING = -1
 
 
 class Run(NamedTuple):
-    """Steps of one class in a row."""
+    """Consecutive steps of one class."""
 
     first: int
-    end: int  # the step after the last one
+    end: int  # exclusive
     label: int
 
 
 def best_paths(scores: FloatArray, thresholds: FloatArray, costs: FloatArray) -> Path:
-    """The class of each step, or NOTHING, (G, T), of scores (T, K).
+    """Decode scores (T, K) into the class of each step, or `NOTHING`, (G, T).
 
-    `thresholds` and the `costs` of a change are (G,).
+    `thresholds` and the transition `costs` have shape (G,).
     """
     start = np.zeros((len(costs), scores.shape[1] + 1), np.float32)
     value, came_from = _forward(start, scores, thresholds, costs)
@@ -41,9 +41,10 @@ def best_paths(scores: FloatArray, thresholds: FloatArray, costs: FloatArray) ->
 
 
 class SteadyPath:
-    """As `best_paths` with one setting, of a long recording whose scores come block by block.
+    """Online Viterbi decoding with one setting, for scores that arrive in blocks.
 
-    What comes later can change the path for a while, so a part is given once it can't any more.
+    Later scores can change the end of the path, so steps are emitted only once all survivor paths
+    agree on them.
     """
 
     def __init__(self, threshold: float, cost: float, num_classes: int) -> None:
@@ -52,27 +53,27 @@ class SteadyPath:
         self._waiting = np.empty((0, 1, num_classes + 1), np.int8)
 
     def add(self, scores: FloatArray) -> Path:
-        """Take the scores (T, K) of the next steps; returns the path as far as it is settled."""
+        """Consume the scores (T, K) of the next steps; return the newly settled part of the path."""
         self._value, came_from = _forward(self._value, scores, *self._settings)
         self._waiting = np.concatenate([self._waiting, came_from])
-        # From all states that may turn out to be the best.
+        # Backtrack from every possible final state.
         num_states = self._waiting.shape[2]
         every = np.repeat(self._waiting, num_states, axis=1)
         paths = _back(every, np.arange(num_states))
-        # They end in different ones.
+        # The paths always differ at the last step, so argmax finds the first disagreement.
         settled = int((paths != paths[0]).any(axis=0).argmax()) if len(every) else 0
         self._waiting = self._waiting[settled:]
         return paths[0, :settled] - 1
 
     def finish(self) -> Path:
-        """The rest."""
+        """Return the remaining path."""
         return _back(self._waiting, self._value.argmax(axis=1))[0] - 1
 
 
 def _forward(
     value: FloatArray, scores: FloatArray, thresholds: FloatArray, costs: FloatArray
 ) -> tuple[FloatArray, Path]:
-    """Value of the best path to each state, (G, K + 1), and the states before, (T, G, K + 1)."""
+    """Run the forward pass; return the path values (G, K + 1) and backpointers (T, G, K + 1)."""
     value, came_from = value.copy(), np.empty((len(scores), *value.shape), np.int8)
     _advance(value, np.ascontiguousarray(scores, np.float32), thresholds, costs, came_from)
     return value, came_from
@@ -86,7 +87,7 @@ def _advance(
     costs: FloatArray,
     came_from: Path,
 ) -> None:
-    """The first state is nothing."""
+    """Update `values` and fill `came_from` in place. State 0 is background."""
     for setting in range(len(values)):
         value = values[setting]
         for step in range(len(scores)):
@@ -98,14 +99,14 @@ def _advance(
                 if state:
                     value[state] += scores[step, state - 1] - thresholds[setting]
                 highest = max(highest, value[state])
-            # Only differences count; sums over days would lose digits.
+            # Renormalise: float32 sums over days of video would lose precision.
             for state in range(len(value)):
                 value[state] -= highest
 
 
 @compiled()
 def _back(came_from: Path, last_states: IntArray) -> Path:
-    """The path (G, T) that ends in a state of each setting."""
+    """Backtrack the paths (G, T) from one final state per setting."""
     path = np.empty((len(last_states), len(came_from)), np.int8)
     for setting in range(len(last_states)):
         state = last_states[setting]
@@ -116,7 +117,7 @@ def _back(came_from: Path, last_states: IntArray) -> Path:
 
 
 def runs(path: Path) -> list[Run]:
-    """The events of a path (T,), in order."""
+    """Run-length encode a path (T,), omitting background."""
     if not len(path):
         return []
     borders = [0, *(np.flatnonzero(np.diff(path)) + 1).tolist(), len(path)]

@@ -1,7 +1,7 @@
-"""A closer look at events: while they last, and where something moves.
+"""Motion features of single events, for re-scoring their class.
 
-People and animals may be small in the picture of a recording. So the part with most of the motion
-is cut out and enlarged before motion is described as that of clips.
+The subject may be small in the frame, so the region with the most motion is cropped and enlarged.
+The result is a motion volume, as for a clip.
 """
 
 from collections.abc import Sequence
@@ -21,20 +21,20 @@ from pipelines.io.threads import in_order
 from pipelines.tracks.crops import Cut
 from pipelines.video.decoding import grey, resized
 
-# Of longer events the middle is looked at, and of shorter ones what is around them.
+# Longer events are trimmed, and shorter ones extended, around their centre.
 MOST_SECONDS, LEAST_SECONDS = 20.0, 0.5
-# Of more marked events a part is looked at.
+# Larger sets of annotated events are subsampled, balanced by class.
 MOST_MARKED = 250
 
 
 def with_looks(recordings: Sequence[Marked], seed: int, num_threads: int = 1) -> list[Marked]:
-    """Recordings, with a closer look at their marked events or at some of each class."""
+    """Attach the motion volumes of a class-balanced sample of the annotated events."""
     events = [[(n, event) for event in with_length(one.events)] for n, one in enumerate(recordings)]
     every = [*chain.from_iterable(events)]
     _, classes = np.unique([event.label for _, event in every], return_inverse=True)
     rng = np.random.default_rng(seed)
     places = of_every_class(np.arange(len(every)), classes, MOST_MARKED, rng)
-    # The name of the only class needs no look.
+    # With a single class there is nothing to re-score.
     sample = [every[place] for place in places] if classes.any() else []
 
     def look(asked: tuple[int, Event]) -> FloatArray | None:
@@ -52,7 +52,7 @@ def with_looks(recordings: Sequence[Marked], seed: int, num_threads: int = 1) ->
 def look_once(
     kept: Path, path: Path, start: float, end: float, cut: Cut | None = None
 ) -> FloatArray | None:
-    """As `look_closely`; what is seen of a recording with this cut is kept in a folder."""
+    """Like `look_closely`, cached in a folder that is specific to the recording and crop."""
 
     def look() -> Arrays:
         volume = look_closely(path, start, end, cut)
@@ -63,7 +63,7 @@ def look_once(
 
 
 def look_closely(path: Path, start: float, end: float, cut: Cut | None = None) -> FloatArray | None:
-    """Motion volume of an event between two times; None where too few frames show it."""
+    """Return the motion volume of an interval, or None if it has fewer than two frames."""
     middle = (start + end) / 2
     length = min(max(end - start, LEAST_SECONDS), MOST_SECONDS)
     start, end = middle - length / 2, middle + length / 2
@@ -74,7 +74,6 @@ def look_closely(path: Path, start: float, end: float, cut: Cut | None = None) -
         if start > 1:
             reader.skip_to(start)
         shown = takewhile(lambda frame: frame.seconds <= end, reader.timed())
-        # Motion needs no colours.
         frames = [
             resized(box.of(reader.grey(reader.stored_size())), *READ_SIZE) if box else grey(pixels)
             for seconds, pixels in shown

@@ -1,4 +1,4 @@
-"""`motion compare`: how well two files of events agree, of two observers or of one and a model."""
+"""`motion compare`: agreement between two observers, or between an observer and a model."""
 
 import logging
 import math
@@ -28,25 +28,25 @@ from pipelines.video.video_names import matching_names
 
 log = logging.getLogger(__name__)
 
-# Seconds in which the first file has one set of classes and the second another.
+# (active classes in the first file, active classes in the second) -> seconds.
 Confusion = Counter[tuple[frozenset[str], frozenset[str]]]
 
 
 class Pair(NamedTuple):
-    """What both files say of one subject in one recording."""
+    """The events of one subject in one recording, according to both files."""
 
     first: Sequence[Event]
     second: Sequence[Event]
     observed: Sequence[Span]  # by both
-    # The time for classes that both have watched for in only a part of that, or never.
+    # Common observed time of the classes for which it is shorter than `observed`.
     narrower: Mapping[str, Sequence[Span]] = {}
 
 
 class Compared(NamedTuple):
-    """The agreement about one class, or about all."""
+    """Agreement for one class, or for all classes together."""
 
     label: str
-    kappa: float  # not a number where both say the same all the time
+    kappa: float  # NaN if both files have the same single category throughout
     time_f1: float  # percent, as is `event_f1`
     event_f1: float
     matched: int
@@ -55,7 +55,7 @@ class Compared(NamedTuple):
 
 
 def compare(pairs: Sequence[Pair]) -> list[Compared]:
-    """A row for each class, and a last one, without a label, for all together."""
+    """Return a row per class, and a last row with an empty label for all classes together."""
     classes = sorted({event.label for pair in pairs for event in (*pair.first, *pair.second)})
     tallies = [measures.tally(*pair[:2], classes, pair.observed) for pair in pairs]
     total = measures.Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
@@ -82,7 +82,7 @@ def compare(pairs: Sequence[Pair]) -> list[Compared]:
 
 
 def confusion(pair: Pair) -> Confusion:
-    """Exact times, without bins; a moment counts as the second around it."""
+    """Return the confusion matrix in seconds, without binning; a point event counts as 1 s."""
     observed = [Event(*span, "") for span in pair.observed]
     sides = (with_length(pair.first), with_length(pair.second), observed)
     changes = sorted(
@@ -103,7 +103,7 @@ def confusion(pair: Pair) -> Confusion:
 
 
 def kappa(times: Confusion, classes: frozenset[str]) -> float:
-    """Cohen's kappa over time; each combination of the classes, also none, is one category."""
+    """Return Cohen's kappa over time; each subset of `classes`, even the empty one, is a category."""
     first: defaultdict[frozenset[str], float] = defaultdict(float)
     second: defaultdict[frozenset[str], float] = defaultdict(float)
     agreed, total = 0.0, sum(times.values()) or math.nan
@@ -122,7 +122,7 @@ def read_pairs(
     frame_rate: float,
     selections: tuple[Selection, Selection] = (EVERYTHING, EVERYTHING),
 ) -> list[Pair]:
-    """Read the recordings that both files name; `videos` are searched for their lengths."""
+    """Read the recordings that both files name; `videos` provide their durations."""
     sources = with_one_spelling(
         read_sources(first, frame_rate, selections[0]),
         read_sources(second, frame_rate, selections[1]),
@@ -152,20 +152,18 @@ def read_pairs(
             pairs.append(pair)
             left_out |= uncompared
     if left_out:
-        log.warning(
-            f"Left out where only one side has watched for them: {listed(sorted(left_out))}"
-        )
+        log.warning(f"Left out where only one file observes them: {listed(sorted(left_out))}")
     if without_length:
         log.warning(
-            f"{listed(without_length, 3)}: the video was not found, so it counts up to its last "
-            "event. Kappa depends on the time in which nothing happens: add --videos FOLDER"
+            f"{listed(without_length, 3)}: the video was not found, so it is assumed to end with "
+            "its last event. Kappa depends on the amount of background time: add --videos FOLDER"
         )
     if not any(pair.observed for pair in pairs):
         raise DatasetError(f"expected time that both {first} and {second} cover, found none")
     if left_out and not any(pair.first or pair.second for pair in pairs):
         raise DatasetError(
             f"expected events of a behaviour and subject that both {first} and {second} cover, "
-            "found none. Check how they are spelt"
+            "found none. Check the spelling"
         )
     return pairs
 
@@ -185,11 +183,11 @@ def _check_are_two(first: Source, second: Source, recording: str) -> None:
 def _partners(
     first: Mapping[str, Source], second: Mapping[str, Source], first_path: Path, second_path: Path
 ) -> list[tuple[str, str]]:
-    """What the two files call each recording that they share."""
+    """Pair the two files' names for each recording that they share."""
     partners = matching_names(first, second)
     if not partners and len(first) == len(second) == 1:
         (name,), (other,) = first, second
-        log.warning(f"{name} and {other} are taken for one recording")
+        log.warning(f"{name} and {other} are treated as the same recording")
         return [(name, other)]
     if not partners:
         raise DatasetError(
@@ -199,8 +197,8 @@ def _partners(
     for side, (names, path) in enumerate(((first, first_path), (second, second_path))):
         if alone := sorted({*names} - {pair[side] for pair in partners}):
             log.warning(
-                f"Left out, since only {path} names them: {listed(alone, 5)}. If the other saw "
-                f"no event there, give its table a row with label {NOTHING}"
+                f"Left out, since only {path} names them: {listed(alone, 5)}. If the other "
+                f"observer saw no event there, add a row with label {NOTHING} to their table"
             )
     return partners
 
@@ -208,7 +206,7 @@ def _partners(
 def _subjects(
     first: Sequence[Observation], second: Sequence[Observation], recording: str
 ) -> Sequence[str | None]:
-    """Return the subjects with events; None for all at once, if the sides have none in common."""
+    """Return the subjects with events, or [None] to pool them if the files share none."""
     sides = first, second
     coded = [set().union(*(one.coded_subjects for one in side)) for side in sides]
     named = [
@@ -220,7 +218,7 @@ def _subjects(
     if all(named) and not named[0] & named[1]:
         log.warning(
             f"{recording}: the files have no subject in common ({listed(sorted(named[0]), 3)} and "
-            f"{listed(sorted(named[1]), 3)}), so who does something is not compared"
+            f"{listed(sorted(named[1]), 3)}), so subjects are ignored"
         )
     if not named[0] & named[1]:
         return [None]
@@ -232,7 +230,7 @@ def _subjects(
     if in_one_file:
         log.warning(
             f"{recording}: only one file has events of {listed(in_one_file, 3)}, so these count as "
-            "missed by the other. Check how the subjects are spelt"
+            "missed by the other. Check the spelling of the subjects"
         )
     return sorted(coded[0] | coded[1]) or [None]
 
@@ -240,7 +238,7 @@ def _subjects(
 def _pair(
     first: Sequence[Observation], second: Sequence[Observation], subject: str | None
 ) -> tuple[Pair, set[str]]:
-    """Return what both sides have watched of a subject, and the names of what only one has."""
+    """Return a subject's events in the time that both files observe, and the excluded names."""
 
     def common_time(label: str | None) -> list[Span]:
         # Events without a subject need no declaration.

@@ -1,6 +1,6 @@
-"""Command: the motion of one shard's recordings, step by step.
+"""Command: compute per-step motion features for one shard of recordings.
 
-Legacy (0.2): no other job reads it any more, but its files are promised results.
+Legacy (0.2): no other job reads the output, but it is a documented result.
 """
 
 from pathlib import Path
@@ -15,13 +15,13 @@ from pipelines.io.command import run
 from pipelines.video.probed_files import read_list, read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
-# What was computed before, in a folder for each version of the code.
+# Feature cache, with a folder per code version.
 KEPT = Path("scratch/recordings")
 
 
 class DescribeRecordings(VideoArguments):
-    recordings: Path  # list of `Recording`, whose times are checked before hours of work
-    threads: int = 1  # that share a recording
+    recordings: Path  # list of `Recording`, to validate event times before the slow part
+    threads: int = 1  # per recording
 
 
 def main(args: DescribeRecordings) -> None:

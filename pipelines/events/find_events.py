@@ -1,4 +1,4 @@
-"""`motion find`: what happens when in recordings, printed, as a table or for other programs."""
+"""`motion find`: detect events in recordings, and print or export them."""
 
 import contextlib
 import logging
@@ -34,12 +34,12 @@ from pipelines.video.container import VideoContainer
 from pipelines.video.frame_times import frame_times
 
 COLUMNS = ("video", "start", "end", "label", "probability", "subject")
-# Models of clips judge parts of this length, and have to be so sure that one shows an event.
+# A clip classifier scores windows of this length; one is an event above this probability.
 PART_SECONDS, LEAST_PROBABILITY = 0.5, 0.7
 
 log = logging.getLogger(__name__)
 
-# The classes of a recording's parts, in order.
+# Classifies the consecutive windows of a recording with a clip classifier.
 Judge = Callable[[str], Iterable[Found]]
 
 
@@ -48,12 +48,12 @@ class Searched(NamedTuple):
     seconds: float
     fps: float
     events: Sequence[Found]
-    subjects: tuple[str, ...] = ("",)  # the animals that were cut out; "" for the whole picture
-    # Of events that were read from a file. None if a model has searched the whole video.
+    subjects: tuple[str, ...] = ("",)  # the tracked animals; "" for the whole frame
+    # Set if the events were read from a file; None if a model searched the whole video.
     observations: Sequence[Observation] | None = None
 
     def observation(self, scheme: CodingScheme) -> Observation:
-        """Describe the search as an observation, with times as the files store them."""
+        """Convert to an observation, with times rounded as in exported files."""
         events = [_as_stored(event) for event in self.events]
         subjects = dict.fromkeys([*self.subjects, *(event.subject for event in events)])
         whole = [(0.0, self.seconds)]
@@ -65,7 +65,7 @@ def _as_stored(event: Found) -> Event:
 
 
 class Searcher:
-    """Looks through recordings with a model of events, as that has learned to."""
+    """Runs an event detector on recordings, with the encoder and crops that it was trained with."""
 
     def __init__(
         self,
@@ -85,7 +85,7 @@ class Searcher:
     def events(
         self, video: Path, cuts: Sequence[Cut], reached: Callable[[float], None]
     ) -> Iterator[Found]:
-        """The events of each cut, or of the whole picture, as they end."""
+        """Yield the events of each crop, or of the whole frame, as soon as they end."""
         searches = {
             subject: Search(self._finder, partial(look_closely, video, cut=cut))
             for subject, cut in by_subject(cuts).items()
@@ -104,10 +104,10 @@ def find_events(
     classes: Sequence[str],
     **about: object,
 ) -> list[Searched]:
-    """Print events as they are found, or write them; returns them too.
+    """Detect events, print them or write them to `out`, and return them.
 
-    A model of clips has no finder, but judges recordings part by part. Results that a stopped call
-    left count if they are `about` the same model.
+    `searcher` is an event detector or a sliding-window clip classifier. An interrupted run is
+    resumed if `about`, which identifies the model, is unchanged.
     """
     with Unfinished(out, Searched) if out else contextlib.nullcontext() as unfinished:
         finished = unfinished.begin(videos, **about) if unfinished else {}
@@ -159,7 +159,7 @@ def _search(searcher: Searcher | Judge, video: str, is_printing: bool) -> Search
 def joined_parts(
     parts: Iterable[Found], reached: Callable[[float], None] = lambda seconds: None
 ) -> Iterator[Found]:
-    """Events of parts that follow each other: neighbours of one class, where it is sure."""
+    """Merge consecutive confident windows of the same class into events."""
     last: Found | None = None
     for part in parts:
         reached(part.end)
@@ -177,22 +177,22 @@ def joined_parts(
 
 
 def check_free(out: Path, videos: Sequence[str]) -> None:
-    """Refuse to replace events, which somebody may have corrected."""
+    """Refuse to overwrite an event file, which may contain manual corrections."""
     paths = (out, *event_paths(out, [*map(Path, videos)]))
     taken = next((path for path in paths if path.exists()), None)
     if taken and not Unfinished(out, Searched).path.exists():
         raise PipelineError(
-            f"{taken} exists and may have corrections. Name another file after -o. If it holds "
-            f"events, this makes their time budget: {shlex.join(['motion', 'budget', str(taken)])}"
+            f"{taken} exists and may contain corrections. Give another file name after -o. For a "
+            f"time budget of the events in it, run: {shlex.join(['motion', 'budget', str(taken)])}"
         )
 
 
 def event_paths(out: Path, videos: Sequence[Path]) -> list[Path]:
-    """The files that have the events of some recordings."""
+    """Return the output files: `out` itself, or for ELAN one file per recording."""
     if out.suffix != ".eaf" or len(videos) == 1:
         return [out]
     stems = [video.stem for video in videos]
-    # Recordings in several folders may be called alike.
+    # Recordings in different folders may have the same name.
     names = (
         video.stem if stems.count(video.stem) == 1 else "_".join(video.with_suffix("").parts)
         for video in videos
@@ -206,9 +206,9 @@ def event_paths(out: Path, videos: Sequence[Path]) -> list[Path]:
 def write_events(
     out: Path, searched: Sequence[Searched], classes: Sequence[str] = (), points: Sequence[str] = ()
 ) -> list[Path]:
-    """Write what was found as the ending of the name says; returns the files.
+    """Write events in the format given by the extension of `out`; return the written files.
 
-    The files declare all `classes`, detected or not; `points` are those of point events.
+    The files declare all `classes`, detected or not; `points` are the point-event classes.
     """
     events = [event for one in searched for event in one.events]
     labels = {event.label for event in events}

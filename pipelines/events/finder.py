@@ -1,9 +1,10 @@
-"""Finds events in recordings.
+"""The event detector: per-step scoring, temporal decoding and event classification.
 
-First each view scores each moment, and the best path through their weighted sum says when something
-happens. Then each event is named as a whole, after a closer look where that is known to help.
+Detection: each feature set scores every time step, and the weighted sum is decoded into events, by
+Viterbi decoding for states and by peak picking for point events. Classification: each event is then
+scored as a whole, and re-scored on a motion crop if the model has a classifier for that.
 
-T steps, K classes, V views.
+Shapes: T steps, S feature columns, K classes, V feature sets, E events.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -23,81 +24,81 @@ from pipelines.features.motion_windows import CONTEXT, STEP_SECONDS
 from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
-# Gives the motion volume of what happens between two times, see `close_look.look_closely`.
+# Returns the motion volume between two times, see `event_volumes`.
 Look = Callable[[float, float], FloatArray | None]
 
-# Of a moment's score for a class so much is that for any class: what looks like two of them is one.
+# Weight of the class-agnostic score, so that an ambiguous event is still detected.
 ANY_SHARE = 0.5
-# Of an event's score that of the whole counts so much more than the mean of its moments.
+# Weight of an event's whole-event score relative to the mean of its step scores.
 WHOLE_WEIGHT = 2.0
-# An event without length is judged by so many steps on either side.
+# A point event is classified from this many steps on either side.
 AROUND = 2
-# The closer look has this share in an event's name where motion has at least ENOUGH_MOTION.
+# Weight of re-scoring in classification. It shrinks in proportion when the classification weight of
+# motion is below `ENOUGH_MOTION`.
 CLOSER_SHARE, ENOUGH_MOTION = 0.5, 0.5
 LONGEST_STEPS = 1500
-# What the names of the encoder's weights begin with, beside those of a finder that sees looks.
+# Prefix of the appearance encoder's weights in a model file.
 ENCODER = "encoder."
 
 
 class Found(NamedTuple):
-    """An event that was found, in seconds."""
+    """A detected event, with times in seconds."""
 
     start: float
     end: float
     label: str
-    probability: float  # that it is one
-    subject: str = ""  # who does it, where animals are tracked
+    probability: float  # that the detection is correct
+    subject: str = ""  # the tracked animal, if any
 
     @property
     def event(self) -> Event:
-        """The same without how sure it is."""
         return Event(self.start, self.end, self.label, self.subject)
 
 
 class Smoothing(NamedTuple):
-    """What makes events of scores: see `best_path`, and for moments `peaks`."""
+    """Decoding parameters of a tier: see `viterbi` for states and `peaks` for point events."""
 
     threshold: float
     cost: float
-    gap: int = 0  # steps between two moments at least; 0 for events that last
+    gap: int = 0  # minimum distance between point events, in steps; 0 for states
 
 
 class Sureness(NamedTuple):
-    """From an event's score to the probability that it is right."""
+    """Platt scaling: a sigmoid from an event's score to the probability that it is correct."""
 
     slope: float
     at_zero: float
 
     def __call__(self, score: float) -> float:
-        """Between 0 and 1."""
+        """Return the probability for a score."""
         return float(1 / (1 + np.exp(-(self.slope * score + self.at_zero))))
 
     def score(self, probability: float) -> float:
-        """The score that has this probability."""
+        """Return the score for a probability (the inverse mapping)."""
         return float((np.log(probability / (1 - probability)) - self.at_zero) / self.slope)
 
 
-# As long as nobody knows how often events of a score are right.
+# Used before calibration, and as its prior.
 USUAL_SURENESS = Sureness(6.0, -3.0)
 
 
 class Scorer(NamedTuple):
-    """What has been learned from one view, and how much that counts."""
+    """The step and event regressions of one feature set, and its weights in the ensemble."""
 
     view: View
     moments: Regression
     wholes: Regression
-    finding: float = 1.0  # its share in the scores that say when something happens
-    naming: float = 1.0  # and in those that say what it is
+    finding: float = 1.0  # weight in detection
+    naming: float = 1.0  # weight in classification
 
     def moment_scores(
         self, summary: FloatArray, steps: IntArray, by_motion: FloatArray | None = None
     ) -> FloatArray:
-        """Scores (N, K) of one or more steps; 0 where the animal is lost.
+        """Return the scores (N, K) of N > 0 steps; 0 where the animal is lost.
 
-        Other views than motion depend on the camera and its noise. Their regressions also learn a
-        last score that is always 1, so it falls where they see something new. As far as it does,
-        they answer with the scores `by_motion`.
+        Feature sets other than motion depend on the camera and its noise. Their regressions have an
+        extra output with constant target 1, which drops on out-of-distribution input. The scores
+        fall back to `by_motion` in proportion to that drop.
         """
         blocks = map(self.moments.scores_of, self.view.of_moments(summary, steps))
         scores = np.concatenate([*blocks])
@@ -108,7 +109,7 @@ class Scorer(NamedTuple):
     def event_scores(
         self, summary: FloatArray, scores: FloatArray, events: Sequence[Run]
     ) -> FloatArray:
-        """Scores (E, K) of events as a whole, by the summary and this view's step scores."""
+        """Return the scores (E, K) of whole events, given this feature set's step `scores`."""
         spans = [(event.first * STEP_SECONDS, event.end * STEP_SECONDS) for event in events]
         moments = np.stack([scores[max(0, e.first) : e.end].mean(axis=0) for e in events])
         whole = self.wholes.scores_of(self.view.of_events(summary, spans))
@@ -117,17 +118,17 @@ class Scorer(NamedTuple):
 
 @dataclass(eq=False)
 class EventFinder:
-    """Says what happens when; `learning.learn` makes one."""
+    """A trained event detector; see `fit_detector.learn`."""
 
     classes: Sequence[str]  # in the order of the scores
-    # Places of classes that never happen at once; each tier has events of its own.
+    # Groups of mutually exclusive classes, as indices. Each tier is decoded separately.
     tiers: Sequence[Sequence[int]]
-    scorers: Sequence[Scorer]  # that of motion first
-    smoothings: Sequence[Smoothing]  # of each tier
-    # Tells classes apart by a closer look; None where that is not known to help.
+    scorers: Sequence[Scorer]  # motion first
+    smoothings: Sequence[Smoothing]  # one per tier
+    # Re-scores events on motion crops; None if the model does not use re-scoring.
     names: SimilarityClassifier | None = None
-    sureness: Sureness = USUAL_SURENESS  # how sure events are, see `learning.fit_sureness`
-    # Longer events are named piece by piece, so that they need not be in memory; 0 for no limit.
+    sureness: Sureness = USUAL_SURENESS  # see `fit_sureness`
+    # Longer events are classified in pieces, to bound memory; 0 for no limit.
     longest_steps: int = LONGEST_STEPS
 
     @property
@@ -141,24 +142,24 @@ class EventFinder:
         return [self.classes[index] for tier, smoothing in tiers if smoothing.gap for index in tier]
 
     def with_sensitivity(self, factor: float) -> Self:
-        """A finder that needs less evidence for an event if the factor is above 1, else more."""
+        """Return a copy with thresholds divided by `factor`: above 1, it detects more events."""
         smoothings = [one._replace(threshold=one.threshold / factor) for one in self.smoothings]
         return replace(self, smoothings=smoothings)
 
     def view_scores(self, summary: FloatArray, steps: IntArray) -> FloatArray:
-        """The scores (V, N, K) that each view gives one or more steps."""
+        """Return each feature set's scores (V, N, K) for N > 0 steps."""
         by_motion = self.scorers[0].moment_scores(summary, steps)
         by_rest = (scorer.moment_scores(summary, steps, by_motion) for scorer in self.scorers[1:])
         return np.stack([by_motion, *by_rest])
 
     def find(self, summary: FloatArray, look: Look | None = None) -> list[Found]:
-        """The events of a recording, by its summary (T, S)."""
+        """Detect the events of a recording from its per-step features (T, S)."""
         return sorted(Search(self, look).add(summary, is_last=True))
 
     def judge(self, summary: FloatArray) -> tuple[FloatArray, FloatArray]:
-        """Probabilities (K + 1,) of a clip's classes and, last, of nothing; and its embedding.
+        """Classify a clip; return probabilities (K + 1,), background last, and its embedding.
 
-        Clips are judged by their motion alone.
+        Only the motion features are used.
         """
         motion = self.scorers[0]
         steps = motion.moment_scores(summary, np.arange(len(summary)))
@@ -169,7 +170,7 @@ class EventFinder:
         return probabilities.astype(np.float32), motion.wholes.space.place(features)[0]
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
-        """All that `restore` needs beside the names of the classes."""
+        """Return the arrays that `restore` needs, apart from the class names."""
         tier_of = {place: number for number, tier in enumerate(self.tiers) for place in tier}
         arrays: dict[str, NDArray[np.generic]] = {
             "tier": np.array([tier_of[place] for place in range(len(self.classes))]),
@@ -188,7 +189,7 @@ class EventFinder:
 
     @classmethod
     def restore(cls, arrays: Arrays, classes: Sequence[str]) -> Self:
-        # Legacy (0.2): those models have one smoothing, and neither shares nor a longest event.
+        # Legacy (0.2): one smoothing for all tiers, and no `shares` or `longest_steps` arrays.
         tier_of = arrays["tier"]
         tiers = [np.flatnonzero(tier_of == number).tolist() for number in np.unique(tier_of)]
         smoothings = np.atleast_2d(arrays["smoothing"]).tolist()
@@ -216,14 +217,14 @@ class EventFinder:
 
 
 def _prefix(view: View) -> str:
-    """What the names of a view's arrays begin with."""
+    """Return the prefix of a feature set's arrays in a model file."""
     return "" if view is MOTION else f"{view.name}."
 
 
 class Search:
-    """Finds the events of a long recording, whose summary comes block by block.
+    """Streaming detection in a long recording whose features arrive in blocks.
 
-    Only what belongs to events that have not ended is in memory.
+    Only the steps of unfinished events are held in memory.
     """
 
     def __init__(self, finder: EventFinder, look: Look | None = None) -> None:
@@ -234,16 +235,16 @@ class Search:
             else _Tier(places, smoothing, finder.longest_steps)
             for places, smoothing in zip(finder.tiers, finder.smoothings, strict=True)
         ]
-        # What is still needed of the recording, from this step on.
+        # Index in the recording of the first buffered step.
         self._first = 0
         self._summary: FloatArray | None = None
         self._scores = np.zeros((len(finder.scorers), 0, len(finder.classes)), np.float32)
 
     def add(self, block: FloatArray, is_last: bool) -> list[Found]:
-        """Take the summary (T, S) of the next steps; returns the events that have ended."""
+        """Consume the features (T, S) of the next steps; return the events that have ended."""
         summary = block if self._summary is None else np.concatenate([self._summary, block])
         scorers, num_scored = self._finder.scorers, self._scores.shape[1]
-        # Only these steps have enough around them.
+        # The last steps have to wait for their temporal context.
         steps = np.arange(num_scored, len(summary) - (0 if is_last else CONTEXT))
         if len(steps):
             new = self._finder.view_scores(summary, steps)
@@ -273,7 +274,7 @@ class Search:
             for scorer, scores in zip(scorers, self._scores, strict=True)
         ]
         of_events = weighted(by_view, [scorer.naming for scorer in scorers])
-        # The closer look is one at motion, so it counts less where motion says little.
+        # Re-scoring uses motion, so it gets less weight where motion is uninformative.
         closer = CLOSER_SHARE * min(1.0, scorers[0].naming / ENOUGH_MOTION)
         names = finder.names if len(places) > 1 and closer else None
         for event, scores in zip(events, of_events, strict=True):
@@ -291,27 +292,27 @@ class Search:
 
 
 def weighted(scores: FloatArray | Sequence[FloatArray], shares: Sequence[float]) -> FloatArray:
-    """The sum of the views' scores, each times its share."""
+    """Return the weighted sum of the feature sets' scores."""
     return np.tensordot(np.asarray(shares, np.float32), np.asarray(scores), 1)
 
 
 class _Tier:
-    """The path through the scores of some classes, and its events."""
+    """Streaming decoder for a group of mutually exclusive states."""
 
     def __init__(self, places: Sequence[int], smoothing: Smoothing, longest_steps: int) -> None:
         self.places, self._longest_steps = places, longest_steps
-        self.first = 0  # of the steps that may belong to an event that has not ended
+        self.first = 0  # first step that may belong to an unfinished event
         self._path = SteadyPath(smoothing.threshold, smoothing.cost, len(places))
         self._waiting = np.zeros(0, np.int8)
         self._last: Found | None = None
 
     def add(self, scores: FloatArray, is_last: bool) -> list[Run]:
-        """Take scores of the next steps; returns events that have ended."""
+        """Consume the scores of the next steps; return the events that have ended."""
         parts = [self._waiting, self._path.add(with_any(scores[:, self.places]))]
         if is_last:
             parts.append(self._path.finish())
         path = np.concatenate(parts)
-        # The last run may go on.
+        # The last run may continue in the next block.
         changes = np.flatnonzero(np.diff(path)) + 1
         settled = int(changes[-1]) if len(changes) else 0
         is_long = 0 < self._longest_steps <= len(path) - settled
@@ -325,7 +326,7 @@ class _Tier:
         return events
 
     def joined(self, events: Iterable[Found], is_last: bool) -> Iterator[Found]:
-        """Events in order; those of one class that follow each other at once are one."""
+        """Merge adjacent events of the same class."""
         for event in events:
             last = self._last
             if last and last.label == event.label and last.end == event.start:
@@ -340,17 +341,17 @@ class _Tier:
 
 
 class _PointTier:
-    """As `_Tier`, of classes that last no time; their scores have a peak at each moment."""
+    """Like `_Tier`, for point events, which are detected as peaks of the scores."""
 
     def __init__(self, places: Sequence[int], smoothing: Smoothing) -> None:
         self.places = places
         self.first = 0
         self._smoothing = smoothing
         self._waiting = np.zeros(0, np.float32)
-        self._num_judged = 0  # of those waiting
+        self._num_judged = 0  # steps of `_waiting` that were already searched for peaks
 
     def add(self, scores: FloatArray, is_last: bool) -> list[Run]:
-        """Take scores of the next steps; returns what is around the moments."""
+        """Consume the scores of the next steps; return a short window around each peak."""
         best = with_any(scores[:, self.places]).max(axis=1)
         waiting = self._waiting = np.concatenate([self._waiting, best])
         gap = self._smoothing.gap
@@ -365,7 +366,7 @@ class _PointTier:
         return moments
 
     def joined(self, events: Iterable[Found], is_last: bool) -> Iterator[Found]:
-        """Moments for what is around them."""
+        """Reduce each window to a point event at its centre."""
         del is_last
         for event in events:
             middle = round((event.start + event.end) / 2, 3)
@@ -373,15 +374,15 @@ class _PointTier:
 
 
 def peaks(values: FloatArray, gap: int) -> NDArray[np.int64]:
-    """Places of values above all others less than a gap away."""
-    # One more at the end, so that no values have a window, too.
+    """Return the indices of values that are the maximum within less than `gap` steps."""
+    # One extra element at the end, so that an empty array also has a window.
     padded = np.pad(values, (gap - 1, gap), constant_values=-np.inf)
     windows = sliding_window_view(padded, 2 * gap - 1)[: len(values)]
-    # Of equal ones the first counts.
+    # Ties go to the first.
     return np.flatnonzero(windows.argmax(axis=1) == gap - 1)
 
 
 def with_any(scores: FloatArray) -> FloatArray:
-    """Scores (T, K) of classes that exclude each other, partly replaced by those of any class."""
+    """Blend the scores (T, K) of mutually exclusive classes with their class-agnostic sum."""
     of_any = scores.clip(0, 1).sum(axis=1, keepdims=True).clip(0, 1)
     return np.asarray(ANY_SHARE * of_any + (1 - ANY_SHARE) * scores, np.float32)

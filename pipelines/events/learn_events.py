@@ -1,4 +1,4 @@
-"""Command: learn to find events from marked recordings, and test that on each of them."""
+"""Command: train an event detector on annotated recordings, and cross-validate it."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -25,38 +25,38 @@ from pipelines.io.parquet import read_rows, write_rows
 from pipelines.io.progress import Progress
 from pipelines.video.probed_files import read_list, read_probed
 
-# Tests with as many models, each of which learns from the other recordings.
+# Maximum number of cross-validation folds.
 MAX_TESTS = 10
 
 
 class Tested(NamedTuple):
     path: str  # relative to the dataset's root or absolute
-    seconds: float  # its length
-    group: str  # recordings of one group were tested together
-    true: Sequence[Event]  # what somebody has marked
-    marked: Sequence[Span]  # stretches in which nothing else happens
-    found: Sequence[Found]  # by the model
-    subjects: Sequence[str] = ("",)  # the animals that were cut out; "" for the whole picture
+    seconds: float  # duration
+    group: str  # recordings of one group are in the same fold
+    true: Sequence[Event]  # the annotations
+    marked: Sequence[Span]  # fully annotated intervals
+    found: Sequence[Found]  # by a model that was not trained on this recording
+    subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
 
     def by_subject(self) -> Iterator[tuple[str, list[Event], list[Found]]]:
-        """Each subject with its true and its found events."""
+        """Yield each subject with its annotated and its detected events."""
         for subject in self.subjects:
             true = [event for event in self.true if subject in ("", event.subject)]
             yield subject, true, [event for event in self.found if event.subject == subject]
 
     @property
     def judged(self) -> Sequence[Span]:
-        """What can be judged: the marked stretches, or all where there are none."""
+        """The evaluated intervals: the fully annotated ones, or else the whole recording."""
         return self.marked or [(0.0, self.seconds)]
 
 
 def classes_of(tested: Sequence[Tested]) -> list[str]:
-    """The classes of the true events."""
+    """Return the annotated classes, sorted."""
     return sorted({event.label for one in tested for event in one.true})
 
 
 def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
-    """How well the events of each group of recordings agree."""
+    """Return the agreement counts of each group of recordings."""
     classes = classes_of(tested)
     tallies = [
         tally(true, [event.event for event in detected], classes, one.judged)
@@ -67,24 +67,25 @@ def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
 
 
 class _Row(NamedTuple):
-    """The events that somebody marked in recordings, beside those that a model found.
+    """Annotated events in recordings, and the events detected in cross-validation.
 
-    The model had not learned from the recording. The rows of a recording stand together.
+    Each recording is scored by a model that was not trained on it. Its rows are contiguous.
     """
 
     path: str  # The recording, relative to the dataset's root or absolute.
-    group: str  # Recordings of one group were tested together.
-    # One of recording (its length), marked (a stretch in which nothing else happens), true, found.
+    group: str  # Recordings of one group are in the same fold.
+    # `recording` (its duration), `marked` (a fully annotated interval), `true` (an annotated event)
+    # or `found` (a detection).
     kind: str
     start: float  # Start in seconds from the first frame.
-    end: float  # The first moment after it, in seconds.
+    end: float  # End in seconds, exclusive.
     label: str  # Class of the event.
-    subject: str  # Who does it, if that is known.
-    probability: float  # Probability that a found event is right; 1 in all other rows.
+    subject: str  # The animal or person, if known.
+    probability: float  # Probability that a detection is correct; 1 in all other rows.
 
 
 def write_tested(path: Path, recordings: Iterable[Tested], stamp: Mapping[str, str]) -> None:
-    """Write a row for each subject of a recording, marked stretch, true and found event."""
+    """Write a row per subject, fully annotated interval, annotated event and detection."""
     rows = []
     for one in recordings:
         who = one.path, one.group
@@ -125,15 +126,15 @@ class LearnEvents(Arguments, kw_only=True):
     root: Path
     videos: Files  # usable recordings
     recordings: Path  # list of `Recording`
-    encoder: Path | None = None  # the weights of a DINOv2; without them looks are not seen
+    encoder: Path | None = None  # DINOv2 weights; without them, no appearance features
     seed: int
     tested: Output
     model: Output
-    threads: int = 1  # that look at recordings and events
+    threads: int = 1  # for feature extraction
 
 
 def main(args: LearnEvents) -> None:
-    """Learn from all recordings, and from all but some in turn, which are looked through."""
+    """Cross-validate the detector, then train it on all recordings."""
     encoder = read_encoder(args.encoder) if args.encoder else None
     files = {file.path: file for path in args.videos for file in read_probed(path)}
     listed = read_list(args.recordings, Recording)
@@ -142,7 +143,7 @@ def main(args: LearnEvents) -> None:
     read = read_marked_recordings(
         args.root, recordings, durations, KeptSummaries(encoder, args.threads)
     )
-    # Some may have been skipped.
+    # Check again, since unreadable recordings were skipped.
     check_testable(recording for recording, _ in read)
     marked = with_looks([one for _, cuts in read for one in cuts.values()], args.seed, args.threads)
     finder, detected = learn_and_test(marked, args.seed)
@@ -150,8 +151,8 @@ def main(args: LearnEvents) -> None:
     counts = Counter(event.label for one in tested for event in one.true)
     log.info("%s", ", ".join(f"{name} {count}" for name, count in counts.most_common()))
     log.info(
-        "F1 by time %.1f %%, by event %.1f %%; %.1f %% of the events are found, %.1f %% of the "
-        "found ones are right, %.1f %% of the time of nothing is given a class",
+        "F1 by time %.1f %%, by event %.1f %%; event recall %.1f %%, event precision %.1f %%; "
+        "false positives cover %.1f %% of the background time",
         *(measured.value for measured in agreement(tallies_of(tested))),
     )
     arrays = finder.arrays()
@@ -174,13 +175,13 @@ def main(args: LearnEvents) -> None:
 def _tested(
     read: Iterable[tuple[Recording, Mapping[str, Marked]]], detected: Iterator[Sequence[Found]]
 ) -> Iterator[Tested]:
-    """The recordings that can test; `detected` has the events of each cut in turn."""
+    """Yield the recordings that can be evaluated; `detected` has one entry per crop, in order."""
     for recording, by_subject in read:
         found_by_subject = {name: next(detected) for name in by_subject}
         watched = {name: cut for name, cut in by_subject.items() if not cut.is_sampled}
         if watched:
             true = [event for cut in watched.values() for event in cut.events]
-            # Nobody knows whether a detection outside the observed time is right.
+            # Detections outside the observed time can't be evaluated.
             events = [
                 event._replace(start=part.start, end=part.end, subject=name)
                 for name, cut in watched.items()
@@ -196,16 +197,17 @@ def _tested(
 
 
 def learn_and_test(marked: Sequence[Marked], seed: int) -> tuple[EventFinder, list[list[Found]]]:
-    """A finder, and the events of each recording by one that has not learned from it.
+    """Return a detector trained on all recordings, and their out-of-fold detections.
 
-    Nor has that learned from what must stay with it, see `held_out_folds`.
+    The folds respect groups, see `held_out_folds`. The out-of-fold detections calibrate the
+    detector.
     """
     folds = held_out_folds(marked, MAX_TESTS)
     detected: list[list[Found]] = [[] for _ in marked]
     with Progress("learn events", len(folds) + 1, "models") as progress:
         for held in folds:
             training = [one for place, one in enumerate(marked) if place not in held]
-            # A finder that has seen no event finds none.
+            # Without training events there are no detections.
             if any(one.events for one in training):
                 finder = learn(training, seed)
                 for place in (place for place in held if not marked[place].is_sampled):

@@ -1,6 +1,6 @@
-"""Learn to find events from recordings in which somebody has marked them.
+"""Fit an event detector to annotated recordings.
 
-T steps, K classes.
+Shapes: T steps, K classes, E events.
 """
 
 import logging
@@ -29,50 +29,48 @@ from pipelines.io.errors import DatasetError
 
 log = logging.getLogger(__name__)
 
-# Of more moments a part is learned from, the same number of each class as far as there are so many.
+# Larger training sets are subsampled, balanced by class.
 MAX_MOMENTS, MAX_EVENTS = 2000, 1000
-# The stillest moments, so many of all, say what complete stillness is.
+# The target of a motionless input is the mean target of this fraction of steps with least motion.
 STILL_SHARE = 0.05
-# Moments so near to a border, in steps, may show either side.
+# Steps within this many steps of an event boundary are ambiguous and not trained on.
 BORDER = 0.75
 NUM_FOLDS = 5
-# Until held-out recordings say otherwise, motion counts so much more than each other view. Leaving
-# these shares by a distance of 1 has to save this part of their squared error.
+# Prior of the stacking weights: motion has `MOTION_PRIOR` times the weight of each other feature
+# set. The squared distance from the prior costs `PRIOR_STRENGTH` times the prior's squared error.
 MOTION_PRIOR, PRIOR_STRENGTH = 2.0, 0.1
-# Views with a smaller share are left out, which saves the encoder's time.
+# Feature sets with a smaller weight are dropped, which can save running the encoder.
 LEAST_SHARE = 0.05
-# See `fit_sureness`.
+# Number of pseudo-events in the calibration prior.
 NUM_USUAL = 5
-# Moments may be so much nearer to each other than nearly all marked ones, and need not be further
-# apart than this.
+# Detected point events are at least `NEARER` times `seconds_apart` from each other, which is capped
+# at `MOST_APART_SECONDS`.
 NEARER, MOST_APART_SECONDS = 0.7, 2.0
-# Classes that share more than this part of the rarer one's time can happen at once.
+# Classes are not mutually exclusive if they overlap for more than this fraction of the rarer one.
 LEAST_SHARED = 0.1
 
 
 class Marked(NamedTuple):
-    """A recording, or one tracked animal in it, and what somebody has marked."""
+    """The features and annotations of a recording, or of one tracked animal in it."""
 
-    summary: FloatArray  # see `summaries`
-    group: str  # recordings of one group stay on one side when something is tested
+    summary: FloatArray  # per-step features, (T, S)
+    group: str  # recordings of one group stay in the same fold
     events: Sequence[Event]
-    marked: Sequence[intervals.Span]  # stretches in which nothing else happens
-    look: finder.Look | None = None  # takes a closer one, see `close_look`
-    looks: Sequence[FloatArray | None] = ()  # those at the events
-    denied: Sequence[
-        Event
-    ] = ()  # stretches of which somebody has said that they are not that class
-    # Whether somebody has only answered questions about it. Then it teaches, but can't test.
+    marked: Sequence[intervals.Span]  # fully annotated intervals
+    look: finder.Look | None = None  # computes the motion volume of an interval
+    looks: Sequence[FloatArray | None] = ()  # motion volumes of the events
+    denied: Sequence[Event] = ()  # intervals known not to show their label: answered "no"
+    # Whether it only has answers to `motion ask`. It is then trained on but not evaluated.
     is_sampled: bool = False
     path: str = ""  # the same for the animals of one recording
-    observed: Sequence[intervals.Span] | None = None  # when it was watched; None for throughout
+    observed: Sequence[intervals.Span] | None = None  # None for the whole recording
 
 
 def learn(recordings: Sequence[Marked], seed: int = 0) -> finder.EventFinder:
-    """Learn from marked recordings.
+    """Fit a detector.
 
-    Recordings that are held out in turn decide whether left and right tell classes apart, how much
-    each view counts, and how to smooth. Closer looks name events where some were taken.
+    Inner cross-validation selects mirror augmentation, the weights of the feature sets and the
+    decoding parameters. A re-scoring classifier is fitted if the events have motion volumes.
     """
     training = _Training(with_stretches(with_points(recordings)), seed)
     lessons = [_Lesson(view, training) for view in views_of(recordings[0].summary)]
@@ -94,8 +92,8 @@ def learn(recordings: Sequence[Marked], seed: int = 0) -> finder.EventFinder:
     }
     smoothings, quality = training.best_smoothings(scores, ignores_names=names is not None)
     log.info(
-        "mirror images are %s; shares in finding and naming: %s; quality %.1f",
-        "alike" if is_mirrored else "different",
+        "mirror augmentation %s; detection and classification weights: %s; quality %.1f",
+        "on" if is_mirrored else "off",
         ", ".join(f"{one.view.name} {one.finding:.2f} and {one.naming:.2f}" for one in scorers),
         quality,
     )
@@ -103,7 +101,7 @@ def learn(recordings: Sequence[Marked], seed: int = 0) -> finder.EventFinder:
 
 
 def with_points(recordings: Sequence[Marked]) -> list[Marked]:
-    """Recordings with events without length, or none of them, in each class: what most are."""
+    """Convert each class to only point events or only states, whichever is the majority."""
     every = [event for one in recordings for event in one.events]
     num_points = Counter(event.label for event in every if event.end == event.start)
     counts = Counter(event.label for event in every)
@@ -121,10 +119,10 @@ def with_points(recordings: Sequence[Marked]) -> list[Marked]:
 
 
 def with_stretches(recordings: Sequence[Marked]) -> list[Marked]:
-    """Recordings that teach; those with marks but without stretches get their observed time.
+    """Drop unannotated recordings; without fully annotated intervals, use all observed time.
 
-    In these a missing mark says little, but most of the time nothing happens. To leave out what
-    looks like an event did not help where two of five marks were missing.
+    Some events may then be mislabelled as background, but true background dominates. Excluding
+    high-scoring background steps did not help in a test with 40 % of the annotations missing.
     """
     return [
         one
@@ -140,10 +138,10 @@ def with_stretches(recordings: Sequence[Marked]) -> list[Marked]:
 
 
 def held_out_folds(recordings: Sequence[Marked], max_folds: int) -> list[list[int]]:
-    """The places of the recordings that are held out together in turn; none if nothing can be.
+    """Return the recording indices of each cross-validation fold; [] if there can't be two.
 
-    Groups, such as animals, stay on one side. Where one alone has events, its recordings test each
-    other.
+    Groups, such as animals, are not split. If only one group has events, folds are formed by
+    recording instead.
     """
     groups = [one.group for one in recordings]
     if len({one.group for one in recordings if one.events and not one.is_sampled}) < 2:
@@ -156,21 +154,21 @@ def held_out_folds(recordings: Sequence[Marked], max_folds: int) -> list[list[in
 
 
 class _HeldOut(NamedTuple):
-    """One view's scores of each recording, by its place, when it was held out."""
+    """Out-of-fold scores of one feature set, by recording index."""
 
     moments: dict[int, FloatArray]  # of all steps, (T, K)
-    events: dict[int, FloatArray]  # of the marked events that are learned from, (E, K)
+    events: dict[int, FloatArray]  # of the training events, (E, K)
 
 
 class _Training:
-    """Which moments and events are learned from, and what is decided on held-out recordings."""
+    """The sampled training steps and events, the inner folds, and model selection on them."""
 
     def __init__(self, recordings: Sequence[Marked], seed: int) -> None:
         self.recordings = recordings
         self.classes = sorted({event.label for one in recordings for event in one.events})
         self.tiers = exclusive_tiers([one.events for one in recordings], self.classes)
         self.folds = held_out_folds(recordings, NUM_FOLDS)
-        # Answers are about the hardest moments, so they say much about which view is needed.
+        # Answered intervals are hard examples, and so help to weight the feature sets.
         asked = sorted({*range(len(recordings))}.difference(*self.folds))
         groups = sorted({recordings[number].group for number in asked})
         for number in asked if self.folds else ():
@@ -181,7 +179,7 @@ class _Training:
             self._apart[tier] = seconds_apart(recordings, {self.classes[place] for place in tier})
         rng = np.random.default_rng(seed)
         targets = [moment_targets(one, self.classes, self._apart) for one in recordings]
-        # All of these have an entry for each recording.
+        # These lists have one entry per recording.
         self.steps = _choose_moments(targets, rng)
         self.step_targets = [
             of_all[steps] for of_all, steps in zip(targets, self.steps, strict=True)
@@ -196,7 +194,7 @@ class _Training:
         ]
 
     def finding_shares(self, held_out: Sequence[_HeldOut]) -> list[float]:
-        """How much each view counts when it is decided whether something happens."""
+        """Return the feature sets' weights for detection."""
 
         def as_searched(scores: FloatArray) -> FloatArray:
             return np.hstack([finder.with_any(scores[:, tier]) for tier in self.tiers])
@@ -212,7 +210,7 @@ class _Training:
         return best_shares(scores, searched)
 
     def naming_shares(self, held_out: Sequence[_HeldOut]) -> list[float]:
-        """How much each view counts in an event's name, for which only differences matter."""
+        """Return the feature sets' weights for classification, fitted on centred scores."""
         if len(self.classes) == 1:
             return self.finding_shares(held_out)
 
@@ -224,7 +222,7 @@ class _Training:
         return best_shares(scores, [centred(self.event_targets[number]) for number in numbers])
 
     def learn_names(self, seed: int) -> SimilarityClassifier | None:
-        """What names events by a closer look; None where none was taken at two classes."""
+        """Fit the re-scoring classifier; None unless two classes have motion volumes."""
         seen = [
             (look, self.classes.index(event.label), one.group)
             for one in self.recordings
@@ -241,9 +239,9 @@ class _Training:
     def best_smoothings(
         self, scores: dict[int, FloatArray], ignores_names: bool = False
     ) -> tuple[list[finder.Smoothing], float]:
-        """The best one of each tier for the scores of held-out recordings, and their quality."""
+        """Tune each tier's decoding on out-of-fold scores; return the parameters and quality."""
         gaps = [int(np.ceil(NEARER * self._apart[tier[0]] / STEP_SECONDS)) for tier in self.tiers]
-        # Moments have one threshold, and events that last another.
+        # All point-event tiers share one setting, and all state tiers another.
         counts: dict[bool, list[DoubleArray]] = {gap > 0: [] for gap in gaps}
         for number, of_steps in scores.items():
             truth = smoothing.Truth(self.recordings[number].events, self.recordings[number].marked)
@@ -260,10 +258,10 @@ class _Training:
 def best_shares(
     scores: Sequence[Sequence[FloatArray]], targets: Sequence[FloatArray]
 ) -> list[float]:
-    """Shares of the views whose sum of scores comes nearest to the targets (stacking).
+    """Fit the feature sets' weights by non-negative least squares with a prior (stacking).
 
-    `scores` are those of each view, motion first, in parts as the targets are. Least squares vary
-    much less among few recordings than the best of several combinations would.
+    `scores` has a list per feature set, motion first, split like `targets`. With few recordings,
+    least squares has much less variance than picking the best of several combinations.
     """
     prior = np.array([MOTION_PRIOR, *[1.0] * (len(scores) - 1)])
     shares = prior = prior / prior.sum()
@@ -279,10 +277,10 @@ def best_shares(
 
 
 class _Examples:
-    """The features of moments or of events in one view, with their targets and recordings.
+    """Training examples (steps or events) of one feature set, with targets and recording indices.
 
-    The last one is of complete stillness: film may be quite still where the marked recordings
-    flicker a little. It has no looks, so that view does without it.
+    The last example is a synthetic motionless one, because new video may be perfectly still where
+    the training recordings flicker. It has no appearance, so that feature set omits it.
     """
 
     def __init__(
@@ -304,20 +302,20 @@ class _Examples:
         return not np.isin(self._owners, [-1, *recordings]).all()
 
     def fit(self, is_mirrored: bool, without: Sequence[int]) -> Regression:
-        """Learn from all examples but those of some recordings."""
+        """Fit on all examples except those of the recordings `without`."""
         used = ~np.isin(self._owners, without)
         used[-1] = self._view is not LOOKS
         if self._space:
             references = self._features[: 1 + is_mirrored, used]
             return Regression.fit(self._space, references, self._targets[used])
-        # Axes that knew the held-out scene would make it look stranger than a new one does.
+        # Fit PCA without the held-out scene, which would otherwise seem more novel than a new one.
         filmed = self._features[used & (self._owners >= 0)]
         space = Space.of(filmed, self._sharpness, self._view.is_standardised)
         return Regression.fit(space, space.place(self._features[used])[None], self._targets[used])
 
 
 class _Lesson:
-    """What one view can learn from the recordings."""
+    """Fits and cross-validates the regressions of one feature set."""
 
     def __init__(self, view: View, training: _Training) -> None:
         self.view, self._training = view, training
@@ -332,7 +330,7 @@ class _Lesson:
             for targets in (training.step_targets, training.event_targets)
         )
         if view is not MOTION:
-            # See `Scorer.moment_scores`.
+            # The constant target that detects novel input, see `Scorer.moment_scores`.
             of_steps = np.pad(of_steps, ((0, 0), (0, 1)), constant_values=1)
         self._examples = (
             _Examples(
@@ -348,12 +346,12 @@ class _Lesson:
         )
 
     def fit(self, is_mirrored: bool, without: Sequence[int] = ()) -> tuple[Regression, Regression]:
-        """The regressions of moments and of whole events; only motion has mirror images."""
+        """Fit the step and the event regression; mirroring applies only to motion."""
         moments, wholes = (examples.fit(is_mirrored, without) for examples in self._examples)
         return moments, wholes
 
     def held_out(self, is_mirrored: bool = False, motion: _HeldOut | None = None) -> _HeldOut:
-        """Other views than motion need its scores."""
+        """Return out-of-fold scores; the other feature sets need those of `motion`."""
         training, scores = self._training, _HeldOut({}, {})
         for held in training.folds:
             if not all(examples.can_spare(held) for examples in self._examples):
@@ -370,7 +368,7 @@ class _Lesson:
 
 
 def _still(amounts: FloatArray, targets: FloatArray) -> FloatArray:
-    """The mean targets (K,) of the moments with the least amounts of motion."""
+    """Return the mean targets (K,) of the steps with the least motion."""
     stillest = targets[amounts <= np.quantile(amounts, STILL_SHARE)]
     return np.nansum(stillest, axis=0) / np.maximum(
         1, (~np.isnan(stillest)).sum(axis=0, dtype="f4")
@@ -387,7 +385,7 @@ def _owners(parts: Sequence[Sized]) -> IntArray:
 
 
 def exclusive_tiers(events: Sequence[Sequence[Event]], classes: Sequence[str]) -> list[list[int]]:
-    """Places of the classes in as few tiers as may be; those of one tier never happen at once."""
+    """Group class indices greedily into tiers of mutually exclusive classes."""
     total: defaultdict[str, float] = defaultdict(float)
     both: defaultdict[tuple[str, str], float] = defaultdict(float)
     points = {event.label for event in chain(*events) if event.end == event.start}
@@ -419,10 +417,7 @@ def exclusive_tiers(events: Sequence[Sequence[Event]], classes: Sequence[str]) -
 
 
 def seconds_apart(recordings: Sequence[Marked], labels: Container[str]) -> float:
-    """How near to each other moments of some classes may be; 0 where those have a length.
-
-    A tenth of the marked ones are nearer.
-    """
+    """Return the 10th percentile of the gaps between point events, capped; 0 for states."""
     times = [
         [event.start for event in one.events if event.label in labels and event.end == event.start]
         for one in recordings
@@ -435,9 +430,9 @@ def seconds_apart(recordings: Sequence[Marked], labels: Container[str]) -> float
 
 
 def moment_targets(recording: Marked, classes: Sequence[str], apart: DoubleArray) -> FloatArray:
-    """1 for the classes of each step and 0 for the others, (T, K); not a number where not known.
+    """Return per-step targets (T, K): 1 inside an event, 0 outside, NaN where unknown.
 
-    Near events without length it falls to 0 half way to the next one; see `seconds_apart`.
+    A point event is a triangle that reaches 0 halfway to a close neighbour, see `seconds_apart`.
     """
     num = len(recording.summary)
     times = (np.arange(num) + 0.5) * STEP_SECONDS
@@ -463,7 +458,7 @@ def moment_targets(recording: Marked, classes: Sequence[str], apart: DoubleArray
             borders |= {start, end}
     margin = BORDER * STEP_SECONDS
     is_unclear = smoothing.steps_in(((time - margin, time + margin) for time in borders), num)
-    # A short event must not vanish between its borders.
+    # The boundary margins must not mask a short event completely.
     for start, end, *_ in recording.events:
         if start < end < start + 2 * margin + STEP_SECONDS:
             is_unclear[between(start, end)] = False
@@ -472,9 +467,9 @@ def moment_targets(recording: Marked, classes: Sequence[str], apart: DoubleArray
 
 
 def _choose_moments(targets: Sequence[FloatArray], rng: np.random.Generator) -> list[IntArray]:
-    """Steps to learn from in each recording: some of every class in turn, as far as there are.
+    """Sample each recording's training steps, balanced by class.
 
-    Nothing is such a class, and so are the stretches that were denied.
+    Background counts as one class, and the intervals answered "no" as another.
     """
     owners = _owners(targets)
     steps = np.concatenate([np.arange(len(one)) for one in targets])
@@ -482,8 +477,8 @@ def _choose_moments(targets: Sequence[FloatArray], rng: np.random.Generator) -> 
     annotated = np.flatnonzero(~np.isnan(of_all).all(axis=1))
     if not len(annotated):
         raise DatasetError(
-            "expected marks in the time of the recordings, and of the tracks if there are any; "
-            "found none there"
+            "expected annotations within the duration of the recordings, and of their tracks if "
+            "there are any; found none"
         )
     kinds = np.where((of_all[annotated] > 0).any(axis=1), of_all[annotated].argmax(axis=1), -1)
     kinds[np.isnan(of_all[annotated]).any(axis=1)] = -2
@@ -492,7 +487,7 @@ def _choose_moments(targets: Sequence[FloatArray], rng: np.random.Generator) -> 
 
 
 def _choose_events(recordings: Sequence[Marked], rng: np.random.Generator) -> list[list[Event]]:
-    """Events to learn from in each recording, as `_choose_moments` takes steps."""
+    """Sample each recording's training events, balanced by class."""
     events = [(n, event) for n, one in enumerate(recordings) for event in with_length(one.events)]
     _, labels = np.unique([event.label for _, event in events], return_inverse=True)
     by_recording: list[list[Event]] = [[] for _ in recordings]
@@ -506,10 +501,10 @@ def _choose_events(recordings: Sequence[Marked], rng: np.random.Generator) -> li
 def fit_sureness(
     recordings: Sequence[Marked], detected: Sequence[Sequence[finder.Found]]
 ) -> finder.Sureness:
-    """How often events of a score are right in held-out recordings.
+    """Calibrate event scores by logistic regression on out-of-fold detections (Platt scaling).
 
-    `detected` are the events of each, by finders with the usual sureness. That counts as much as
-    NUM_USUAL events, so that a few others can't make anything certain.
+    `detected` must come from detectors with the default calibration. That default also enters as
+    `NUM_USUAL` pseudo-events, so that a few detections can't give extreme probabilities.
     """
     scores = np.linspace(0, 1, NUM_USUAL)
     usual = np.array([finder.USUAL_SURENESS(score) for score in scores])

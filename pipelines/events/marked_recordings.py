@@ -1,4 +1,4 @@
-"""From recordings with marks, answers and tracks to what a finder learns from."""
+"""Build the detector's training data from recordings with annotations, answers and tracks."""
 
 import logging
 from collections.abc import Mapping, Sequence
@@ -22,7 +22,7 @@ log = logging.getLogger(__name__)
 
 
 def cutting_of(recording: Recording) -> Cutting:
-    """What is looked at in a recording that teaches; it is the same in all of a dataset."""
+    """Return the crop mode of a training recording; it is the same for a whole dataset."""
     return "whole" if not recording.tracks else "each" if recording.tracks.subjects else "together"
 
 
@@ -32,10 +32,10 @@ def read_marked_recordings(
     durations: Mapping[str, float],
     summaries: KeptSummaries,
 ) -> list[tuple[Recording, dict[str, Marked]]]:
-    """The recordings that can be read, each with its cuts by subject; "" is that of all.
+    """Extract features; return each readable recording with its training data by subject.
 
-    `durations` has the length of each in seconds. Times and tracks of all are
-    checked before the first is read, which may take hours.
+    The subject is "" for the whole frame or a joint crop. `durations` are in seconds. All times and
+    tracks are validated first, since the extraction can take hours.
     """
     recordings = [in_seconds(one, durations[one.path], root / one.path) for one in recordings]
     cuts = [_cuts(root, one) for one in recordings]
@@ -71,7 +71,7 @@ def _cuts(root: Path, recording: Recording) -> list[Cut]:
 
 
 def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | None) -> Marked:
-    """A yes becomes an event, and a no a stretch that is not of its class."""
+    """Combine annotations and answers: "yes" adds an event, "no" a negative example."""
 
     def is_shown(event: Event) -> bool:
         return cutting_of(recording) != "each" or (cut is not None and event.subject == cut.subject)
@@ -79,8 +79,8 @@ def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | N
     events = [*filter(is_shown, recording.events)]
     answers = [answer for answer in recording.answers if is_shown(answer.event)]
     seconds = len(summary) * STEP_SECONDS
-    # An animal counts as watched if it has marks, or if the whole recording is marked as empty.
-    # Answers to `motion ask` don't count.
+    # An animal was observed if it has annotations, or if the recording is annotated as having no
+    # events. Answers to `motion ask` don't count.
     is_watched = bool(events or (recording.marked and not recording.events))
     stretches = [(start, seconds if end is None else end) for start, end in recording.marked]
     subject = cut.subject if cut and cutting_of(recording) == "each" else ""
@@ -101,7 +101,7 @@ def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | N
 
 
 def with_confirmed(events: Sequence[Event], confirmed: Sequence[Event]) -> list[Event]:
-    """Marked events and confirmed stretches; those that touch are one, and marks go first."""
+    """Add confirmed intervals to the events: merge adjacent ones, drop those already annotated."""
     added = []
     for label, subject in sorted({(event.label, event.subject) for event in confirmed}):
         spans = merged(

@@ -1,7 +1,7 @@
-"""How well found events agree with true ones: by time, and event by event.
+"""Detection metrics: F1 by time and by event.
 
-As for the segmentation of actions (F1@50 of MS-TCN) and in DeepEthogram (F1 by frame); exact times
-stand for frames. Only stretches that somebody has marked throughout are judged.
+F1 by event is the segmental F1@50 of MS-TCN. F1 by time is the frame-wise F1 of DeepEthogram,
+computed on exact times. Only fully annotated intervals are evaluated.
 """
 
 from bisect import bisect_left, bisect_right
@@ -16,25 +16,25 @@ from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
 from pipelines.evaluation.metrics import NORMAL_QUANTILE, student_quantile, wilson_interval
 from pipelines.io.arrays import DoubleArray
 
-# A found event is a true one if they share so much of the time that either of them covers.
+# Minimum temporal intersection over union (IoU) for a detection to match an annotated event.
 LEAST_OVERLAP = 0.5
 
 
 class Tally(NamedTuple):
-    """What is counted in one recording, each (K,) by class; times in seconds."""
+    """Agreement counts of one recording. Arrays are (K,), by class; times are in seconds."""
 
     true_seconds: DoubleArray
     found_seconds: DoubleArray
-    right_seconds: DoubleArray  # of both
+    right_seconds: DoubleArray  # true positives
     true_events: DoubleArray
     found_events: DoubleArray
     right_events: DoubleArray
-    nothing_seconds: float  # without a true event
-    named_seconds: float  # of these, those with a found one
+    nothing_seconds: float  # background time
+    named_seconds: float  # background time covered by a detection
 
 
 class Measured(NamedTuple):
-    """A number in percent, and the ends of its 95 % interval."""
+    """A percentage with its 95 % confidence interval."""
 
     value: float
     low: float
@@ -42,19 +42,19 @@ class Measured(NamedTuple):
 
 
 class Agreement(NamedTuple):
-    """How well events are found in several recordings."""
+    """Detection metrics over several recordings."""
 
-    time_f1: Measured  # over all seconds of all classes
+    time_f1: Measured  # micro-averaged over classes
     event_f1: Measured
-    events_found: Measured  # share of the true events
-    found_right: Measured  # share of the found events
-    nothing_named: Measured  # share of the time of nothing that is given a class
+    events_found: Measured  # of events
+    found_right: Measured  # of events
+    nothing_named: Measured  # fraction of the background time covered by a detection
 
 
 def tally(
     true: Sequence[Event], detected: Sequence[Event], classes: Sequence[str], marked: Sequence[Span]
 ) -> Tally:
-    """Count agreement in the marked stretches of a recording."""
+    """Count agreement within the fully annotated intervals of a recording."""
     true, detected = within(true, marked), within(detected, marked)
     lasting = with_length(true), with_length(detected)
     true_spans, found_spans = (
@@ -76,7 +76,7 @@ def tally(
 
 
 def by_group(tallies: Iterable[Tally], groups: Iterable[str]) -> list[Tally]:
-    """The sums of each group's tallies: parts of one animal's film say nothing about others."""
+    """Sum the tallies of each group, since recordings of one animal are not independent."""
     sums: dict[str, Tally] = {}
     for one, group in zip(tallies, groups, strict=True):
         sums[group] = Tally(*map(add, sums[group], one)) if group in sums else one
@@ -84,7 +84,7 @@ def by_group(tallies: Iterable[Tally], groups: Iterable[str]) -> list[Tally]:
 
 
 def agreement(tallies: Sequence[Tally]) -> Agreement:
-    """Numbers over all groups of recordings, with a tally for each."""
+    """Compute the metrics from one tally per group."""
     sums = [Tally._make(np.sum(part) for part in one) for one in tallies]
     shares = (
         [(t.right_seconds, (t.true_seconds + t.found_seconds) / 2) for t in sums],
@@ -98,7 +98,7 @@ def agreement(tallies: Sequence[Tally]) -> Agreement:
 
 
 def f1_by_class(tallies: Sequence[Tally]) -> tuple[DoubleArray, DoubleArray]:
-    """F1 by time and by event of each class, in percent; not a number where there is neither."""
+    """Return per-class F1 by time and by event, in percent; NaN for classes without events."""
     total = Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
     with np.errstate(invalid="ignore"):
         return (
@@ -108,9 +108,9 @@ def f1_by_class(tallies: Sequence[Tally]) -> tuple[DoubleArray, DoubleArray]:
 
 
 def matches(true: Sequence[Event], detected: Sequence[Event]) -> list[tuple[int, int]]:
-    """Places of true events and of the found ones that they are: of their class, and overlapping.
+    """Match annotated to detected events of the same class; return pairs of indices.
 
-    Each counts once; those that overlap most come first.
+    The matching is one-to-one and greedy, in order of decreasing IoU.
     """
     order = sorted(range(len(detected)), key=lambda place: detected[place].start)
     starts = [detected[place].start for place in order]
@@ -136,9 +136,10 @@ def matches(true: Sequence[Event], detected: Sequence[Event]) -> list[tuple[int,
 
 
 def overlap(one: Event, other: Event) -> float:
-    """Time of both as a share of the time of either.
+    """Return the temporal IoU of two events.
 
-    A moment shares half of it with another one half a second away, and all with an event around it.
+    For two point events it falls linearly from 1 to 0 at a distance of one second. A point event
+    inside a state scores 1.
     """
     if one.start == one.end and other.start == other.end:
         return max(0.0, 1 - abs(one.start - other.start) / POINT_SECONDS)
@@ -154,10 +155,11 @@ def _counts(events: Iterable[Event], classes: Sequence[str]) -> DoubleArray:
 
 
 def _measured(parts: DoubleArray, num_events: float) -> Measured:
-    """Percent of the first column's sum in the second's; other groups would differ as these do.
+    """Return the ratio of two columns' sums in percent, with an interval over groups (rows).
 
-    Wilson's interval for as many independent trials as would vary as much, widened as Student's t
-    is for few groups. There are no more trials than events: few groups agree by chance.
+    This is a Wilson interval whose effective sample size comes from the variance between groups,
+    widened by Student's t. The size is capped at the number of events, because a few groups can
+    agree by chance.
     """
     parts = parts[parts[:, 1] > 0]
     part, whole = parts.sum(axis=0)

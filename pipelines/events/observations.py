@@ -1,4 +1,4 @@
-"""Reads files of events for `motion compare` and `motion budget`."""
+"""Read event files for `motion compare` and `motion budget`."""
 
 import logging
 import os
@@ -41,7 +41,7 @@ class Film(NamedTuple):
 
 
 class Selection(NamedTuple):
-    """What to read from a file of events."""
+    """Which observations to read from an event file, and how."""
 
     patterns: Sequence[str] = ()  # names of observations, with * and ?; none for all
     splits_modifiers: bool = False  # whether each modifier of a behaviour is a class of its own
@@ -61,9 +61,9 @@ def _fits(name: str, pattern: str) -> bool:
 def read_sources(
     path: Path, frame_rate: float, selection: Selection = EVERYTHING
 ) -> dict[str, Source]:
-    """Read a file or a folder of files, and return the observations by the name of their recording.
+    """Read a file or folder, and return the observations by recording name.
 
-    If several files describe one recording, one of them counts, as in a training.
+    If several files describe one recording, one is selected, by the same rule as in training.
     """
     if path.suffix.lower() in VIDEOS.extensions:
         raise ConfigError(
@@ -84,7 +84,7 @@ def read_sources(
     for file, observations in by_file.items():
         selected = (one for one in observations if selection.includes(one.name))
         for name, source in by_recording(file, file.stat().st_mtime, selected).items():
-            # Each folder may have a day1.mp4.
+            # Videos in different folders may have the same name.
             beside = file.parent / name
             is_beside = path.is_dir() and beside.is_file()
             candidates[os.path.normpath(beside) if is_beside else name].append(source)
@@ -92,12 +92,12 @@ def read_sources(
     for name, source in sources.items():
         if unused := [str(one.file) for one in candidates[name] if one is not source]:
             log.warning(
-                f"Several files have events of {name}; {source.file} counts. Left out: "
+                f"Several files have events of {name}; using {source.file}. Left out: "
                 f"{listed(unused)}"
             )
         _warn_of_continued(source, name)
     for remark in remarks_on_repeats(sources):
-        log.warning("%s. To count others, choose them by name (see --help)", remark)
+        log.warning("%s. To use others, select them by name (see --help)", remark)
     return dict(sorted(sources.items()))
 
 
@@ -110,7 +110,7 @@ def _warn_of_continued(source: Source, recording: str) -> None:
         ):
             log.warning(
                 f"{source.file}: the observations {first.name} and {second.name} have events in "
-                f"different parts of {recording}, so both count. If they are of two observers, "
+                f"different parts of {recording}, so both count. If they are by two observers, "
                 "choose one by its name"
             )
 
@@ -139,7 +139,7 @@ def _read_file(path: Path, frame_rate: float, selection: Selection) -> list[Obse
 
 
 def with_one_spelling(*sides: Mapping[str, Source]) -> list[dict[str, Source]]:
-    """Join the names of behaviours and of subjects that differ only in case or spaces."""
+    """Merge behaviour and subject names that differ only in case or spaces."""
     labels, subjects = spellings(
         [one for sources in sides for source in sources.values() for one in source.observations]
     )
@@ -159,7 +159,7 @@ def with_one_spelling(*sides: Mapping[str, Source]) -> list[dict[str, Source]]:
 def find_videos(
     path: Path, sources: Mapping[str, Source], videos: Sequence[str]
 ) -> dict[str, Path]:
-    """Find each recording among the given videos, or else where the file of events says it is."""
+    """Locate each recording among `videos`, or else at the path given in the event file."""
     given = {Path(video).parent.resolve() / Path(video).name: Path(video) for video in videos}
     root = Path(os.path.commonpath([video.parent for video in given] or [Path.cwd()]))
     names = VideoNames(video.relative_to(root).as_posix() for video in given)
@@ -178,7 +178,7 @@ def find_videos(
                 )
         elif is_rounded(name):
             raise DatasetError(
-                f"{source.file}: expected the name of a video, found {name}, which may stand for "
+                f"{source.file}: expected the name of a video, found {name}, which may match "
                 "several. A spreadsheet has rounded it: format the column as text, and retype it"
             )
     return by_name
@@ -190,7 +190,7 @@ def read_film(video: Path) -> Film:
 
 
 def stated_film(name: str, observations: Iterable[Observation]) -> Film | None:
-    """Describe a missing video by the length that a file of events states, if one does."""
+    """Return a stand-in for a missing video if the event file states its duration."""
     seconds = max(observation.seconds for observation in observations)
     return Film(Path(name), seconds, 0.0) if seconds else None
 
@@ -201,7 +201,7 @@ def on_timeline(source: Source, film: Film | None) -> list[Observation]:
     for observation in source.observations:
         if observation.counts_frames and not (film and film.fps):
             raise DatasetError(
-                f"{source.file} counts frames of {observation.video}, which was not found; add "
+                f"{source.file} uses frame numbers of {observation.video}, which was not found; add "
                 "--videos with its folder"
             )
         events = tuple(event for event in observation.events if event.label.casefold() != NOTHING)
@@ -232,15 +232,15 @@ def on_timeline(source: Source, film: Film | None) -> list[Observation]:
 
 
 def _is_on_rate_grid(num_labels: int, film: Film, file: Path) -> bool:
-    """Warn unless there is a label for each frame; tell whether they follow the nominal rate."""
+    """Return whether labels follow the nominal frame rate; warn unless there is one per frame."""
     num_frames = frame_times(film.path).num_frames
     if not num_labels or abs(num_labels - num_frames) <= 1:
         return False
     is_on_grid = abs(num_labels - film.seconds * film.fps) < 2
-    reading = f"at {film.fps:g} per second" if is_on_grid else "as those of its first frames"
+    reading = f"at {film.fps:g} per second" if is_on_grid else "as the labels of its first frames"
     log.warning(
         f"{file} has {num_labels} labels for the {num_frames} frames of {film.path}; they are "
-        f"read {reading}. Check that they were made for this very file"
+        f"read {reading}. Check that they were made for this exact file"
     )
     return is_on_grid
 
@@ -276,14 +276,14 @@ def read_observations(
     named = {video.resolve() for video in by_name.values()}
     if unnamed := [video for video in videos if Path(video).resolve() not in named]:
         log.warning(
-            f"Left out, since {path} does not name them: {listed(unnamed, 5)}. If nothing happens "
-            f"there, give each a row with label {NOTHING}"
+            f"Left out, since {path} does not name them: {listed(unnamed, 5)}. If they have no "
+            f"events, give each a row with label {NOTHING}"
         )
     return _with_subjects([on_timeline(sources[name], film) for name, film in films.items()])
 
 
 def _with_subjects(recordings: Sequence[Sequence[Observation]]) -> list[list[Observation]]:
-    """Decide who was watched where a file does not say so for each observation.
+    """Infer the observed subjects where a file does not list them for each observation.
 
     In BORIS these are all subjects of the project, as in its own budgets. Otherwise they are those
     with events in the recording, and those that share another recording with one of them.
@@ -306,9 +306,9 @@ def _with_subjects(recordings: Sequence[Sequence[Observation]]) -> list[list[Obs
         completed.append(observations)
     if assumed:
         log.warning(
-            f"Counted as watched, without any event: {listed([*dict.fromkeys(assumed)], 5)}. If an "
-            f"animal was absent, name those that were there: in BORIS in the independent variable "
-            f"'{SUBJECTS_VARIABLE}', in a table in rows with label {NOTHING}"
+            f"Counted as observed, with no events: {listed([*dict.fromkeys(assumed)], 5)}. If an "
+            "animal was absent, list those that were present: in BORIS in the independent "
+            f"variable '{SUBJECTS_VARIABLE}', in a table as rows with label {NOTHING}"
         )
     return completed
 

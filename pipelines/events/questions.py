@@ -1,9 +1,9 @@
-"""Which stretches of film are the likeliest to show a class, and so worth a question.
+"""Active learning: rank candidate segments of a rare class.
 
-A rare class fills so little film that marking at random hardly meets it. The likeliest stretches
-are either new examples of it, or just what the model takes for it by mistake.
+Annotating at random seldom finds a rare class. The top-scoring segments are either new positives or
+hard negatives, and both improve the model.
 
-C candidates, A axes of a view's space.
+Shapes: C candidates, A principal components of a feature set.
 """
 
 from collections.abc import Iterable, Sequence
@@ -20,11 +20,11 @@ from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import FloatArray
 
-# A question is about a stretch as long as the usual event, within these limits.
+# A candidate lasts as long as the class's median event, within these limits.
 LEAST_SECONDS, MOST_SECONDS = 1.0, 2.0
-# Of all film so many stretches are kept, which is hours of answering.
+# Number of candidates retained over all recordings: enough for hours of answering.
 MAX_CANDIDATES = 5000
-# How little one answer says about similar stretches, as the ridge of a regression.
+# Ridge penalty of the regression that propagates answers to similar candidates.
 ANSWER_NOISE = 0.5
 
 
@@ -34,13 +34,13 @@ class Question(NamedTuple):
 
 
 def question_seconds(marked: Iterable[Event]) -> float:
-    """How long a stretch is asked about, by the marked events of a class; 0 for moments."""
+    """Return the candidate duration for a class, given its events; 0 for point events."""
     usual = median([event.end - event.start for event in marked] or [MOST_SECONDS])
     return usual and min(max(usual, LEAST_SECONDS), MOST_SECONDS)
 
 
 class Questions:
-    """The open questions about one class. Each answer moves similar ones up or down."""
+    """The ranked candidates of one class. Each answer re-ranks similar candidates."""
 
     def __init__(self, finder: EventFinder, label: str, seconds: float) -> None:
         self._scorers, self._label, self._seconds = finder.scorers, label, seconds
@@ -48,12 +48,12 @@ class Questions:
         self._shares = [(scorer.finding + scorer.naming) / 2 for scorer in finder.scorers]
         self._candidates: list[Question] = []
         self._scores = np.zeros(0, np.float32)
-        # Of the candidates in each view, (C, A).
+        # The candidates' embeddings (C, A), per feature set.
         self._places = [scorer.moments.space.axes[:0] for scorer in finder.scorers]
-        self.answers: dict[Question, bool | None] = {}  # None where somebody can't tell
+        self.answers: dict[Question, bool | None] = {}  # None for "can't tell"
 
     def add(self, video: str, subject: str, summary: FloatArray, settled: Sequence[Event]) -> None:
-        """Look through a recording; what overlaps a `settled` event is not asked about."""
+        """Add a recording's candidates, except those that overlap a `settled` event."""
         steps = np.arange(len(summary))
         by_view = self._finder.view_scores(summary, steps)[..., self._place]
         width = max(1, round(self._seconds / STEP_SECONDS))
@@ -84,7 +84,7 @@ class Questions:
         self._scores, self._places = self._scores[kept], [places[kept] for places in self._places]
 
     def likeliest(self, num: int) -> list[Question]:
-        """The next questions: by the model's scores, corrected by a regression on its errors."""
+        """Return the top unanswered candidates, after kernel regression on the score errors."""
         answers = [self.answers.get(question) for question in self._candidates]
         answered = [place for place, answer in enumerate(answers) if answer is not None]
         scores = self._scores
@@ -102,7 +102,7 @@ class Questions:
 
 
 def _apart(scores: FloatArray, gap: int) -> np.ndarray:
-    """The steps of the highest peaks, in order."""
+    """Return the steps of the highest peaks, in time order."""
     steps = peaks(scores, gap)
     steps = steps[np.isfinite(scores[steps])]
     return np.sort(steps[np.argsort(-scores[steps], kind="stable")[:MAX_CANDIDATES]])

@@ -1,9 +1,9 @@
-"""How much a moment, or a whole event, looks like those of each class.
+"""Kernel ridge regression from the features of a step or event to class scores.
 
-Kernel ridge regression on the features of one view. Far from all that it has learned from, every
-score is 0: anything unlike the training events is left unnamed.
+The RBF kernel makes all scores decay to 0 far from the training data, so novel input is treated as
+background.
 
-N known moments or events, K classes, F features, A axes.
+Shapes: N training examples, M queries, K classes, F features, A principal components.
 """
 
 from typing import NamedTuple, Self
@@ -15,23 +15,23 @@ from pipelines.features.motion_windows import mirrored, parts_of
 from pipelines.io.arrays import Arrays, FloatArray
 
 RIDGE = 0.1
-# Where much less moves than usual, the shares of a window count less.
+# Softens block normalisation: this fraction of a block's mean norm is added to its norm.
 LITTLE = 0.3
-# Features are compared by their main differences alone: principal axes, found on some examples.
+# Number of principal components, and the maximum number of examples used to fit them.
 NUM_AXES = 70
 MOST_FOR_AXES = 500
 
 
 class Space(NamedTuple):
-    """Where features that are alike lie near each other."""
+    """PCA projection with an RBF kernel."""
 
-    usual: FloatArray  # mean length of each part of the features of motion; empty for other views
+    usual: FloatArray  # mean norm of each block of motion features; empty for other feature sets
     axes: FloatArray  # (F, A)
-    reach: float  # squared distance at which likeness falls to a third
+    reach: float  # squared distance at which the kernel falls to 1/e
 
     @classmethod
     def of_motion(cls, features: FloatArray, sharpness: float) -> Self:
-        """The space of motion (N, F), where the likeness of two usual ones is exp(-sharpness)."""
+        """Fit on motion features (N, F); the kernel is exp(-gamma) at the median distance."""
         some = features[:: -(-len(features) // MOST_FOR_AXES)]
         lengths = [np.linalg.norm(part, axis=1).mean() for part in parts_of(some)]
         usual = np.array(lengths, np.float32)
@@ -41,7 +41,7 @@ class Space(NamedTuple):
 
     @classmethod
     def of(cls, features: FloatArray, sharpness: float, is_standardised: bool) -> Self:
-        """Likewise for other features; standardised ones all get about the same spread."""
+        """Fit on other features, optionally scaling them to about unit variance."""
         some = features[:: -(-len(features) // MOST_FOR_AXES)]
         centred, spread = some - some.mean(axis=0), some.std(axis=0)
         scale = (
@@ -51,12 +51,12 @@ class Space(NamedTuple):
         return cls(np.zeros(0, np.float32), axes, _usual_apart(centred @ axes) / sharpness)
 
     def place(self, features: FloatArray) -> FloatArray:
-        """Places (M, A) of features (M, F)."""
+        """Project features (M, F) to embeddings (M, A)."""
         return (_as_shares(features, self.usual) if len(self.usual) else features) @ self.axes
 
     def likeness(self, one: FloatArray, other: FloatArray) -> FloatArray:
-        """From 0 to 1, (M, N), of places."""
-        # Distances are the same from any origin, and exact only near it.
+        """Return the RBF kernel matrix (M, N) between two sets of embeddings."""
+        # Shift the origin to the data, to avoid cancellation in float32 distances.
         origin = 0 if len(self.usual) else other[:1]
         return np.asarray(np.exp(-_apart(one - origin, other - origin) / self.reach), np.float32)
 
@@ -64,19 +64,19 @@ class Space(NamedTuple):
 def _main_axes(examples: FloatArray) -> FloatArray:
     squares, vectors = np.linalg.eigh(examples @ examples.T)
     num = min(NUM_AXES, *examples.shape)
-    # Of few examples some axes are nothing but rounding.
+    # With few examples, some eigenvalues are only rounding noise.
     scale = np.sqrt(squares[-num:].clip(1e-6 * squares[-1] + 1e-12))
     return np.asarray(examples.T @ vectors[:, -num:] / scale, np.float32)
 
 
 def _usual_apart(places: FloatArray) -> float:
-    """The median squared distance; the mean where most places are one, as those of still film."""
+    """Return the median squared distance, floored for still video, where most points coincide."""
     apart = _apart(places, places)[~np.eye(len(places), dtype=bool)]
     return max(float(np.median(apart)), 0.01 * float(apart.mean()), 1e-6) if len(apart) else 1.0
 
 
 def _as_shares(features: FloatArray, usual: FloatArray) -> FloatArray:
-    """Features of which each part has about length 1."""
+    """Normalise each block of features to about unit length."""
     return np.concatenate(
         [
             part / (np.linalg.norm(part, axis=1, keepdims=True) + LITTLE * length + 1e-6)
@@ -93,10 +93,9 @@ def _apart(one: FloatArray, other: FloatArray) -> FloatArray:
 
 
 class Regression:
-    """Scores near 1 for a class, near 0 for none.
+    """Kernel ridge regression whose scores are near 1 for a class and near 0 otherwise.
 
-    `references` has the places (N, A) of the examples and, if these are alike, of their mirror
-    images, (1 or 2, N, A).
+    `references` are the training embeddings, (1, N, A), or (2, N, A) with their mirror images.
     """
 
     def __init__(self, space: Space, references: FloatArray, weights: FloatArray) -> None:
@@ -104,7 +103,7 @@ class Regression:
 
     @classmethod
     def fit(cls, space: Space, references: FloatArray, targets: FloatArray) -> Self:
-        """Learn the targets (N, K) of examples; an example says nothing where it has no number."""
+        """Fit the targets (N, K); an example is ignored for the classes in which it is NaN."""
         square = sum(space.likeness(references[0], places) for places in references)
         square += RIDGE * np.eye(references.shape[1], dtype=np.float32)
         weights = np.zeros_like(targets)
@@ -118,12 +117,12 @@ class Regression:
         return cls(space, references, weights)
 
     def scores(self, places: FloatArray) -> FloatArray:
-        """Scores (M, K) of places (M, A)."""
+        """Return the scores (M, K) of embeddings (M, A)."""
         likeness = sum(self.space.likeness(places, references) for references in self._known)
         return np.asarray(likeness @ self._weights, np.float32)
 
     def scores_of(self, features: FloatArray) -> FloatArray:
-        """Scores (M, K) of features (M, F)."""
+        """Return the scores (M, K) of features (M, F)."""
         return self.scores(self.space.place(features))
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
@@ -134,7 +133,7 @@ class Regression:
             "known": self._known,
             "weights": self._weights,
         }
-        # safetensors writes memory as it lies, and solvers give matrices column by column.
+        # safetensors writes the raw buffer, and the solvers return column-major matrices.
         return {name: np.ascontiguousarray(array) for name, array in arrays.items()}
 
     @classmethod

@@ -1,9 +1,9 @@
-"""Chooses how scores become events: the threshold and the cost of a change, see `best_path`.
+"""Grid search for the decoding threshold and transition cost, see `viterbi`.
 
-Each setting is tried on held-out recordings, in whole steps and in compiled loops, because there
-are a hundred settings and there may be days of film.
+Settings are evaluated on out-of-fold scores. Counting uses whole steps and a compiled kernel,
+because there are about a hundred settings and possibly days of video.
 
-T steps, K classes of a tier, G settings, E events.
+Shapes: T steps, K classes of a tier, G settings, E events.
 """
 
 from collections.abc import Iterable, Sequence
@@ -23,26 +23,26 @@ from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.io.compiling import compiled
 
 THRESHOLDS = (0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.7)
-# The higher the cost, the longer an event must last: at 15 some ten seconds.
+# A higher transition cost requires longer events: about ten seconds at 15.
 COSTS = (0.1, 0.2, 0.35, 0.6, 1.0, 1.7, 3.0, 5.0, 9.0, 15.0)
-# A few events can't tell a good setting from a lucky one. To leave the usual threshold by 0.1, or
-# the usual cost by a factor of 3, a setting has to gain these points divided by the square of their
-# number: 25 with two events, and 1 with ten.
+# A prior against overfitting on few events. Moving the threshold by 0.1 from the default, or the
+# cost by a factor of 3, must gain `PRIOR_POINTS` / num_events**2: 25 points with two events, 1 with
+# ten.
 USUAL, PRIOR_POINTS = Smoothing(0.35, 0.6), 100.0
-# What is counted for each setting: true, found and right steps, the same of events, steps of
-# nothing, and those of them that get a class.
+# Counts per setting: annotated, detected and correct steps; the same for events; background steps;
+# and background steps covered by a detection.
 NUM_COUNTS = 8
 
 
 class Truth(NamedTuple):
-    """What is marked in a held-out recording."""
+    """The annotations of a held-out recording."""
 
     events: Sequence[Event]
     marked: Sequence[intervals.Span]
 
 
 def steps_in(spans: Iterable[intervals.Span | Event], num_steps: int) -> NDArray[np.bool_]:
-    """Whether the middle of each step lies in one of some spans of seconds."""
+    """Return a mask of the steps whose centre is inside any of the intervals, in seconds."""
     times = (np.arange(num_steps) + 0.5) * STEP_SECONDS
     is_inside = np.zeros(num_steps, bool)
     for span in spans:
@@ -53,9 +53,10 @@ def steps_in(spans: Iterable[intervals.Span | Event], num_steps: int) -> NDArray
 def count_agreement(
     scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_names: bool
 ) -> DoubleArray:
-    """The counts (G, 8) of each setting, for the scores (T, K) of the classes of one tier.
+    """Return the counts (G, 8) of each setting, for the scores (T, K) of one tier.
 
-    `gap` is that of `Smoothing`. Where events are named afterwards, any name of the tier is right.
+    `gap` is as in `Smoothing`. With `ignores_names`, any class of the tier is correct; this is for
+    events that are re-scored afterwards.
     """
     true = intervals.within([event for event in truth.events if event.label in names], truth.marked)
     if gap:
@@ -74,7 +75,7 @@ def count_agreement(
         true_path[first:end] = spans[number, 2]
     counts = np.zeros((len(paths), NUM_COUNTS))
     counts[:, 0], counts[:, 3] = (true_path >= 0).sum(), len(true)
-    # Time that has a class of another tier is no time of nothing.
+    # Events of other tiers are not background.
     is_nothing = is_judged & ~steps_in(with_length(truth.events), len(scores))
     counts[:, 6] = is_nothing.sum()
     _count_paths(paths, true_path, is_nothing, spans, ignores_names, counts)
@@ -106,7 +107,7 @@ def _count_paths(
             if end < len(path) and path[end] == label:
                 continue
             counts[setting, 4] += 1
-            # An event that shares half the time with this run has the run's middle in it.
+            # An event with IoU >= 0.5 must contain this run's midpoint.
             while waiting < len(spans) and 2 * spans[waiting, 1] < first + end:
                 waiting += 1
             if waiting < len(spans) and (ignores_names or spans[waiting, 2] == label):
@@ -133,9 +134,10 @@ def _count_moments(
 
 
 def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
-    """The setting that gives the truest events, by the counts of held-out recordings; its quality.
+    """Return the best setting and its quality, from the counts of held-out recordings.
 
-    That is the mean of both F1 less the share of the time of nothing that is given a class.
+    Quality is the mean of F1 by time and by event, minus the false positive rate in background
+    time, in percent.
     """
     if not counts:
         return USUAL, 0.0
@@ -146,7 +148,7 @@ def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
         true_events + found_events, 1
     )
     qualities = 100 * (f1 - named / np.maximum(nothing, 1))
-    # The best of few recordings may be so by chance, but not with its neighbours.
+    # Average over neighbouring settings, since a single one may be best by chance.
     table = np.pad(qualities.reshape(len(COSTS), len(THRESHOLDS)), 1, "edge")
     around = sliding_window_view(table, (3, 3)).mean(axis=(2, 3))
     thresholds, costs = np.meshgrid(THRESHOLDS, COSTS)

@@ -1,4 +1,4 @@
-"""How often and how long each animal does what: the time budget of a recording."""
+"""Time budgets: frequency, duration and latency of each behaviour, per subject and time bin."""
 
 import math
 from bisect import bisect_right
@@ -15,17 +15,17 @@ from pipelines.annotations.timed_events import Event
 
 
 class Budget(NamedTuple):
-    """One class of one subject in one time bin. Times are seconds; None where there are too few.
+    """Statistics of one class, subject and time bin, in seconds; None with too few events.
 
-    An event counts, with its whole duration and the gap before it, in the bin in which it starts.
-    Only `total` and `percent` divide it among the bins that it reaches into.
+    An event's count, duration and preceding gap belong to the bin in which it starts. Only `total`
+    and `percent` split it across bins.
     """
 
     subject: str
     label: str
     bin: int  # from 1; 0 is the whole recording
     bin_start: float
-    observed: float  # the length of the bin, without stretches that nobody looked through
+    observed: float  # the bin's length minus unobserved time
     events: int
     total: float
     percent: float  # of the observed time
@@ -42,16 +42,16 @@ def time_budget(
     subjects: Sequence[str] = ("",),
     bin_seconds: float = math.inf,
 ) -> Iterator[Budget]:
-    """Yield rows for the observations of one video as a whole, and for its bins if it has several.
+    """Yield rows for one video as a whole, and for its time bins if there are several.
 
-    What was watched for has rows even without events: a count of 0 is a result. Bins, subjects and
-    classes that were not observed have none.
+    Observed classes get rows even without events, since a count of 0 is a result. Unobserved bins,
+    subjects and classes get none.
     """
     seconds = observations[0].seconds
     by_kind = defaultdict(list)
     for event in sorted(event for observation in observations for event in observation.events):
         by_kind[event.subject, event.label].append(event)
-    # A recording of ten minutes and a frame has one bin.
+    # An excess of up to a second does not start a new bin.
     lengths = [None, bin_seconds] if seconds > bin_seconds + 1 else [None]
     for subject, label in product(subjects, classes):
         spans = observed_time(observations, subject, label)

@@ -1,15 +1,15 @@
-"""The ways to look at a recording. Each describes moments and whole events by some numbers.
+"""The detector's feature sets. Each describes time steps and whole events.
 
-| view | tells | fails |
+| name | captures | fails |
 |---|---|---|
-| motion | directions and shapes of what moves, wherever it is | on tiny or still animals |
-| amounts | how much and how fast the picture changes | between equally lively classes |
-| places | where it changes | with another camera |
-| looks | postures and things, by DINOv2 | between classes that only move differently |
+| motion | direction and shape of motion, at any position | on tiny or still animals |
+| amounts | magnitude and speed of frame differences | between equally active classes |
+| places | frame differences on a spatial grid | with another camera position |
+| looks | appearance (DINOv2): postures and objects | between classes that differ only in motion |
 
-Held-out recordings decide how much each counts, see `learning`.
+The names are stored in model files. The sets' weights are cross-validated, see `fit_detector`.
 
-T steps, S columns of a summary, C of a view, F features, E events.
+Shapes: T steps, S per-step columns, C columns of one set, F features, E events.
 """
 
 import math
@@ -31,9 +31,9 @@ from pipelines.features.motion_windows import (
 )
 from pipelines.io.arrays import FloatArray, IntArray
 
-# The places with the most change, the second most and so on, whichever they are.
+# Order statistics of the grid cells' change (0 is the largest), which ignore position.
 RANKS = (0, 1, 3, 7, 15, 31)
-# Looks are held from the step in which they were seen, so they are so many seconds late on average.
+# Mean lag of appearance features in seconds: they are held until the next encoded frame.
 LOOKS_DELAY = (step_features.LOOKS_STEPS - 1) / 2 * STEP_SECONDS
 
 
@@ -43,17 +43,18 @@ def _side_by_side(means: FloatArray) -> FloatArray:
 
 class View(NamedTuple):
     name: str
-    columns: Callable[[FloatArray], FloatArray]  # (T, C) of a summary (T, S)
-    windows: Sequence[tuple[float, float]]  # middle and length around a moment, in seconds
-    # Two usual moments, and two usual events, are alike to exp(-sharpness).
+    columns: Callable[[FloatArray], FloatArray]  # (T, S) -> (T, C)
+    windows: Sequence[tuple[float, float]]  # centre and length relative to a step, in seconds
+    # RBF gamma for steps and for events, in units of 1 / median squared distance.
     moment_sharpness: float
     event_sharpness: float
-    num_parts: int = 2  # of an event
-    features: Callable[[FloatArray], FloatArray] = _side_by_side  # of the means (N, windows, C)
+    num_parts: int = 2  # temporal segments of an event
+    # From window means (N, windows, C).
+    features: Callable[[FloatArray], FloatArray] = _side_by_side
     is_standardised: bool = False  # whether its features have different scales
 
     def of_moments(self, summary: FloatArray, steps: IntArray) -> Iterator[FloatArray]:
-        """Features (N, F) of some steps, which are in order, a few minutes at a time."""
+        """Yield the features (N, F) of sorted steps, in blocks of a few minutes."""
         middles, lengths = np.array(self.windows).T / STEP_SECONDS
         for block in np.split(steps, np.flatnonzero(np.diff(steps // BLOCK_STEPS)) + 1):
             if len(block):
@@ -64,7 +65,7 @@ class View(NamedTuple):
                 yield self.features(window_means(columns, starts, ends))
 
     def of_events(self, summary: FloatArray, spans: Sequence[Span]) -> FloatArray:
-        """Features (E, F) of one or more events, from and to seconds: those of equal parts."""
+        """Return the features (E, F) of intervals in seconds, pooled over equal segments."""
         means = []
         for start, end in np.array(spans) / STEP_SECONDS:
             first = min(max(0, math.floor(start)), len(summary) - 1)
@@ -74,7 +75,7 @@ class View(NamedTuple):
         return self.features(np.concatenate(means))
 
 
-# The numbers that are added before a logarithm are about the noise of a camera.
+# The offsets inside the logarithms are about the level of camera noise.
 
 
 def _amounts(summary: FloatArray) -> FloatArray:
@@ -110,7 +111,7 @@ VIEWS = MOTION, AMOUNTS, PLACES, LOOKS
 
 
 def views_of(summary: FloatArray) -> Sequence[View]:
-    """The views for which a summary has columns."""
+    """Return the feature sets that the per-step features have columns for."""
     if summary.shape[1] <= step_features.MOTION.stop:
         return (MOTION,)
     return VIEWS if summary.shape[1] > step_features.LOOKS.start else (MOTION, AMOUNTS, PLACES)

@@ -1,6 +1,6 @@
-"""Tracks in the pixels and frame numbers of their video, checked against it.
+"""Convert tracks to the pixel coordinates and frame numbers of their video, and validate them.
 
-A animals, F frames.
+Shapes: A animals, F frames.
 """
 
 import warnings
@@ -20,29 +20,29 @@ from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_times import FrameTimes, frame_times
 from pipelines.video.video_names import VideoNames, names_of_video, videos_in
 
-# The body length that is assumed for single points, as a share of the frame's height.
+# Body length assumed for single-point tracks, as a fraction of the frame height.
 USUAL_BODY = 0.08
 # Gaps up to this length are interpolated linearly.
 MAX_GAP_SECONDS = 1.0
-# Tracks may have this share of frames more than their video, and a second.
+# Tracks may be longer than their video by this fraction plus one second.
 MAX_SURPLUS = 0.05
-# Below this share of boxes on motion, the user is warned.
+# Warn if a smaller fraction of the boxes contains motion.
 MIN_ON_MOTION = 0.5
 MAX_GUESSED_STRIDE = 30
-# Another stride than the likeliest must put this much more of the boxes on motion.
+# To replace the default guess, a stride must raise the fraction of boxes with motion by this much.
 STRIDE_MARGIN = 0.3
 
 
 class AlignedTracks(NamedTuple):
     subjects: tuple[str, ...]
-    boxes: FloatArray  # as in `Tracks`, in px of the video, and without short gaps
+    boxes: FloatArray  # as in `Tracks`, in video pixels, with short gaps interpolated
     is_fixed: bool
     frame_size: IntArray  # width and height in px
     times: FrameTimes
     remarks: Sequence[str]  # warnings for the user
 
     def at(self, seconds: Sequence[float]) -> FloatArray:
-        """Return the boxes (A, T, 4) in the frames that are shown at T times."""
+        """Return the boxes (A, T, 4) at T times, in seconds."""
         frames = self.times.shown_at(seconds) * (not self.is_fixed)
         boxes = self.boxes[:, frames.clip(max=self.boxes.shape[1] - 1)]
         boxes[:, frames >= self.boxes.shape[1]] = np.nan
@@ -50,7 +50,7 @@ class AlignedTracks(NamedTuple):
 
 
 def read_aligned_tracks(path: Path, video: Path) -> AlignedTracks:
-    """Read tracks; raise a DatasetError if they can't be of this video, and remark on doubts."""
+    """Read tracks; raise a DatasetError if they can't belong to this video, warn if in doubt."""
     tracks, times = read_tracks(path, video), frame_times(video)
     with VideoReader(video, (2, 2), min_frames=1) as reader:
         next(iter(reader))
@@ -63,14 +63,14 @@ def read_aligned_tracks(path: Path, video: Path) -> AlignedTracks:
     stride = tracks.alignment.stride
     _check_length(boxes.shape[1] * (stride or 1), times, path, video)
     changes = sample_changes(video, times)
-    # Of the trackers, only Ultralytics skips frames without a trace.
+    # Only Ultralytics skips frames without recording the stride.
     if tracks.is_relative and not stride:
         stride = _guess_stride(boxes, size, times, changes)
         if stride > 1:
             remarks.append(
                 f"{path}: the {boxes.shape[1]} tracked frames are spread over the "
-                f"{times.num_frames} of {video.name}, assuming vid_stride={stride}. To confirm or "
-                f"correct that, {settings_hint(video, stride=stride)}"
+                f"{times.num_frames} frames of {video.name}, assuming vid_stride={stride}. To "
+                f"confirm or correct that, {settings_hint(video, stride=stride)}"
             )
     boxes = _in_every_frame(boxes, stride or 1, times, is_last_of_stride=tracks.is_relative)
     if not stride and 1.9 * boxes.shape[1] < times.num_frames:
@@ -81,8 +81,8 @@ def read_aligned_tracks(path: Path, video: Path) -> AlignedTracks:
     share = share_on_motion(boxes, body_length(boxes, size), size, changes)
     if share is not None and share < MIN_ON_MOTION:
         remarks.append(
-            f"{path}: the boxes are not where things move in {video.name} ({100 * share:.0f} % of "
-            "those sampled contain motion); look at them with `motion label`. They may be the "
+            f"{path}: the boxes don't follow the motion in {video.name} ({100 * share:.0f} % of "
+            "those sampled contain motion); check them with `motion label`. They may be the "
             "tracks of another video, or of a trimmed copy. For a cropped, resized or subsampled "
             f"copy, {settings_hint(video, offset_x='X', offset_y='Y', scale='S', stride='N')}"
         )
@@ -101,12 +101,12 @@ def _in_pixels(tracks: Tracks, size: IntArray, path: Path, video: Path) -> Float
     scale = np.full(2, stated_scale or 1.0) * (size if tracks.is_relative else 1)
     if tracks.unit and not stated_scale:
         raise DatasetError(
-            f"{path}: expected positions in px, found them in {tracks.unit}. Save them before "
-            f"scaling, or with S px per {tracks.unit} {settings_hint(video, scale='S')}"
+            f"{path}: expected positions in px, found them in {tracks.unit}. Export them "
+            f"unscaled, or, for S px per {tracks.unit}, {settings_hint(video, scale='S')}"
         )
     if tracks.frame_size and not (stated_scale or offset_x or offset_y):
         ratios = size / tracks.frame_size
-        # With another aspect ratio, the copy was cropped or rotated.
+        # A different aspect ratio means that the tracked copy was cropped or rotated.
         scale = ratios if ratios.max() < 1.02 * ratios.min() else scale
     boxes = tracks.boxes * np.tile(scale, 2).astype("f4")
     boxes += np.array([offset_x, offset_y] * 2, "f4")
@@ -115,7 +115,7 @@ def _in_pixels(tracks: Tracks, size: IntArray, path: Path, video: Path) -> Float
 
 
 def _frames_of_video(tracks: Tracks, path: Path, video: Path) -> slice:
-    """Locate a video in a session of idtracker.ai that runs through several."""
+    """Return a video's frame range within an idtracker.ai session that spans several videos."""
     if len(tracks.videos) < 2:
         return slice(None)
     names = names_of_video(tracks.videos, video, path)
@@ -124,8 +124,8 @@ def _frames_of_video(tracks: Tracks, path: Path, video: Path) -> slice:
     files = VideoNames(videos_in(video.parent)).find(earlier, video, video.parent)
     if index is None or len(files) < len(earlier):
         raise DatasetError(
-            f"{path} runs through {listed(tracks.videos, 5)}. To tell where {video.name} starts, "
-            "put them all into its folder, under these names"
+            f"{path} spans {listed(tracks.videos, 5)}. To locate {video.name} in it, put all "
+            "these videos in the same folder, under these names"
         )
     first = sum(frame_times(video.with_name(name)).num_frames for name in files.values())
     return slice(first, first + frame_times(video).num_frames)
@@ -134,7 +134,7 @@ def _frames_of_video(tracks: Tracks, path: Path, video: Path) -> slice:
 def _guess_stride(
     boxes: FloatArray, size: IntArray, times: FrameTimes, changes: Sequence[Change]
 ) -> int:
-    """Choose the stride with which the tracks end with the video, unless motion shows another."""
+    """Guess the stride at which tracks and video end together, unless motion favours another."""
     num_tracked = boxes.shape[1]
     strides = range(1, min(MAX_GUESSED_STRIDE, (times.num_frames + 1) // num_tracked) + 1)
     if len(strides) < 2:
@@ -153,7 +153,7 @@ def _guess_stride(
 def _in_every_frame(
     boxes: FloatArray, stride: int, times: FrameTimes, is_last_of_stride: bool
 ) -> FloatArray:
-    """Spread boxes over the frames of the video, and interpolate short gaps."""
+    """Upsample strided boxes to every frame, and interpolate short gaps."""
     num_frames = boxes.shape[1] * stride
     spread = np.full((len(boxes), num_frames, 4), np.nan, np.float32)
     spread[:, (stride - 1) * is_last_of_stride :: stride] = boxes
@@ -162,11 +162,12 @@ def _in_every_frame(
 
 
 def _check_length(num_tracked: int, times: FrameTimes, path: Path, video: Path) -> None:
-    """Refuse the tracks of a copy with more frames; they would lag behind the animals."""
+    """Reject tracks with more frames than the video; they would lag behind the animals."""
     if times.num_frames < (num_tracked - times.fps) / (1 + MAX_SURPLUS):
         raise DatasetError(
-            f"{path}: expected tracks of the {times.num_frames} frames of {video.name}, found "
-            f"{num_tracked}. Track this very file, not a copy with another frame rate or length"
+            f"{path}: expected tracks for the {times.num_frames} frames of {video.name}, found "
+            f"{num_tracked}. Track this exact file, not a copy with a different frame rate or "
+            "length"
         )
 
 
@@ -178,9 +179,9 @@ def _check_in_frame(boxes: FloatArray, size: IntArray, path: Path, video: Path) 
     if is_outside.mean() > 0.1 or centres.max() <= 1:
         right, down = centres.max(axis=0)
         raise DatasetError(
-            f"{path}: expected positions in the {size[0]} x {size[1]} px of {video.name}, found "
-            f"them up to {right:g}, {down:g}. Track this very file, or with S px of it per unit of "
-            f"the tracks {settings_hint(video, scale='S')}"
+            f"{path}: expected positions within the {size[0]} x {size[1]} px of {video.name}, "
+            f"found them up to {right:g}, {down:g}. Track this exact file, or, for S px per unit "
+            f"of the tracks, {settings_hint(video, scale='S')}"
         )
 
 

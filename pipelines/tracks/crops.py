@@ -1,6 +1,6 @@
-"""The parts of a recording's picture that are looked at: one that follows each tracked animal.
+"""Crops (regions of interest) that follow tracked animals through a recording.
 
-A animals, F frames.
+Shapes: A animals, F frames.
 """
 
 import logging
@@ -19,18 +19,18 @@ from pipelines.video.frame_times import FrameTimes
 
 log = logging.getLogger(__name__)
 
-# What a model looks at: the whole picture, a cut around each animal, or one around all of them.
+# A model's input: the whole frame, one crop per animal, or one crop around all animals.
 Cutting = Literal["whole", "each", "together"]
 Picture = TypeVar("Picture", bound=np.ndarray)
 
-# The height of a cut in lengths of a body, and its least height in px.
+# Crop height in body lengths, and its minimum in px.
 BODY_LENGTHS, LEAST_PX = 3.0, 24
-# The user is warned of animals that are lost for more of the time.
+# Warn if an animal is missing from the tracks for a larger fraction of the time.
 MOST_LOST = 0.2
 
 
 class Box(NamedTuple):
-    """A part of a picture, in px."""
+    """A rectangle in a frame, in px."""
 
     left: int
     top: int
@@ -42,10 +42,10 @@ class Box(NamedTuple):
 
 
 class Cut(NamedTuple):
-    """A part of the picture that has one size and may move."""
+    """A crop of fixed size whose position may change from frame to frame."""
 
     subject: str
-    # Left and top in each frame, (F, 2), not a number where the animal is lost; (2,) if fixed.
+    # Left and top in each frame, (F, 2), NaN where the animal is lost; (2,) for a static crop.
     corners: FloatArray
     size: tuple[int, int]  # width and height in px
     times: FrameTimes
@@ -57,7 +57,7 @@ class Cut(NamedTuple):
         return None if np.isnan(left + top) else Box(round(left), round(top), *self.size)
 
     def covering(self, start: float, end: float) -> Box | None:
-        """The box around all of its places between two times; None if it has none."""
+        """Return the crop's bounding box over an interval; None if the animal is lost throughout."""
         first, last = self.times.first_from([start, end]).tolist()
         frames = slice(first, last + 1)
         corners = self.corners[frames] if self.corners.ndim == 2 else self.corners[None]
@@ -69,19 +69,19 @@ class Cut(NamedTuple):
 
 
 def by_subject(cuts: Sequence[Cut]) -> Mapping[str, Cut | None]:
-    """What the summaries of a recording are of: the cuts, or else the whole picture."""
+    """Map subjects to crops; without crops, "" maps to None, the whole frame."""
     return {cut.subject: cut for cut in cuts} if cuts else {"": None}
 
 
 def required_tracks(videos: Sequence[Path], cutting: Cutting) -> dict[Path, Path]:
-    """The file of tracks of each recording, if a model needs them; a DatasetError if one lacks."""
+    """Return each recording's track file if the model needs tracks; raise if one is missing."""
     if cutting == "whole":
         return {}
     tracks = find_track_files(videos)
     if untracked := [video for video in videos if video not in tracks]:
         raise DatasetError(
-            "the model has learned from tracked animals: expected their tracks beside each "
-            f"recording, called like it, such as {untracked[0].stem}_boxes.csv; found none for "
+            "the model was trained on tracked animals: expected a track file beside each "
+            f"recording and named after it, such as {untracked[0].stem}_boxes.csv; found none for "
             f"{listed([*map(str, untracked)], 3)}"
         )
     for video in videos:
@@ -92,7 +92,7 @@ def required_tracks(videos: Sequence[Path], cutting: Cutting) -> dict[Path, Path
 def read_cuts(
     tracks_path: Path, video: Path, cutting: Cutting, subjects: Sequence[str] | None = None
 ) -> list[Cut]:
-    """The cuts of a recording: one for each of the `subjects`, or of all, or one around all."""
+    """Return one crop per animal (or only for `subjects`), or a single crop around all animals."""
     tracks = read_aligned_tracks(tracks_path, video)
     for remark in tracks.remarks:
         log.warning("%s", remark)
@@ -115,7 +115,7 @@ def read_cuts(
             cuts.append(Cut(name, first, (width, height), tracks.times))
             continue
         size = np.minimum(np.round(max(height, LEAST_PX) * np.array([4 / 3, 1])), picture)
-        # At the edge the cut stays inside the picture.
+        # Keep the crop inside the frame.
         corners = ((track[:, :2] + track[:, 2:] - size) / 2).clip(0, picture - size)
         cuts.append(
             Cut(name, corners.astype(np.float32), (int(size[0]), int(size[1])), tracks.times)
@@ -125,11 +125,11 @@ def read_cuts(
 
 
 def _warn_if_lost(video: Path, cut: Cut) -> None:
-    """Warn if the tracks lack an animal for much of a recording; no events are found then."""
+    """Warn if an animal is often missing from the tracks, since its events are missed then."""
     durations = np.diff(cut.times.starts, append=cut.times.duration)[: len(cut.corners)]
     lost = 1 - durations[~np.isnan(cut.corners[: len(durations), 0])].sum() / cut.times.duration
     if lost > MOST_LOST:
         log.warning(
-            f"{video}: the tracks lack {cut.subject or 'the animal'} for {100 * lost:.0f} % of "
-            "the time, in which it has no events"
+            f"{video}: {cut.subject or 'the animal'} is missing from the tracks for "
+            f"{100 * lost:.0f} % of the time; its events can't be detected there"
         )

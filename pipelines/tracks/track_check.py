@@ -1,6 +1,6 @@
 """Check tracks against their video by frame differencing: boxes should be where pixels change.
 
-A animals, F frames.
+Shapes: A animals, F frames.
 """
 
 from collections.abc import Iterator, Sequence
@@ -20,18 +20,18 @@ from pipelines.video.frame_times import FrameTimes
 NUM_SAMPLES = 40
 SHORT_SIDE_PX = 240
 LAG_SECONDS = 0.3  # between the two frames of a sample
-# Samples that are farther apart are reached by seeking, and start at a keyframe.
+# Samples further apart than this are reached by seeking, and start at a keyframe.
 SEEK_SECONDS, MAX_KEYFRAME_SECONDS = 2.0, 15.0
 MIN_CHANGE = 12  # grey levels; above sensor and compression noise
 MIN_CHANGED_PX = 6
-# If more of the frame changes, the camera or the light has changed.
+# A larger changed fraction of the frame means camera motion or a change of lighting.
 MAX_CHANGED_SHARE = 0.3
 # In body lengths: how far a box must move to count as moving, and the margin around it.
 MIN_SHIFT, MARGIN = 0.1, 0.15
-# A box is on motion if changed pixels are this many times denser in it than outside all boxes.
+# A box contains motion if changed pixels are this many times denser than outside all boxes.
 MIN_CONTRAST = 2.0
 MIN_JUDGED = 4
-# Beside resting animals a clock or a shadow may move, so only a lower share than this tells.
+# With resting animals the motion may be a clock or a shadow, so only a lower fraction is evidence.
 MAX_RESTING_SHARE = 0.2
 
 
@@ -65,7 +65,7 @@ def _frame_pairs(video: Path, duration: float) -> Iterator[tuple[TimedFrame, Tim
                 return
             can_seek = spacing > SEEK_SECONDS and target - keyframe.seconds < MAX_KEYFRAME_SECONDS
             coming = chain([keyframe], frames)
-            # Where seeking gains nothing, the rest is read in one pass.
+            # If seeking doesn't help, read the rest in one pass.
             for start in [keyframe.seconds] if can_seek else starts[index:]:
                 first = next((frame for frame in coming if frame.seconds >= start), None)
                 if first and first.seconds > reached:
@@ -79,10 +79,10 @@ def _frame_pairs(video: Path, duration: float) -> Iterator[tuple[TimedFrame, Tim
 def share_on_motion(
     boxes: FloatArray, body_px: float, frame_size: IntArray, changes: Sequence[Change]
 ) -> float | None:
-    """Return the share of sampled boxes (A, F, 4) that contain motion; None if too few tell.
+    """Return the fraction of sampled boxes (A, F, 4) that contain motion; None if inconclusive.
 
-    Only moving boxes are judged, since a resting animal changes no pixels. If the boxes never move,
-    frames with any motion are judged instead.
+    Only moving boxes are evaluated, since a resting animal changes no pixels. If the boxes never
+    move, frames with any motion are evaluated instead.
     """
     moving: list[bool] = []
     resting: list[bool] = []

@@ -103,7 +103,7 @@ def confusion(pair: Pair) -> Confusion:
 
 
 def kappa(times: Confusion, classes: frozenset[str]) -> float:
-    """Return Cohen's kappa over time; each subset of `classes`, even the empty one, is a category."""
+    """Return Cohen's kappa over time; each subset of `classes` is one category."""
     first: defaultdict[frozenset[str], float] = defaultdict(float)
     second: defaultdict[frozenset[str], float] = defaultdict(float)
     agreed, total = 0.0, sum(times.values()) or math.nan

@@ -201,7 +201,7 @@ def on_timeline(source: Source, film: Film | None) -> list[Observation]:
     for observation in source.observations:
         if observation.counts_frames and not (film and film.fps):
             raise DatasetError(
-                f"{source.file} uses frame numbers of {observation.video}, which was not found; add "
+                f"{source.file} has frame numbers of {observation.video}, which was not found; add "
                 "--videos with its folder"
             )
         events = tuple(event for event in observation.events if event.label.casefold() != NOTHING)

@@ -1,7 +1,7 @@
-"""What a classifier of motion makes of clips while somebody labels them.
+"""Active learning for clips: retrain a motion classifier during labelling, and rank the clips.
 
-Every answer is honest: clips that have a label are judged by classifiers that have not learned from
-them, so that the same clips can be compared before and after some labels.
+Labelled clips get cross-validated predictions, so that accuracy on the same clips can be compared
+before and after new labels.
 """
 
 from collections import Counter
@@ -21,7 +21,7 @@ from pipelines.classifiers.feature_classifier import (
 from pipelines.classifiers.methods import fit
 from pipelines.io.arrays import FloatArray
 
-# Similarity falls to a third where the cosine is less by this.
+# Similarity falls to 1/e when the cosine drops by this much.
 REACH = 0.125
 
 
@@ -31,13 +31,13 @@ def most_useful(
     is_labelled: NDArray[np.bool_],
     num: int,
 ) -> list[int]:
-    """Places of the clips without a label that are best labelled next, the best first.
+    """Return the indices of the `num` most useful unlabelled clips, best first.
 
-    A set of labelled clips is worth the sum, over all clips, of a clip's doubt times its similarity
-    to the nearest labelled one. The clip that adds most is taken, then the next. So the chosen ones
-    are typical of many clips that the model is unsure of, and unlike each other.
+    Greedy facility location, weighted by uncertainty: maximise the sum over all clips of (1 - the
+    margin between the two top classes) times the similarity to the nearest labelled clip. The
+    selected clips are diverse, and typical of many uncertain ones.
 
-    Embeddings (V, E) have length 1, probabilities are (V, K).
+    `embeddings` (V, E) have unit length; `probabilities` have shape (V, K).
     """
     similarity = np.exp((embeddings @ embeddings.T - 1) / REACH)
     second, first = np.sort(probabilities, axis=1)[:, -2:].T
@@ -56,7 +56,7 @@ def most_useful(
 
 METHOD = "motion_similarity"
 NUM_FOLDS = 4
-# A class that loses fewer right answers may do so by chance.
+# A class is reported as worse if it loses at least this many correct predictions.
 FEWEST_LOST = 2
 
 
@@ -67,14 +67,14 @@ class Described(NamedTuple):
 
 class Answer(msgspec.Struct, frozen=True):
     label: str
-    percent: int  # It says how sure the answer is.
+    percent: int  # confidence
 
 
 class Learned(NamedTuple):
-    """What was learned from some labels, by number of the clip."""
+    """Predictions by clip index, and the suggested labelling order."""
 
     answers: Mapping[int, Answer]
-    next: Sequence[int]  # clips without a label, the most useful first
+    next: Sequence[int]  # unlabelled clips, most useful first
 
 
 class ChangedClip(msgspec.Struct, frozen=True):
@@ -85,17 +85,17 @@ class ChangedClip(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
-    """How right the same clips are judged before and after."""
+    """Accuracy on the same clips before and after new labels."""
 
     num: int
     right_before: int
     right_now: int
     clips: Sequence[ChangedClip]
-    worse: Sequence[tuple[str, int, int]]  # classes with their right answers before and now
+    worse: Sequence[tuple[str, int, int]]  # class, number correct before, number correct now
 
 
 def learn(clips: Mapping[int, Described], labels: Mapping[int, str]) -> Learned | None:
-    """Learn from the clips that have a label; None while these are of one class."""
+    """Train on the labelled clips and predict all; None until there are two classes."""
     labelled = [clip for clip in clips if labels.get(clip)]
     unlabelled = [clip for clip in clips if not labels.get(clip)]
     classes = sorted({labels[clip] for clip in labelled})
@@ -140,7 +140,7 @@ def learn(clips: Mapping[int, Described], labels: Mapping[int, str]) -> Learned 
 def change(
     before: Mapping[int, Answer], now: Mapping[int, Answer], labels: Mapping[int, str]
 ) -> Change:
-    """Compare two answers to each clip that has a label now."""
+    """Compare earlier and current predictions for the clips that now have a label."""
     both = [clip for clip in now if clip in before and labels.get(clip)]
     right = [
         Counter(labels[clip] for clip in both if one[clip].label == labels[clip])

@@ -1,4 +1,4 @@
-"""Marking what happens in a recording: the page on which a key is held while something lasts."""
+"""The interface for annotating events in a recording, by holding a key during playback."""
 
 import logging
 from collections.abc import Sequence
@@ -27,7 +27,7 @@ MAX_DOUBLINGS = 6
 
 
 class ChangedEvent(msgspec.Struct, forbid_unknown_fields=True):
-    """What the page sends: an event as it was, and as it is now."""
+    """Request to replace an event. `old` is None to add one, and `new` is None to delete one."""
 
     old: Event | None
     new: Event | None
@@ -38,7 +38,7 @@ class NewClass(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class _Animals:
-    """The named animals of a recording's tracks, if it has any, and where they are."""
+    """The named animals in a recording's tracks, if any, and their positions."""
 
     def __init__(self, video: Path) -> None:
         self.names: Sequence[str] = ()
@@ -53,7 +53,7 @@ class _Animals:
                 self.names = self._tracks.subjects if all(self._tracks.subjects) else ()
 
     def places(self, times: DoubleArray) -> list[list[list[float]]]:
-        """For each time and animal the middle of its box's top, in shares of width and height."""
+        """Return the top centre of each box, by time and animal, as fractions of the frame size."""
         if not self.names:
             return []
         shown = self._tracks.at(times.tolist()).astype(float)
@@ -63,7 +63,7 @@ class _Animals:
 
 
 def mark_answers(recording: RecordingParts, title: str) -> dict[str, Handler]:
-    """Answers to that page, see `local_server`."""
+    """Return the request handlers of the annotation interface, see `local_server`."""
     path, table, seconds = recording.path, recording.table, recording.seconds
     sheets, animals = FilmSheets(path), _Animals(path)
     keys = ClassKeys(table, recording.usual)

@@ -1,4 +1,4 @@
-// What the program answers that shows this page; undefined where it can't. Then #trouble says why.
+// Send a request to the local server and return its JSON. On failure, show the error in #trouble and return undefined.
 async function answered(path, sent) {
   const trouble = document.getElementById("trouble");
   try {
@@ -8,7 +8,7 @@ async function answered(path, sent) {
     trouble.hidden = true;
     return found;
   } catch (error) {
-    trouble.textContent = error instanceof TypeError ? "motion label does not run any more. Start it again, and open its new address." : error.message;
+    trouble.textContent = error instanceof TypeError ? "The labelling server has stopped. Run the command again and open the new URL." : error.message;
     trouble.hidden = false;
   }
 }

@@ -37,11 +37,11 @@ from pipelines.web_pages.recording_timelines import LEAST_FILM_SECONDS, when
 
 FILM_SIZE = (360, 480)  # height, width in px
 FILM_FPS = 12.5
-MAX_FILMS = 50  # that are kept in memory
+MAX_FILMS = 50  # previews cached in memory
 
 
 class Asking:
-    """Looks through all recordings of a folder, and asks while it does."""
+    """A `motion ask` session: scans a folder's recordings while it serves questions."""
 
     def __init__(
         self, model: Events, root: Path, recordings: Sequence[Recording], label: str
@@ -50,7 +50,7 @@ class Asking:
         self.table = root / ANSWERS
         if self.table.exists():
             read_answers(self.table)
-        # What is not marked has most to teach.
+        # Unannotated recordings first: they have the most new examples.
         ordered = sorted(recordings, key=lambda one: bool(one.events or one.marked))
         self._tracks = required_tracks([root / one.path for one in ordered], model.cutting)
         self._recordings = [self._in_seconds(one) for one in ordered]
@@ -59,7 +59,7 @@ class Asking:
         self.seconds = question_seconds(event for event in marked if event.label == self.label)
         self._questions = Questions(model.finder, self.label, self.seconds)
         self._cuts: dict[tuple[str, str], Cut] = {}
-        self._numbers: dict[Question, int] = {}  # of those that the page was sent
+        self._numbers: dict[Question, int] = {}  # ids of the questions sent to the browser
         self._num_read, self._lock = 0, threading.Lock()
         self.film = lru_cache(MAX_FILMS)(self._film)
 
@@ -94,7 +94,7 @@ class Asking:
         return [*self._numbers][number]
 
     def answer(self, number: int, answer: str) -> None:
-        """Take yes, no or skip; anything else takes the answer back."""
+        """Record "yes", "no" or "skip"; anything else undoes the answer."""
         with self._lock:
             question, is_yes = self.question(number), {"yes": True, "no": False}.get(answer)
             if is_yes is not None or self._questions.answers.get(question) is not None:
@@ -120,7 +120,7 @@ class Asking:
         }
 
     def _film(self, number: int) -> bytes:
-        """The stretch of a question; of a tracked animal its cut."""
+        """Return the preview of a question's interval, cropped to the animal if it is tracked."""
         video, (start, end, _, subject) = self.question(number)
         margin = max(0.0, LEAST_FILM_SECONDS - (end - start)) / 2
         cut, frames = self._cuts.get((video, subject)), []
@@ -141,7 +141,7 @@ class Asking:
 
 
 def _asked_class(label: str, classes: Sequence[str], marked: Sequence[Event]) -> str:
-    """The class of that name, or without one the class with the fewest marked events."""
+    """Return the model's class for `label`, or the class with the fewest events if it is empty."""
     if not label:
         counts = Counter(event.label for event in marked)
         return min(classes, key=counts.__getitem__)
@@ -155,14 +155,14 @@ def _asked_class(label: str, classes: Sequence[str], marked: Sequence[Event]) ->
 
 
 class GivenAnswer(msgspec.Struct, forbid_unknown_fields=True):
-    """What the page sends."""
+    """Request to answer a question."""
 
     number: Annotated[int, msgspec.Meta(ge=0)]
     answer: Literal["yes", "no", "skip", "undo"]
 
 
 def ask_answers(asking: Asking) -> dict[str, Handler]:
-    """Answers to that page, see `local_server`."""
+    """Return the request handlers of the `motion ask` interface, see `local_server`."""
 
     def page() -> Response:
         content = {
@@ -196,8 +196,8 @@ def prepare(model_path: Path, root: Path, label: str = "", table: str = "") -> A
     model = next((member for member in members if isinstance(member, Events)), None)
     if model is None:
         raise ConfigError(
-            f"{model_path}: expected a model of recordings, found one of clips. For clips, "
-            "`motion label` offers the most useful ones"
+            f"{model_path}: expected a model trained on recordings, found one trained on clips. "
+            "For clips, `motion label` suggests the most useful ones"
         )
     recordings = marked_recordings(CsvOptions(root=str(root), annotations=table or USUAL_TABLE))
     if not recordings:

@@ -1,4 +1,4 @@
-"""Command: choose the clips that are most worth labelling, as a table and a page."""
+"""Command: select clips to label by active learning, and write them as a table and as HTML."""
 
 import os
 from pathlib import Path
@@ -14,7 +14,7 @@ from pipelines.labelling.active_learning import most_useful
 from pipelines.web_pages.clips import Clips, DatasetConfig, rendered, run_again
 
 NUM_CLIPS = 20
-# Clips that are compared with each other.
+# Larger datasets are subsampled, since the similarity matrix is quadratic.
 MOST_COMPARED = 5000
 SEED = 0
 
@@ -22,9 +22,9 @@ SEED = 0
 class ChooseClips(Arguments):
     target: str
     splits: tuple[str, ...]
-    label_options: str  # of `motion label`: where the labels go
+    label_options: str  # options of `motion label` that say where the labels go
     config_files: tuple[str, ...]  # given by --configfile
-    datasets: tuple[DatasetConfig, ...]  # the one that is labelled, then the sources
+    datasets: tuple[DatasetConfig, ...]  # the labelled dataset, then the sources
     table: Output
     page: Output
 
@@ -44,7 +44,7 @@ def main(args: ChooseClips) -> None:
     seen = seen[seen["video_id"].isin(clips.videos)]
     if len(seen) > MOST_COMPARED:
         seen = seen.sample(MOST_COMPARED, random_state=SEED)
-    # The same file may lie in a source as well.
+    # A source may contain a copy of a labelled file.
     checksums = {video.checksum for video in labelled}
     is_labelled = np.array([clips.videos[key].checksum in checksums for key in seen["video_id"]])
     typed = typed_labels(args.table) if args.table.exists() else {}
@@ -56,10 +56,11 @@ def main(args: ChooseClips) -> None:
     ]
     if is_labelled.all() and not kept and len(clips.by_dataset) == 1:
         raise DatasetError(
-            f"{args.target} has no clips without labels; add a folder of them to config.yaml, "
-            "datasets: {pool: {root: FOLDER, labels: none}}, and name it in the target's source"
+            f"{args.target} has no unlabelled clips; add a folder of them to config.yaml, "
+            f"datasets: {{pool: {{root: FOLDER, labels: none}}}}, and name it in the target's "
+            "source"
         )
-    # The model has learned from these clips, so it is surer of them than it should be.
+    # The model was trained on these clips and is overconfident: soften with temperature 2.
     probabilities = np.sqrt(np.stack(seen["probabilities"].tolist()))
     probabilities /= probabilities.sum(axis=1, keepdims=True)
     places = most_useful(
@@ -72,7 +73,7 @@ def main(args: ChooseClips) -> None:
     keys = [*kept, *guesses.index[places]]
     files = [os.path.abspath(clips.path(key)) for key in keys]  # noqa: PTH100 - without ..
     rows = [
-        # Not all clips are compared, so that one with a label may have no guess.
+        # A clip with a typed label may be outside the subsample, and so have no prediction.
         {"video": os.path.relpath(file), "guess": str(guesses.get(key, ""))}
         for key, file in zip(keys, files, strict=True)
     ]
@@ -97,8 +98,8 @@ def main(args: ChooseClips) -> None:
     taken = [file for file, key in by_file.items() if clips.videos[key].checksum in checksums]
     write_label_table(args.table, rows, taken)
     if missing := [os.path.relpath(file) for file in typed if file not in by_file]:
-        log.warning("labels of clips that are not there any more: %s", listed(missing))
-    log.info("chose %d of %d clips without a label", len(places), (~is_labelled).sum())
+        log.warning("labels of clips that no longer exist: %s", listed(missing))
+    log.info("selected %d of %d unlabelled clips", len(places), (~is_labelled).sum())
 
 
 if __name__ == "__main__":

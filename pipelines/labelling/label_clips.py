@@ -29,15 +29,15 @@ from pipelines.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.video.film_strip import film_strip
 from pipelines.web_pages.clips import rendered
 
-FILM_SIZE = (324, 432)  # height, width in px of a moving picture
-# Films that are kept in memory, of some 100 kB.
+FILM_SIZE = (324, 432)  # height and width of a preview in px
+# Previews cached in memory, about 100 kB each.
 MAX_FILMS = 500
-# After so many more clips were looked at, there is something new to learn.
+# During feature extraction, retrain after this many clips.
 CLIPS_AT_ONCE = 20
 
 
 class Labelling:
-    """Gives clips their labels, and learns from all of them again after each one."""
+    """A labelling session: saves labels, and retrains the classifier after each one."""
 
     def __init__(self, clips: ClipFolder) -> None:
         self._source, self.clips = clips, clips.clips
@@ -45,9 +45,9 @@ class Labelling:
         self._keys = ClassKeys(clips.table, clips.usual, self._labels.values())
         self._described: dict[int, Described] = {}
         self._labels_at_start = {**self._labels}
-        # What each clip was taken for before any label was given, or when it was first judged.
+        # Each clip's prediction before this session's first label, or its first one since.
         self._first: Mapping[int, Answer] = {}
-        # By name, all clips of one class might come first.
+        # Shuffle: sorted by name, all clips of one class might come first.
         mixed = np.random.default_rng(0).permutation(len(self.clips))
         self._last = Learned({}, mixed.tolist())
         self._has_new = threading.Event()
@@ -58,7 +58,7 @@ class Labelling:
         return film_strip(self.clips[number].path, FILM_SIZE)
 
     def give(self, number: int, label: str) -> None:
-        """Write a label down, "" for none, and learn from it soon."""
+        """Save a label ("" removes it) and schedule retraining."""
         with self._lock:
             self._source.write_label(number, label)
             self._labels = self._source.read_labels()
@@ -66,12 +66,12 @@ class Labelling:
         self._has_new.set()
 
     def tell_apart(self, label: str, other: str) -> None:
-        """Remember that a class is no slip for another one."""
+        """Record that a class name is not a typo of another."""
         with self._lock:
             self._keys.tell_apart(label, other)
 
     def start(self) -> None:
-        """Look at all clips and learn from those that have a label, beside the caller."""
+        """Start feature extraction and training in background threads."""
         for work in (self._describe, self._learn_always):
             threading.Thread(target=work, daemon=True).start()
 
@@ -114,9 +114,9 @@ class Labelling:
         }
 
     def _doubt(self, labels: Mapping[int, str]) -> tuple[int, str, str] | None:
-        """The only clip of a class whose name may be a slip, with that class and the one meant."""
+        """Find a class with one clip whose name may be a typo; return (clip, name, suggestion)."""
         counts = Counter(labels.values())
-        # Of two classes with one clip each the second is asked about.
+        # If both classes have one clip, the later one is treated as the typo.
         common = [name for name, count in counts.items() if count > 1]
         for clip, label in labels.items():
             if counts[label] == 1:
@@ -128,21 +128,21 @@ class Labelling:
 
 
 class GivenLabel(msgspec.Struct, forbid_unknown_fields=True):
-    """What the page sends."""
+    """Request to label a clip."""
 
     clip: int
     label: str
 
 
 class DifferentClasses(msgspec.Struct, forbid_unknown_fields=True):
-    """The answer "No" to the question whether one was meant for the other."""
+    """Request that rejects a typo suggestion: the two classes are different."""
 
     label: str
     other: str
 
 
 def label_answers(labelling: Labelling, title: str) -> dict[str, Handler]:
-    """Answers to the page on which clips are labelled, see `local_server`."""
+    """Return the request handlers of the clip labelling interface, see `local_server`."""
 
     def page() -> Response:
         height, width = FILM_SIZE

@@ -1,4 +1,4 @@
-"""What somebody labels in the browser: the clips of a folder, or a recording."""
+"""Data sources of the labelling interface: a folder of clips, or a recording."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
@@ -26,7 +26,7 @@ from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.container import VideoContainer
 from pipelines.video.video_files import path_cell, path_from
 
-# In a larger folder, the clips with a label and some others are learned from, 0.3 MB each.
+# Maximum number of clips whose features (0.3 MB each) are extracted, labelled ones first.
 MAX_DESCRIBED = 2000
 
 
@@ -36,9 +36,9 @@ class Clip(NamedTuple):
 
 
 class ClipFolder:
-    """The clips of a folder with their annotation table, and those of a second one without."""
+    """A folder of clips with its annotation table, plus an optional unlabelled folder."""
 
-    usual: Sequence[str] = ()  # classes that can be chosen from the start
+    usual: Sequence[str] = ()  # classes offered from the start
 
     def __init__(
         self, root: Path, unlabelled: Path | None = None, annotations: str = USUAL_TABLE
@@ -48,8 +48,8 @@ class ClipFolder:
         self.table = table_path(root, options)
         if marked := marked_recordings(options):
             raise ConfigError(
-                f"{root}: expected clips, found recordings with marked events; name the one to "
-                f"label, such as {root / marked[0].path}"
+                f"{root}: expected clips, found recordings with annotated events; name the "
+                f"recording to annotate, such as {root / marked[0].path}"
             )
         files, _ = nameable_files(root)
         more = nameable_files(unlabelled)[0] if unlabelled else []
@@ -66,10 +66,10 @@ class ClipFolder:
         self.clips = [Clip(pool.get(path, path), root / path) for path in self._paths]
 
     def _keep_table(self, files: Sequence[str]) -> None:
-        """Write or update the table, unless it is the user's own, as a training does."""
+        """Create or update a generated table as training does; leave a user's own table alone."""
         if self.table.exists() and not is_drawn(self.table):
             return
-        # There may be too few classes for a training yet.
+        # There may still be too few classes to make splits.
         with suppress(DatasetError):
             options = {"root": str(self._root), "annotations": self._options.annotations}
             name = self._root.resolve().name
@@ -82,7 +82,7 @@ class ClipFolder:
             write_record(self.table, record, COLUMNS)
 
     def read_labels(self) -> dict[int, str]:
-        """The class of each clip that has one, by its number."""
+        """Return the labels by clip index."""
         rows = read_annotations(self._root, self.table).by_clip()
         return {
             number: rows[path]["label"]
@@ -91,11 +91,11 @@ class ClipFolder:
         }
 
     def write_label(self, number: int, label: str) -> None:
-        """Give a clip a class, or none by ""."""
+        """Save a clip's label; "" removes it."""
         set_label(self._root, self.table, self._paths[number], label)
 
     def describe(self) -> Iterator[tuple[int, Described]]:
-        """Motion of the clips that can be read."""
+        """Yield the motion features of the readable clips, labelled ones first."""
         labels = self.read_labels()
         order = sorted(range(len(self.clips)), key=lambda number: number not in labels)
         for number in order[:MAX_DESCRIBED]:
@@ -108,7 +108,7 @@ class ClipFolder:
 
 
 def labelled_elsewhere(folder: Path) -> Path | None:
-    """The annotation table of a folder, if it has labels."""
+    """Return a folder's annotation table if it has any labels."""
     table = table_path(folder, CsvOptions(root=str(folder)))
     has_labels = table.exists() and any(
         row.values["label"] for row in read_annotations(folder, table).rows
@@ -117,7 +117,7 @@ def labelled_elsewhere(folder: Path) -> Path | None:
 
 
 class RecordingParts:
-    """A recording that is to be marked, with the annotation table beside it."""
+    """A recording to annotate, and the annotation table beside it."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -126,17 +126,17 @@ class RecordingParts:
         marked = {one.path for one in marked_recordings(options) if one.events or one.marked}
         if path.name in marked and not read_events(self.table, path):
             raise ConfigError(
-                f"{path.parent} has a file with events of {path.name}, and they would not count "
-                f"any more beside labels in {self.table.name}. Correct them in the program that "
-                f"wrote them, copy a table of `motion find` into {self.table.name}, or move the "
-                "file to another folder"
+                f"{path.parent} has a file with events of {path.name}, which would be ignored "
+                f"once {self.table.name} has annotations for it. Correct them in the program that "
+                f"wrote them, copy the table from `motion find` into {self.table.name}, or move "
+                "the file to another folder"
             )
         with closing(VideoContainer(path)) as video:
             self.seconds = video.seconds
             if are_few_frames(video.fps, video.seconds):
                 raise ConfigError(
-                    f"{path}: expected a recording or a folder of clips, found a picture or a "
-                    "video of a few frames"
+                    f"{path}: expected a recording or a folder of clips, found an image or a "
+                    "video of only a few frames"
                 )
-        # Classes that any recording of the folder has can be chosen from the start.
+        # Offer the classes of all recordings in the folder.
         self.usual = NOTHING, *classes_in(self.table)

@@ -1,6 +1,6 @@
-"""Answers the browser of this computer, and nobody else.
+"""An HTTP server that only this computer's browser can use.
 
-Only under an address with a random word, which no other page knows.
+It listens on localhost, and every URL contains a secret token that other websites can't know.
 """
 
 import hmac
@@ -31,22 +31,22 @@ HEADERS = {
     "Referrer-Policy": "no-referrer",
 }
 Sent = TypeVar("Sent", bound=msgspec.Struct)
-# Gets the numbers in the address, and what was sent.
+# Takes the URL's parameters and, for POST, the request body.
 Handler = Callable[..., Response]
 
 
 class LocalRequest(Request):
-    """A request to a name of this computer. A site may point its own name here; that fails."""
+    """A request whose Host header must be local, to prevent DNS rebinding."""
 
     trusted_hosts = [HOST, "localhost"]  # noqa: RUF012 - a list in werkzeug
     max_content_length = 10_000
 
 
 def local_server(answers: Mapping[str, Handler], word: str) -> BaseWSGIServer:
-    """A server on a free port; its `serve_forever` answers.
+    """Create a server on a free port; call its `serve_forever` to run it.
 
-    `answers` are called by addresses such as "GET film/<int:number>"; those for POST get a
-    `sent` body.
+    `answers` maps routes such as "GET film/<int:number>" to handlers. POST handlers receive the
+    body as `sent`.
     """
     logging.getLogger("werkzeug").setLevel(logging.WARNING)
     rules = [(name, *name.split(" ")) for name in answers]
@@ -54,7 +54,7 @@ def local_server(answers: Mapping[str, Handler], word: str) -> BaseWSGIServer:
 
     @LocalRequest.application
     def answer(request: Request) -> Response:
-        # Reading the host checks it.
+        # Accessing `host` validates it.
         name, given = addresses.bind(request.host).match(request.path, request.method)
         numbers = {key: value for key, value in given.items() if key != "word"}
         if not hmac.compare_digest(given["word"].encode(), word.encode()):
@@ -103,5 +103,5 @@ def decoded(sent: bytes, kind: type[Sent]) -> Sent:
         raise BadRequest(str(error)) from error
 
 
-def as_json(content: Any) -> Response:  # noqa: ANN401 - whatever JSON can have
+def as_json(content: Any) -> Response:  # noqa: ANN401 - any JSON value
     return Response(msgspec.json.encode(content), mimetype="application/json")

@@ -1,4 +1,4 @@
-"""A recording as sheets of frames, so that a page can play every format that this project reads."""
+"""Serve a recording as JPEG sprite sheets, so that the browser can play any decodable format."""
 
 import threading
 from collections.abc import Iterator
@@ -19,15 +19,15 @@ NUM_FRAMES, NUM_COLUMNS = 50, 10
 MAX_FPS = 30.0
 SHORT_SIDE_PX = 360
 QUALITY = 80
-# Sheets that are kept in memory, of some 1 MB.
+# Sheets cached in memory, about 1 MB each.
 MAX_SHEETS = 40
 
 
 class FilmSheets:
-    """Sheets of `NUM_FRAMES` frames. Those for a doubled speed have frames twice as far apart.
+    """Sprite sheets of `NUM_FRAMES` frames. Each doubling of speed doubles the frame spacing.
 
     Attributes:
-        fps: Frames per second on the sheets for speed 1.
+        fps: Frame rate of the sheets at normal speed.
     """
 
     def __init__(self, path: Path) -> None:
@@ -38,16 +38,16 @@ class FilmSheets:
         self._coming: Iterator[TimedFrame] = iter(())
         self._next: TimedFrame | None = None
         self._now: FrameArray | None = None
-        self._follows = (0, -1)  # the doublings and the number of the sheet that can be read on
+        self._follows = (0, -1)  # (doublings, number) of the sheet that needs no seek
         self._kept = lru_cache(MAX_SHEETS)(self._sheet)
 
     def sheet(self, doublings: int, number: int) -> bytes:
-        """A JPEG picture; `number` counts the sheets of a speed from the first frame on."""
+        """Return sheet `number` as JPEG, for a playback speed of 2**doublings."""
         with self._lock:
             return self._kept(doublings, number)
 
     def times(self, doublings: int, number: int) -> DoubleArray:
-        """Return the middle of each cell's interval; the cell has the frame that is shown then."""
+        """Return the time of each cell in seconds: the centre of the interval that it covers."""
         return (number * NUM_FRAMES + np.arange(NUM_FRAMES) + 0.5) / (self.fps / 2**doublings)
 
     def _sheet(self, doublings: int, number: int) -> bytes:
@@ -62,7 +62,7 @@ class FilmSheets:
         return cv2.imencode(".jpg", picture, [cv2.IMWRITE_JPEG_QUALITY, QUALITY])[1].tobytes()
 
     def _shown_at(self, seconds: float) -> FrameArray:
-        """The last frame that has begun by then; at the end of a damaged film the last one."""
+        """Return the frame displayed at a time; a truncated video repeats its last frame."""
         while self._next and (self._now is None or self._next.seconds <= seconds):
             self._now, self._next = self._next.pixels, next(self._coming, None)
         if self._now is None:

@@ -57,7 +57,7 @@ class Cut(NamedTuple):
         return None if np.isnan(left + top) else Box(round(left), round(top), *self.size)
 
     def covering(self, start: float, end: float) -> Box | None:
-        """Return the crop's bounding box over an interval; None if the animal is lost throughout."""
+        """Return the crop's bounding box over an interval; None if the animal is lost."""
         first, last = self.times.first_from([start, end]).tolist()
         frames = slice(first, last + 1)
         corners = self.corners[frames] if self.corners.ndim == 2 else self.corners[None]

@@ -25,7 +25,7 @@ _STRUCTURE = frozenset({"FRAME", "MARK", "APPEND"})
 
 
 def read_alignment(tracks: Path, video: Path) -> Alignment:
-    """Return the user's settings for a video, with DeepLabCut's crop where they give no offset."""
+    """Return the user's settings for a video; the offset defaults to DeepLabCut's crop."""
     settings = _read_settings(video)
     if not {"offset_x", "offset_y"} & settings.keys():
         settings["offset_x"], settings["offset_y"] = _deeplabcut_offset(tracks, video)
@@ -39,7 +39,7 @@ def read_alignment(tracks: Path, video: Path) -> Alignment:
 
 
 def settings_hint(video: Path, **values: object) -> str:
-    """Tell the user how to state values of `Alignment`."""
+    """Tell the user how to set fields of `Alignment`."""
     return (
         f"write {video.with_name(TRACK_SETTINGS)} with the header video,{','.join(values)} and the "
         f"row {video.name},{','.join(map(str, values.values()))}"
@@ -47,7 +47,7 @@ def settings_hint(video: Path, **values: object) -> str:
 
 
 def _read_settings(video: Path) -> dict[str, float]:
-    """Read the row of a video, on top of any row that names no video."""
+    """Read a video's settings; a row without a video gives the defaults."""
     path = video.with_name(TRACK_SETTINGS)
     if not path.is_file():
         return {}
@@ -69,15 +69,15 @@ def _read_settings(video: Path) -> dict[str, float]:
             is_valid = {"scale": value > 0, "stride": value >= 1 and value.is_integer()}
             if not (is_valid.get(name, True) and abs(value) < 1e6):
                 raise DatasetError(
-                    f"{path} line {line}: expected offsets in px, a scale above 0 and a whole "
-                    f"stride from 1, found {name} {cells[name]}"
+                    f"{path} line {line}: expected offsets in px, a positive scale and an integer "
+                    f"stride of at least 1, found {name} {cells[name]}"
                 )
             settings[name] = value
     return settings
 
 
 def _deeplabcut_offset(tracks: Path, video: Path) -> tuple[float, float]:
-    """Return the top left corner of the crop, from which DeepLabCut counts its coordinates."""
+    """Return the top left corner of the crop, which is the origin of DeepLabCut's coordinates."""
     # Tracking and filtering append to the name of the analysis: _el, _filtered.
     candidates = [
         path
@@ -102,8 +102,8 @@ def _deeplabcut_offset(tracks: Path, video: Path) -> tuple[float, float]:
             case [int() | float() as left, int() | float(), int() | float() as top, _]:
                 return float(left), float(top)
     raise DatasetError(
-        f"{metadata}: expected to learn whether DeepLabCut cropped {video.name}, but that would "
-        f"need unpickling. With x1 and y1 of the crop, or 0 and 0 if there was none, "
+        f"{metadata}: can't tell whether DeepLabCut cropped {video.name} without unpickling this "
+        "file, which is unsafe. With x1 and y1 of the crop, or 0 and 0 if there was none, "
         f"{settings_hint(video, offset_x='X1', offset_y='Y1')}"
     )
 

@@ -1,4 +1,4 @@
-"""Find the tracks of each recording among the files that trackers leave beside it, and read them.
+"""Match tracker output files to their recordings, and read them.
 
 File names follow deeplabcut/utils/auxiliaryfunctions.py (3.0), sleap/io/convert.py (1.6),
 idtrackerai/session.py (6.0) and ultralytics/engine/predictor.py (8.4).
@@ -20,7 +20,7 @@ from pipelines.video.video_names import Fit, VideoNames, videos_in
 
 # Fixed regions, such as cages, for all recordings of a folder that have no tracks.
 FOLDER_BOXES = "boxes.csv"
-# Files that were copied together have nearly one modification time, whose order means nothing.
+# Modification times this close are a tie, since the files were probably copied together.
 SAME_TIME_SECONDS = 2.0
 _ULTRALYTICS_FILE = re.compile(r"(.+)_(\d+)\.txt")
 _STORES = (".h5", ".hdf5", ".nc")
@@ -53,13 +53,13 @@ def find_track_files(videos: Iterable[Path]) -> dict[Path, Path]:
 def _candidates(folder: Path, videos: Sequence[Path]) -> Mapping[str, dict[Path, TrackHeader]]:
     """Return the track files of a folder by the stem of their video."""
     stems = {Path(name).stem for name in videos_in(folder)} | {video.stem for video in videos}
-    # Tracks name no extension, and belong to day1.mp4 as much as to day1.avi.
+    # Track file names omit the video's extension, so matching uses a dummy one.
     names = VideoNames(f"{stem}.mp4" for stem in stems)
 
     def stem_of(readings: Iterable[str], file: Path) -> str | None:
         fits: list[Fit] = []
         for reading in filter(None, readings):
-            with suppress(DatasetError):  # several videos fit
+            with suppress(DatasetError):  # ambiguous: several videos match
                 fits += filter(None, [names.nearest(reading, file, folder)])
         best = min(fits, key=lambda fit: (-len(fit.path), fit.form), default=None)
         return best and best.path.removesuffix(".mp4")
@@ -67,7 +67,7 @@ def _candidates(folder: Path, videos: Sequence[Path]) -> Mapping[str, dict[Path,
     by_stem: defaultdict[str, dict[Path, TrackHeader]] = defaultdict(dict)
     for path, readings in _named_files(folder):
         named = stem_of((f"{reading}.mp4" for reading in readings), path)
-        # Tables beside the videos say nothing about them inside.
+        # These tables don't record their video, so only the file name can match.
         is_unrelated = not named and path.parent == folder and path.suffix.lower() in _TABLES
         if is_unrelated or not (header := _header(path)):
             continue
@@ -85,7 +85,7 @@ def _candidates(folder: Path, videos: Sequence[Path]) -> Mapping[str, dict[Path,
 
 
 def _named_files(folder: Path) -> Iterator[tuple[Path, list[str]]]:
-    """Yield the files that may hold tracks, each with the video stems that its name may mean."""
+    """Yield candidate track files, each with the video stems that its name may refer to."""
     for path in sorted(folder.iterdir()):
         if path.name.startswith("session_") and path.is_dir():
             # idtracker.ai numbers later sessions of a video.
@@ -98,7 +98,7 @@ def _named_files(folder: Path) -> Iterator[tuple[Path, list[str]]]:
 
 
 def _video_stems(name: str) -> list[str]:
-    """Return the stems that the name of a track file may mean.
+    """Return the video stems that a track file's name may refer to.
 
     >>> _video_stems("a.001_b.analysis"), _video_stems("a_2DLC_el"), _video_stems("a_boxes")
     (['b'], ['a_2', 'a_2DLC', 'a_2DLC_el'], ['a', 'a_boxes'])
@@ -140,7 +140,7 @@ def _header(path: Path) -> TrackHeader | None:
 
 
 def _ultralytics_files(folder: Path) -> Mapping[str, dict[int, Path]]:
-    """Return the files of each recording by their numbers, if the first has boxes."""
+    """Return each recording's label files by frame number, if its first file has boxes."""
     files: defaultdict[str, dict[int, Path]] = defaultdict(dict)
     for path in folder.iterdir() if folder.is_dir() else ():
         if match := _ULTRALYTICS_FILE.fullmatch(path.name):
@@ -154,7 +154,7 @@ def _has_boxes(path: Path) -> bool:
 
 
 def without_track_files(paths: Iterable[Path]) -> list[Path]:
-    """Drop files that have no events: Ultralytics' thousands, cages and track settings."""
+    """Drop files that can't hold events: Ultralytics labels, fixed boxes and track settings."""
     paths = [path for path in paths if path.name not in (FOLDER_BOXES, TRACK_SETTINGS)]
     folders = {path.parent for path in paths if path.parent.name == ULTRALYTICS_FOLDER}
     of_recordings = (files for folder in folders for files in _ultralytics_files(folder).values())
@@ -163,14 +163,14 @@ def without_track_files(paths: Iterable[Path]) -> list[Path]:
 
 
 def files_of(tracks: Path, video: Path) -> list[Path]:
-    """Return the files with the positions that `read_tracks` reads."""
+    """Return the files that `read_tracks` reads positions from."""
     return sorted(_ultralytics_files(tracks)[video.stem].values()) if tracks.is_dir() else [tracks]
 
 
 def read_tracks(path: Path, video: Path, max_rows: int | None = None) -> Tracks:
-    """Read what `find_track_files` has found; for the names of the animals one row is enough.
+    """Read a path from `find_track_files`; `max_rows=1` is enough for the animals' names.
 
-    The boxes are as the tracker wrote them. `events.aligned_tracks` applies their alignment.
+    The boxes are as the tracker wrote them; `aligned_tracks` applies the alignment.
     """
     try:
         if path.is_dir():

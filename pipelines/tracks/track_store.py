@@ -1,4 +1,4 @@
-"""Tracks in HDF5 files: of DeepLabCut, SLEAP's analysis files, idtracker.ai and movement (netCDF).
+"""Read HDF5 tracks: DeepLabCut, SLEAP analysis files, idtracker.ai and movement (netCDF).
 
 Sources: deeplabcut/pose_estimation_pytorch/apis/videos.py (3.0), sleap_io/io/analysis_h5.py (0.9),
 idtrackerai/utils/trajectories_io.py (6.0) and movement/validators/datasets.py (0.15).
@@ -27,7 +27,7 @@ from pipelines.tracks.tracks import (
 )
 from pipelines.video.frame_times import frame_times
 
-# Frames that are in memory with all their points.
+# Number of frames whose keypoints are in memory at once.
 CHUNK = 50_000
 _PIXELS = ("", "px", "pixel", "pixels")
 
@@ -73,7 +73,7 @@ def _chunks(num_rows: int, max_rows: int | None) -> Iterator[slice]:
 
 def _sleap(path: Path, file: h5py.File, max_rows: int | None) -> Tracks:
     def read(name: str, default_axes: list[str], rows: slice) -> np.ndarray:
-        """Read a dataset by track, frame, node and, if it has that, xy."""
+        """Read a dataset with axes (track, frame, node) or (track, frame, node, xy)."""
         axes = json.loads(_attribute(file[name], "dims") or "null") or default_axes
         order = [axes.index(axis) for axis in ("track", "frame", "node", "xy") if axis in axes]
         return np.asarray(file[name][*(slice(None),) * order[1], rows].transpose(order))
@@ -110,8 +110,8 @@ def _space_unit(file: h5py.File) -> str:
 
 def _movement(path: Path, file: h5py.File, video: Path, max_rows: int | None) -> Tracks:
     def read(name: str, rows: slice) -> np.ndarray:
-        """Read a variable by individual, time, keypoint and space; missing axes have length 1."""
-        # Their names lost the plural after version 0.15.
+        """Read a variable as (individual, time, keypoint, space); missing axes get length 1."""
+        # Dimension names are plural up to movement 0.15.
         axes = [axis[0].name.strip("/").removesuffix("s") for axis in file[name].dims]
         wanted = ("individual", "time", "keypoint", "space")
         values = file[name][*(slice(None),) * axes.index("time"), rows]
@@ -124,8 +124,8 @@ def _movement(path: Path, file: h5py.File, video: Path, max_rows: int | None) ->
     def boxes_in(rows: slice) -> np.ndarray:
         position = read("position", rows)
         if position.shape[-1] != 2:
-            raise ValueError("points in space; use the file of this camera")
-        # Whoever filtered has chosen a threshold, and may have interpolated the gaps since.
+            raise ValueError("3D points; use the 2D file of this camera")
+        # If the user already filtered by confidence, keep their threshold and interpolation.
         if "confidence" in file and "filter_by_confidence" not in log:
             scores = read("confidence", rows)
             is_unseen = scores < MIN_LIKELIHOOD if has_likelihoods else has_low_score(scores)
@@ -147,7 +147,7 @@ def _movement(path: Path, file: h5py.File, video: Path, max_rows: int | None) ->
     return tracks._replace(
         unit=_space_unit(file),
         converted_from=PureWindowsPath(_attribute(file, "source_file")).name,
-        remarks=(f"{path}: the positions were scaled without a unit; they are taken for px",)
+        remarks=(f"{path}: the positions were scaled without a unit; they are read as px",)
         * is_scaled,
     )
 
@@ -162,7 +162,7 @@ def _pose_table(file: h5py.File) -> h5py.Group | None:
 
 
 def _blocks(group: h5py.Group) -> list[str]:
-    """Name the blocks of columns, in either of pandas' formats, "table" and "fixed"."""
+    """Return the names of the column blocks, for pandas' "table" and "fixed" formats."""
     if "table" in group:
         return [name for name in group["table"].dtype.names if name.startswith("values_block_")]
     return [f"block{number}" for number in range(group.attrs["nblocks"])]
@@ -198,9 +198,9 @@ def _multi_index(group: h5py.Group, name: str) -> Iterator[tuple[str, ...]]:
 
 
 def _tuples(pickled: bytes) -> Iterator[tuple[str, ...]]:
-    r"""The tuples of texts in a list that PyTables has pickled.
+    r"""Extract the string tuples from a list that PyTables has pickled.
 
-    Nothing is unpickled, which could run code: the texts are picked from the list of instructions.
+    Unpickling could run code, so the strings are read from the opcodes instead.
 
     >>> [*_tuples(b"(lp0\n(Vnose\np1\nVx\np2\ntp3\na(g1\nVy\np4\ntp5\na.")]
     [('nose', 'x'), ('nose', 'y')]

@@ -1,4 +1,4 @@
-"""Tracks in text files: of DeepLabCut, SLEAP, idtracker.ai and Ultralytics, and plain tables.
+"""Read text tracks: DeepLabCut, SLEAP, idtracker.ai, Ultralytics and plain tables.
 
 Sources, beside those of `track_store`: sleap_io/io/csv.py (0.9), and `save_txt` in
 ultralytics/engine/results.py (8.4).
@@ -36,10 +36,10 @@ from pipelines.tracks.tracks import (
 )
 from pipelines.video.video_names import names_of_video
 
-CHUNK = 5_000  # rows that are in memory as text
+CHUNK = 5_000  # rows held in memory as text
 DEEPLABCUT_HEADER = ("scorer", "individuals", "bodyparts", "coords")
 SIDES = ("left", "top", "right", "bottom")
-# Titles of the columns, in order of preference.
+# Accepted column names, in order of preference.
 _SYNONYMS = {
     "frame": ("frame", "frame_idx"),
     "subject": ("subject", "track", "individual", "individuals"),
@@ -67,7 +67,7 @@ class _Chunk(NamedTuple):
         frames = parse_numbers(texts, self.path, self.lines, "frame", is_count=True)
         for row in np.flatnonzero(~(frames >= 0) | (frames != frames.round())).tolist():
             raise DatasetError(
-                f"{self.path} line {self.lines[row]}: expected a frame number from 0, found "
+                f"{self.path} line {self.lines[row]}: expected a non-negative frame number, found "
                 f"{texts[row]!r}"
             )
         return frames
@@ -82,7 +82,7 @@ class _Chunk(NamedTuple):
 
 class _Table(NamedTuple):
     path: Path
-    needed: Sequence[str]  # the columns by which its header was found
+    needed: Sequence[str]  # the columns that identified the header
     head: Sequence[Sequence[str]]  # the cells of the header and the next rows
 
     @property
@@ -114,7 +114,7 @@ def read_header(path: Path) -> TrackHeader | None:
     try:
         table = _open(path)
     except DatasetError:
-        # Tracks in a wrong encoding or with a bad row count, so that the error is reported.
+        # Accept a track file with a bad encoding or bad rows, so that its error gets reported.
         layouts = (("frame", "x", "y"), SIDES, DEEPLABCUT_HEADER[:1])
         has_tracks = any(has_columns(beginning_of(path), needed, _titles) for needed in layouts)
         return TrackHeader() if has_tracks else None
@@ -149,7 +149,7 @@ def _reader(table: _Table) -> Callable[[_Table, Path, int | None], Tracks] | Non
     titles = table.titles
     if titles[0] in DEEPLABCUT_HEADER:
         return _deeplabcut
-    # With one animal idtracker.ai takes x and y for two of something.
+    # For a single animal, idtracker.ai names x and y trajectories1 and trajectories2.
     if {"x1", "y1"} <= {*titles} or titles[-2:] == ["trajectories1", "trajectories2"]:
         is_plain = all(re.fullmatch(r"time|(x|y|trajectories)\d+|", name) for name in titles)
         return _idtracker if is_plain else None
@@ -204,7 +204,7 @@ def _idtracker_attributes(path: Path) -> dict[str, Any]:
 
 
 def _rows(table: _Table, video: Path, _: int | None) -> Tracks:
-    """Read a row for each animal or keypoint in each frame; without frames the boxes are fixed."""
+    """Read a long table, one row per frame and animal or keypoint; no frames means fixed boxes."""
     path, titles = table.path, table.titles
     is_fixed = "frame" not in titles
     parts = [
@@ -255,7 +255,7 @@ def _row_boxes(chunk: _Chunk, is_fixed: bool) -> FloatArray:
                 f"{chunk.path} line {chunk.lines[row]}: expected all four sides of a fixed box, "
                 f"found no number in column {SIDES[side]}"
             )
-        # A box needs all its sides, but a body not all its keypoints.
+        # A box needs all four sides, whereas keypoints may be missing.
         sides[np.isnan(sides).any(axis=1)] = np.nan
         return boxes_around(sides.reshape(-1, 2, 2))
     points = []
@@ -282,15 +282,15 @@ def _check_unique(
         raise DatasetError(
             f"{path} line {lines[second]}: expected one position of "
             f"{subjects[first] or 'the animal'} at a time, found another in line {lines[first]}. "
-            "Give each animal its own name in a column subject, or track them"
+            "Give each animal its own name in a subject column, or run identity tracking"
         )
 
 
 def read_ultralytics(folder: Path, files: Mapping[int, Path]) -> Tracks:
-    """Read a file for each processed frame, from 1, with a line for each detection.
+    """Read one label file per processed frame, numbered from 1, with a line per detection.
 
     A line has the class; then centre and size with any keypoints, or four corners, or a polygon;
-    then the confidence if it was asked for, and the track id if the detection has one.
+    then the optional confidence and the optional track id.
     """
     lines = [
         (frame - 1, line.split())
@@ -304,7 +304,7 @@ def read_ultralytics(folder: Path, files: Mapping[int, Path]) -> Tracks:
         or folder.parent.parent.name in ("segment", "obb")
         or all(_is_rotated_box(cells) for _, cells in lines)
     )
-    # Detections without an id are one cell shorter; of polygons the length says nothing.
+    # Detections without an id are one field shorter. Polygons vary in length anyway.
     lines = [line for line in lines if is_polygon or len(line[1]) == max(lengths)]
     with_id = [line for line in lines if re.fullmatch(r"[1-9]\d*", line[1][-1])]
     has_ids = max(lengths) > 5 and len(with_id) >= len(lines) * (0.5 if is_polygon else 1)
@@ -325,7 +325,7 @@ def read_ultralytics(folder: Path, files: Mapping[int, Path]) -> Tracks:
 
 
 def _is_rotated_box(cells: Sequence[str]) -> bool:
-    """Tell four corners from a box with keypoints: the diagonals bisect each other."""
+    """Distinguish a rotated box from a box with keypoints: its diagonals bisect each other."""
     if len(cells) not in (9, 10, 11):
         return False
     x1, y1, x2, y2, x3, y3, x4, y4 = map(float, cells[1:9])

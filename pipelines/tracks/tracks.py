@@ -1,6 +1,6 @@
-"""Where each animal is in each frame, whichever program has tracked it.
+"""A tracker-independent representation of animal tracks: a box per animal and frame.
 
-A animals, F frames, N rows of a file, P points of a body.
+Shapes: A animals, F frames, N rows of a file, P keypoints.
 """
 
 import warnings
@@ -15,9 +15,9 @@ from pipelines.io.arrays import BoolArray, FloatArray
 from pipelines.io.errors import DatasetError
 
 MAX_SUBJECTS = 100
-# Of all animals together: 20 animals for a day at 30 frames a second.
+# Limit over all animals: 20 animals for a day at 30 frames per second.
 MAX_BOXES = 52_000_000
-# DeepLabCut also writes keypoints that it has not seen. Those that are less likely are left out.
+# DeepLabCut also writes occluded keypoints. Those below this likelihood are dropped.
 MIN_LIKELIHOOD = 0.3
 # SLEAP and object detectors apply thresholds of their own, by default at least this one.
 MIN_SCORE = 0.1
@@ -29,32 +29,32 @@ class Alignment(NamedTuple):
     offset_x: float = 0.0
     offset_y: float = 0.0
     scale: float | None = None
-    stride: int | None = None  # frames of the video for each tracked one
+    stride: int | None = None  # video frames per tracked frame
 
 
 class TrackHeader(NamedTuple):
-    """What is known of a file of tracks before its positions are read."""
+    """Metadata of a track file, available without reading the positions."""
 
     videos: tuple[str, ...] = ()  # the paths that the tracker recorded
     is_in_pixels: bool = True  # False for 3D and physical units
 
 
 class Tracks(NamedTuple):
-    subjects: tuple[str, ...]  # "" for the only animal, where it has no name
-    # Left, top, right and bottom in px, (A, F, 4); not a number where the animal is not seen.
+    subjects: tuple[str, ...]  # "" for a single unnamed animal
+    # Left, top, right and bottom in px, (A, F, 4); NaN where the animal is not detected.
     boxes: FloatArray
-    is_relative: bool = False  # whether they are shares of the frame's width and height instead
+    is_relative: bool = False  # whether boxes are fractions of the frame size instead of px
     is_fixed: bool = False  # whether F is 1 and these are regions of the frame, such as cages
-    unit: str = ""  # of the coordinates, if the file states another than px
-    frame_size: tuple[int, int] | None = None  # width and height that the tracker saw
-    videos: tuple[str, ...] = ()  # through which the frames are counted, if the file says
+    unit: str = ""  # of the coordinates, if not px
+    frame_size: tuple[int, int] | None = None  # width and height of the tracked video
+    videos: tuple[str, ...] = ()  # the videos that the frame numbers span, if recorded
     converted_from: str = ""  # name of the tracker's own file
     alignment: Alignment = Alignment()
     remarks: tuple[str, ...] = ()  # warnings for the user
 
 
 def has_low_score(scores: np.ndarray) -> BoolArray:
-    """Flag detections below `MIN_SCORE`; points that a person placed have 0 or NaN."""
+    """Flag detections below `MIN_SCORE`; manually placed points have a score of 0 or NaN."""
     return np.asarray((scores > 0) & (scores < MIN_SCORE))
 
 
@@ -76,19 +76,19 @@ def with_idtracker_attributes(tracks: Tracks, attributes: Mapping[str, Any]) -> 
 
 
 def boxes_around(points: ArrayLike) -> FloatArray:
-    """Boxes (..., 4) around the points (..., P, 2) that are known."""
+    """Return the bounding boxes (..., 4) of points (..., P, 2), ignoring NaN."""
     with warnings.catch_warnings(action="ignore", category=RuntimeWarning):
         corners = [extreme(points, axis=-2) for extreme in (np.nanmin, np.nanmax)]
     return np.concatenate(corners, axis=-1, dtype=np.float32)
 
 
 def boxes_at(centres: FloatArray, sizes: FloatArray | float) -> FloatArray:
-    """Boxes (..., 4) of their centres and their widths and heights, each (..., 2)."""
+    """Return boxes (..., 4) from centres and sizes, each (..., 2)."""
     return np.concatenate([centres - sizes / 2, centres + sizes / 2], axis=-1, dtype=np.float32)
 
 
 def by_frame(path: Path, subjects: Sequence[str], frames: ArrayLike, boxes: FloatArray) -> Tracks:
-    """Tracks of the boxes (A, N, 4) in some frames (N,)."""
+    """Build tracks from the boxes (A, N, 4) at the frame numbers (N,)."""
     tracks, numbers = _empty(path, subjects, frames)
     tracks.boxes[:, numbers] = boxes
     return tracks
@@ -110,15 +110,15 @@ def _empty(path: Path, subjects: Sequence[str], frames: ArrayLike) -> tuple[Trac
         raise DatasetError(f"{path}: expected the positions of animals, found none")
     if len(subjects) > MAX_SUBJECTS:
         raise DatasetError(
-            f"{path}: expected at most {MAX_SUBJECTS} animals, found {len(subjects)} tracks; join "
-            "those of one animal in the program that tracked them"
+            f"{path}: expected at most {MAX_SUBJECTS} animals, found {len(subjects)} tracks; "
+            "merge each animal's tracks in the tracking program"
         )
     is_usable = (
         (numbers >= 0) & (numbers == numbers.round()) & (numbers < MAX_BOXES / len(subjects))
     )
     if not is_usable.all():
         raise DatasetError(
-            f"{path}: expected numbers of frames from 0 to {MAX_BOXES // len(subjects)}, found "
+            f"{path}: expected frame numbers from 0 to {MAX_BOXES // len(subjects)}, found "
             f"{numbers[~is_usable][0]:g}"
         )
     boxes = np.full((len(subjects), int(numbers.max()) + 1, 4), np.nan, np.float32)
@@ -134,10 +134,10 @@ def deeplabcut_header(columns: Sequence[Sequence[str]]) -> TrackHeader | None:
 def deeplabcut_boxes(
     columns: Sequence[Sequence[str]], values: np.ndarray
 ) -> tuple[list[str], FloatArray]:
-    """The animals and their boxes (A, N, 4) in rows of DeepLabCut's table.
+    """Return the animals and their boxes (A, N, 4) from rows of a DeepLabCut table.
 
-    Its columns are called (scorer, bodypart, coordinate), with the individual after the scorer
-    where there may be several. The individual `single` stands for parts of the arena.
+    Columns are (scorer, bodypart, coordinate), or (scorer, individual, bodypart, coordinate) in
+    multi-animal projects. The individual `single` holds landmarks of the arena.
     """
     places: dict[str, dict[str, dict[str, int]]] = {}
     # Users often drop the level of the scorer.
@@ -154,7 +154,7 @@ def deeplabcut_boxes(
         points = values[:, [[part["x"], part["y"]] for part in parts.values()]].astype(np.float32)
         for number, axes in enumerate(parts.values()):
             if "z" in axes:
-                raise ValueError("points in space; use the file of this camera")
+                raise ValueError("3D points; use the 2D file of this camera")
             if "likelihood" in axes:
                 points[values[:, axes["likelihood"]] < MIN_LIKELIHOOD, number] = np.nan
         boxes.append(boxes_around(points))

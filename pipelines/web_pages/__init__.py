@@ -1,1 +1,1 @@
-"""Stage page: what a target found, on one page for a browser."""
+"""Self-contained HTML reports."""

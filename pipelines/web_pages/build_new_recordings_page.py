@@ -9,7 +9,7 @@ from pipelines.io.atomic import write_text
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts
 
-# The first so many recordings have an ethogram; all have a time budget.
+# Only this many recordings get an ethogram; all get a time budget.
 MAX_RECORDINGS = 40
 MAX_FILMS = 18
 
@@ -36,7 +36,7 @@ def write_report(
                 Path(video),
                 video,
                 event,
-                f"{event.label}, {stated_percent(event.probability)} % sure",
+                f"{event.label}, confidence {stated_percent(event.probability)} %",
             )
             for video, event in least_sure
         ],
@@ -45,7 +45,7 @@ def write_report(
 
 
 def _timeline(one: Searched, classes: Sequence[str], source: str) -> Timeline:
-    """A lane for each class that a subject shows."""
+    """Build an ethogram with a lane per subject and class that has events."""
     events = [event.event if source else event for event in one.events]
     lanes = [
         (

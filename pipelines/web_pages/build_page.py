@@ -1,4 +1,4 @@
-"""Command: one page that shows what a target found, for a browser without a network."""
+"""Command: write the HTML report of a clip classifier. It works offline."""
 
 import shlex
 from collections import Counter
@@ -31,27 +31,27 @@ NUM_QUERIES = 3
 NUM_NEIGHBOURS = 4
 NUM_GROUPS = 6
 NUM_SKIPPED = 20
-# Classes with fewer training clips are warned of.
+# Warn about classes with fewer training clips.
 FEW_CLIPS = 5
-# How lines begin that stand at the top of the page.
+# Prefix of the notes that go to the top of the report.
 WARNING = "WARNING: "
-# Clips that are looked through for neighbours and groups.
+# Maximum number of clips used for nearest neighbours and clustering.
 MOST_EMBEDDED = 5000
 
 
 class BuildPage(Arguments):
     target: str
     splits: tuple[str, ...]
-    datasets: tuple[DatasetConfig, ...]  # whose test videos are scored, then the sources
+    datasets: tuple[DatasetConfig, ...]  # the evaluated dataset, then the sources
     methods: tuple[MethodConfig, ...]
     is_smoke: bool
-    is_drawn: bool  # whether the videos are drawn by this project
-    larger_preset: str  # one that may do better, "" for none
+    is_drawn: bool  # whether the videos are synthetic
+    larger_preset: str  # a preset to suggest; "" for none
     config_files: tuple[str, ...]  # given by --configfile
     comparison: Path
     overlap: Path
     out: Output
-    without_looks: str = ""  # why no method sees how the clips look, where one should
+    without_looks: str = ""  # why appearance features were requested but not used
 
 
 def main(args: BuildPage) -> None:
@@ -62,12 +62,12 @@ def main(args: BuildPage) -> None:
     clips = Clips(args.datasets, set(predictions["video_id"]))
     leaks = [with_real_paths(line, clips.videos.values()) for line in leak_notes(args.overlap)]
     if all(row.method in FEATURE_ROWS for row in methods):
-        # These methods don't learn from the clips that are tested.
+        # These methods don't train on test clips, so only warnings apply.
         leaks = [line for line in leaks if line.startswith(WARNING)]
     warnings = [line for line in leaks if line.startswith(WARNING)]
     classes = findings.class_results(predictions)
     with ThreadPoolExecutor(1) as beside:
-        # Half of all the time.
+        # This takes half of the total time.
         moving = beside.submit(motion, predictions, clips)
         content: dict[str, Any] = {
             "target": args.target,
@@ -91,7 +91,7 @@ def main(args: BuildPage) -> None:
 
 
 def _read(path: Path) -> pd.DataFrame:
-    """Predictions of a run, and what they would be if classes of background were no answer."""
+    """Read a run's predictions, and add the best non-background class as column `otherwise`."""
     predictions = read_predictions(path)
     return predictions.assign(
         otherwise=findings.without_background(predictions, read_class_names(path))
@@ -105,28 +105,28 @@ def answer(
     clips: Clips,
     warnings: Sequence[str],
 ) -> dict[str, object]:
-    """How good the chosen method is, and what must be known of that."""
+    """Return the headline section: chance level, caveats and example clips."""
     (chosen,) = (row for row in methods if row.chosen)
     chance = findings.guessing(predictions)
     notes = [*(line.removeprefix(WARNING) for line in warnings), *findings.doubts(chosen, chance)]
     if args.is_smoke:
         notes = [
-            "This run only shows that everything works: the networks learn for seconds, and the "
-            "numbers mean nothing."
+            "This is a smoke test: the networks were trained for seconds, so the numbers are "
+            "meaningless."
         ]
     elif args.is_drawn:
-        notes.insert(0, "These clips are drawn shapes. Real clips are harder.")
+        notes.insert(0, "These clips are synthetic. Real clips are harder.")
     if args.without_looks:
         notes.append(
-            "The model sees how the clips move, not how they look, which often helps: "
-            f"{args.without_looks}. Run the same command again when it can be reached."
+            "The model uses only motion features, although appearance features often help: "
+            f"{args.without_looks}. Run the same command again when the download is available."
         )
     if not any(clips.videos[video_id].group for video_id in predictions["video_id"]):
         notes.append(
-            "If several clips were cut from one recording, expect less on new recordings: the "
-            "model was then tested on recordings that it had learned from. For a fair test put the "
-            "clips of each recording into a folder, <class>/<recording>/. Or name the recordings "
-            "in column group of annotations.csv, and delete the columns split1, split2 and so on."
+            "If several clips were cut from one recording, this accuracy is optimistic, because "
+            "training and test clips share recordings. For an unbiased test, put each "
+            "recording's clips in a folder, <class>/<recording>/. Or name the recordings in the "
+            "group column of annotations.csv, and delete the columns split1, split2 and so on."
         )
     labelled, *_ = clips.by_dataset.values()
     notes += findings.untested({video.label for video in labelled if video.label}, predictions)
@@ -135,14 +135,14 @@ def answer(
     return {
         "chance": chance,
         "notes": notes,
-        "choice": f"“{chosen.name}” is chosen: {findings.why_chosen(methods)}. The choice "
-        "was made without looking at the test below.",
+        "choice": f"“{chosen.name}” was selected: {findings.why_chosen(methods)}. The test results "
+        "below played no part in the selection.",
         "examples": shown(findings.examples(predictions, NUM_EXAMPLES), clips),
     }
 
 
 def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
-    """Which classes are mixed up, and the clips behind it."""
+    """Return the confusion matrix and the most confident errors."""
     classes, rows = findings.confusion_rows(predictions)
     matrix = {"classes": classes, "rows": rows}
     return {
@@ -152,7 +152,7 @@ def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
 
 
 def shown(predictions: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:
-    """Clips with their predictions, and how sure of them the method is, in percent."""
+    """Return clip previews with their predictions and confidence in percent."""
     return [
         clips.shown(row["video_id"], predicted=row["predicted"], sure=stated_percent(row["sure"]))
         for row in predictions.to_dict("records")
@@ -160,14 +160,14 @@ def shown(predictions: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:
 
 
 def motion(predictions: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:
-    """Clips of several classes with their flow and tracks."""
+    """Return previews of optical flow and point tracks for clips of different classes."""
     one_each = predictions.drop_duplicates("video_id").drop_duplicates("label")
     strips = [clips.motion(video_id) for video_id in one_each["video_id"].head(NUM_MOTION)]
     return [strip for strip in strips if strip is not None]
 
 
 def alike(args: BuildPage, predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
-    """Neighbours of test clips and groups of unlabelled ones, where a model has seen them."""
+    """Return nearest neighbours of test clips and clusters of unlabelled ones, by embedding."""
     paths = [path for dataset in args.datasets for path in dataset.embeddings]
     if not paths:
         return {"queries": [], "groups": []}
@@ -199,10 +199,10 @@ def alike(args: BuildPage, predictions: pd.DataFrame, clips: Clips) -> dict[str,
 
 
 def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, object]:
-    """What was learned from, what was left out, and what to beware of."""
+    """Return the data section: counts, skipped videos and warnings."""
     tables = [path for dataset in args.datasets for path in dataset.problems]
     problems = read_problems("build_manifest", *map(Path, tables))
-    # Several stages may have met the same damage.
+    # Several stages may report the same damaged video.
     skipped = list({row.video_id: row for row in problems if row.is_harmful}.values())
     labelled, *sources = clips.by_dataset.values()
     roles = [Counter(video.roles.get(split) for video in labelled) for split in args.splits]
@@ -226,7 +226,7 @@ def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, objec
 
 
 def few_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]:
-    """A line that names classes with very few training clips in a split, if any."""
+    """Return a note on classes with very few training clips in a split, if any."""
     few: dict[str, int] = {}
     for split in splits:
         counts = Counter(v.label for v in videos if v.roles.get(split) == "train" and v.label)
@@ -236,26 +236,27 @@ def few_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]
     if not named:
         return []
     return [
-        f"Few clips were left to learn from in a test: {', '.join(named)}. More of them help most."
+        f"These classes had few training clips in a split: {', '.join(named)}. Labelling more of "
+        "them helps most."
     ]
 
 
 def motionless(problems: Sequence[Problem]) -> list[str]:
-    """A line that names clips which motion says nothing of, if any."""
+    """Return a note on clips without usable motion, if any."""
     details = {row.video_id: row.detail for row in problems if row.kind == "no-motion"}
     if not details:
         return []
     named = listed([f"{video_id} ({detail})" for video_id, detail in details.items()], NUM_SKIPPED)
-    return [f"Clips that methods which look at motion can't tell apart: {named}."]
+    return [f"Motion-based methods can't distinguish these clips: {named}."]
 
 
 def next_steps(args: BuildPage, method: str, worst: findings.ClassResult) -> list[tuple[str, str]]:
-    """What one can do with the result, and the command for it."""
+    """Return suggested next steps, each with its command."""
     root = args.datasets[0].root
     again = run_again(args.config_files, args.target, root, args.target)
     classify = "Classify new clips."
     if method in LEARN_UNLABELLED:
-        classify += " A clip that is unlike all labelled ones may get no class."
+        classify += " Out-of-distribution clips may get no class."
     steps = [(classify, f"motion predict results/{args.target}_model NEW_CLIPS/")]
     if args.is_drawn:
         try_it = (
@@ -263,14 +264,14 @@ def next_steps(args: BuildPage, method: str, worst: findings.ClassResult) -> lis
             "motion train clips/",
         )
         return [*steps, try_it]
-    begin = f" Begin with {worst.name}." if worst.right < 100 else ""
+    begin = f" Start with {worst.name}." if worst.right < 100 else ""
     more = ["--unlabelled", args.datasets[1].root] if len(args.datasets) == 2 else []
     label = shlex.join(["motion", "label", root, *more])
-    what = f"Label more clips, in your browser: nothing helps as much.{begin} Then train again."
+    what = f"Label more clips in your browser, which helps most.{begin} Then train again."
     steps.append((what, f"{label}\n{again}"))
     if args.larger_preset:
         change = shlex.quote(f"targets={{{args.target}: {{preset: {args.larger_preset}}}}}")
-        what = f"On a computer with a GPU, try the preset {args.larger_preset}: an evening's work."
+        what = f"With a GPU, try the preset {args.larger_preset}. It takes a few hours."
         make = make_again(args.config_files, args.target)
         steps.append((what, f"{make} --config {change}"))
     return steps

@@ -1,4 +1,4 @@
-"""Command: one page that shows what was found in marked recordings, beside what is true."""
+"""Command: write the HTML report of an event detector, comparing detections to annotations."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -17,10 +17,10 @@ from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts, when
 from pipelines.web_pages.track_stills import track_stills
 
-# Recordings with a timeline; of more, some are shown.
+# With more recordings, an evenly spaced sample gets an ethogram.
 MAX_RECORDINGS = 12
 MAX_MISTAKES = 12
-# Classes with fewer events are warned of.
+# Warn about classes with fewer events.
 FEW_EVENTS = 5
 
 
@@ -55,48 +55,53 @@ def main(args: BuildRecordingPage) -> None:
 
 
 def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> list[str]:
-    """What must be known of the numbers; `settings` may have been written by `motion train`."""
+    """Return caveats about the metrics; `settings` is the file that `motion train` writes."""
     said = []
     place = settings if settings.exists() else "the settings"
     if not any(one.marked for one in tested):
         said.append(
-            "No stretch is marked throughout, so nobody knows which of the found events are wrong: "
-            "the numbers below count all time without a mark as time of nothing. If all that "
-            f"happens is marked, write fully_marked: true below root in {place}."
+            "No interval is fully annotated, so false positives can't be counted reliably: the "
+            "metrics below treat all unannotated time as background. If every event is "
+            f"annotated, set fully_marked: true below root in {place}."
         )
     elif not sum(tally.nothing_seconds for tally in tallies_of(tested)):
-        said.append("There is no time without an event, so none could be named wrongly.")
+        said.append(
+            "The recordings have no background time, so the false positive rate is undefined."
+        )
     groups = {one.group for one in tested if one.true}
     if len(groups) == 1:
         said.append(
-            f"All marked events are of {groups.pop()}. Expect about these numbers on other "
-            "recordings of it; nobody can know them for others until you mark some."
+            f"All annotated events belong to {groups.pop()}, so these metrics only apply to its "
+            "recordings. To estimate them for other groups, annotate some of their recordings."
         )
     elif len({one.group for one in tested}) == len(tested):
         said.append(
-            "If a person, an animal or a camera is in several recordings, these numbers hold for "
-            "them, and you should expect less with new ones. To learn and test for new ones, name "
-            "them in column group of the table of events."
+            "If the same person, animal or camera appears in several recordings, these metrics "
+            "are optimistic for new ones. To cross-validate on unseen ones, name them in the "
+            "group column of the event table."
         )
     counts = {name: sum(e.label == name for one in tested for e in one.true) for name in classes}
     few = [f"{name} ({count})" for name, count in counts.items() if count < FEW_EVENTS]
     if few:
-        said.append(f"Few events to learn from: {', '.join(few)}. More of them help most.")
+        said.append(
+            f"These classes have few training events: {', '.join(few)}. Annotating more of them "
+            "helps most."
+        )
     return said
 
 
 def on_answers(root: Path) -> list[str]:
-    """A note that the answers to `motion ask` are not among the page's events, if there are any."""
+    """Return a note that answers to `motion ask` are not evaluated, if there are any."""
     if not (root / ANSWERS).is_file():
         return []
     return [
-        f"The model has also learned from your answers in {root / ANSWERS}. The counts on this "
-        "page are those of the marks alone, since answers can't tell what was missed."
+        f"The model was also trained on your answers in {root / ANSWERS}. This report counts only "
+        "the annotations, since answers can't reveal false negatives."
     ]
 
 
 def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, Any]]:
-    """How often and how long each class happens, as marked and as found, in the marked time."""
+    """Return each class's annotated and detected time budget, within the evaluated intervals."""
     tallies, rows = tallies_of(tested), []
     time_f1, event_f1 = measures.f1_by_class(tallies)
     total = sum(intervals.seconds(one.judged) * len(one.subjects) for one in tested)
@@ -115,17 +120,17 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
 
 
 def timeline(root: Path, one: Tested) -> Timeline:
-    """The true and the found events of each subject."""
+    """Build an ethogram with each subject's annotated and detected events."""
     lanes = [
         (": ".join(filter(None, [subject, kind])), events)
         for subject, true, detected in one.by_subject()
-        for kind, events in (("true", true), ("found", detected))
+        for kind, events in (("annotated", true), ("detected", detected))
     ]
     return Timeline(one.path, root / one.path, one.seconds, lanes)
 
 
 def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
-    """Events that were missed, invented or taken for others: of each kind some."""
+    """Return previews of a sample of false negatives and false positives."""
     missed, invented = [], []
     for one in tested:
         for _, true, scored in one.by_subject():
@@ -139,7 +144,7 @@ def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
             for place, event in enumerate(detected):
                 is_judged = intervals.within([event], one.marked)
                 if place not in matched_found and is_judged and not intervals.within([event], busy):
-                    invented.append((one.path, event, f"found {event.label}, nothing is marked"))
+                    invented.append((one.path, event, f"{event.label}, false positive"))
     shown = [
         mistake
         for kind in (missed, invented)
@@ -149,7 +154,7 @@ def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
 
 
 def _instead(event: Event, detected: Sequence[Event]) -> str:
-    """What was found in the time of an event that was missed."""
+    """Describe what was detected in place of a missed event."""
 
     def shared_seconds(other: Event) -> float:
         spans = ([one[:2]] for one in with_length([event, other]))
@@ -157,10 +162,10 @@ def _instead(event: Event, detected: Sequence[Event]) -> str:
 
     most = max(detected, key=shared_seconds, default=None)
     if most is None or not shared_seconds(most):
-        return f"{event.label}, not found"
+        return f"{event.label}, not detected"
     if most.label == event.label:
-        return f"{event.label}, found at {when(most)}"
-    return f"{event.label}, taken for {most.label}"
+        return f"{event.label}, detected at {when(most)}"
+    return f"{event.label}, classified as {most.label}"
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Videos on a page: their film strips, and the page as text that needs no other file."""
+"""Animated clip previews for reports, and template rendering."""
 
 import base64
 import math
@@ -21,14 +21,14 @@ from pipelines.video.decoding import FlowArray
 from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, first_frames, spread
 from pipelines.web_pages.findings import percent
 
-# Tracks show the way of the last 1.2 seconds.
+# Length of the point tracks in frames: 1.2 seconds.
 TRACK_STEPS = 15
-# Between tracked points.
+# Spacing of the tracked points.
 GRID_PX = 6
 
 
 def motion_strips(path: Path, size: tuple[int, int]) -> dict[str, bytes]:
-    """Strips with frames of a height and width; none where a video is unreadable or too short."""
+    """Return film strips of frames, flow and tracks; {} for an unreadable or too short video."""
     frames = first_frames(path, min(size))
     if len(frames) < 2:
         return {}
@@ -44,7 +44,7 @@ def motion_strips(path: Path, size: tuple[int, int]) -> dict[str, bytes]:
     moments = [max(1, place) for place in spread(len(frames))]
     pictures = [frames[moment] for moment in moments]
     fields = [steps[moment - 1].transpose(2, 0, 1) for moment in moments]
-    # Half the greatest speed has full colour: slow motion is seen, too.
+    # Saturate at half the maximum speed, so that slow motion is visible too.
     limit = flow_limit(fields) / 2
     rows = {
         "frames": pictures,
@@ -58,7 +58,7 @@ def motion_strips(path: Path, size: tuple[int, int]) -> dict[str, bytes]:
 
 
 def courses(steps: Sequence[FlowArray]) -> list[FlowArray]:
-    """Where the flow of consecutive frames ``(H, W, 2)`` takes points, x and y in each frame."""
+    """Advect a grid of points along flow fields (H, W, 2); return each point's (x, y) path."""
     height, width = steps[0].shape[:2]
     grid = np.mgrid[GRID_PX // 2 : width : GRID_PX, GRID_PX // 2 : height : GRID_PX]
     points = [grid.reshape(2, 1, -1).astype(np.float32)]
@@ -69,7 +69,7 @@ def courses(steps: Sequence[FlowArray]) -> list[FlowArray]:
     return list(np.concatenate(points, axis=1).T)
 
 
-# Of a film strip's frame, px; its sides follow the videos' shape.
+# Area of a preview frame in px; the aspect ratio follows the videos.
 FRAME_AREA = 192 * 144
 WIDEST = 16 / 9
 
@@ -80,18 +80,18 @@ class DatasetConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     name: str
     root: str  # folder of its videos
     manifest: str
-    problems: tuple[str, ...]  # tables of videos that were left out
-    # What the target's model says of its videos, one file per shard.
+    problems: tuple[str, ...]  # tables of skipped videos
+    # The model's predictions and embeddings, one file per shard.
     embeddings: tuple[str, ...] = ()
 
 
 class Clips:
-    """All videos of a target, and film strips in the shape of the `tested` ones, or of all.
+    """All videos of a target, with previews in the median aspect ratio of the `tested` ones.
 
     Attributes:
-        size: Height and width of a frame on a film strip.
-        by_dataset: Videos by the name of their dataset.
-        repeated: Ids of those in the other datasets that have a label in the first one.
+        size: Height and width of a preview frame.
+        by_dataset: Videos by dataset name.
+        repeated: Ids of source videos that are copies of a labelled video of the first dataset.
         videos: Videos by id.
     """
 
@@ -117,12 +117,12 @@ class Clips:
         self.size = round(math.sqrt(FRAME_AREA / shape)), round(math.sqrt(FRAME_AREA * shape))
 
     def shown(self, video_id: str, **more: object) -> dict[str, object]:
-        """A clip for the page: film, name and label."""
+        """Return a clip's preview, name and label for a template."""
         video = self.videos[video_id]
         return {"film": self._film(video_id), "name": _name(video), "label": video.label, **more}
 
     def motion(self, video_id: str) -> dict[str, object] | None:
-        """A clip with its flow and its tracks; None where there are none."""
+        """Return a clip's previews of frames, flow and tracks; None if it can't be read."""
         video = self.videos[video_id]
         strips = motion_strips(self.path(video_id), self.size)
         films = {name: encoded(strip) for name, strip in strips.items()}
@@ -133,14 +133,14 @@ class Clips:
 
 
 def _name(video: ProbedVideo) -> str:
-    """Its path, which is the whole one where it lies outside its dataset."""
+    """Return the path without its extension; it is absolute for videos outside their dataset."""
     return str(Path(video.path).with_suffix(""))
 
 
 def run_again(config_files: Sequence[str], target: str, root: str, *pages: str) -> str:
-    """The command that makes some pages of a target again; `root` has its labelled clips."""
+    """Return the command that rebuilds a target's reports; `root` has its labelled clips."""
     if list(config_files) == [f"{target}.yaml"]:
-        # As `motion train` was called.
+        # The project was created by `motion train`.
         usual = plain_name(Path(root).resolve().name)
         named = [] if target in (usual, f"my_{usual}") else ["--name", target]
         return shlex.join(["motion", "train", root, *named])
@@ -148,20 +148,20 @@ def run_again(config_files: Sequence[str], target: str, root: str, *pages: str) 
 
 
 def make_again(config_files: Sequence[str], *pages: str) -> str:
-    """The same by `motion make`, which also takes Snakemake's options."""
+    """Return the `motion make` command that rebuilds reports; it accepts Snakemake's options."""
     given = ["--configfile", *config_files] if config_files else []
     return shlex.join(["motion", "make", *(f"results/{page}.html" for page in pages), *given])
 
 
 def encoded(picture: bytes) -> str:
-    """A picture as text for an address of the kind data:."""
+    """Encode an image as base64 for a data: URL."""
     return base64.b64encode(picture).decode()
 
 
 def rendered(template: str | Path, content: Mapping[str, object]) -> str:
     """Render a template, given by its path or by its name in this folder.
 
-    All values are escaped: a class or a file may be called "<b>".
+    All values are escaped: a class or a file may be named "<b>".
     """
     path = Path(__file__).parent / template
     loader = jinja2.FileSystemLoader([path.parent, Path(__file__).parent])

@@ -1,6 +1,6 @@
-"""What predictions say, in the numbers and words of the page.
+"""Statistics and sentences about predictions, for the clip classifier's report.
 
-A *clip* counts once: what several splits and seeds predict for it is averaged.
+Each clip counts once: its results are averaged over splits and seeds.
 """
 
 from collections import Counter
@@ -14,28 +14,28 @@ from pipelines.annotations.timed_events import BACKGROUND
 from pipelines.io.errors import listed
 from pipelines.tables.compare_methods import Compared
 
-# An interval that reaches further than this to one side says little, in points.
+# Warn if the confidence interval extends more percentage points than this to one side.
 VAGUE_POINTS = 10
-# Larger tables fit no screen: the worst classes are listed in place of them.
+# With more classes, a list of the worst ones replaces the confusion matrix.
 MOST_CLASSES = 14
-# From so many recordings on, losses without a gain are no chance (sign test, 5 %).
+# Losses in this many recordings, with no gains, are significant (sign test, 5 %).
 FEWEST_LOST = 6
 
 
 class ClassResult(NamedTuple):
     name: str
-    clips: int  # tested ones
-    right: float  # share of right predictions, percent
-    mistaken: str  # class that it is taken for in more than half of the mistakes; "" for none
+    clips: int  # number of test clips
+    right: float  # recall in percent
+    mistaken: str  # the class predicted in more than half of the errors; "" for none
 
 
 def percent(value: float) -> str:
-    """A whole number and its sign, which no line break parts."""
+    """Format a percentage as an integer, with a non-breaking space."""
     return f"{value:.0f}\u00a0%"
 
 
 def class_results(predictions: pd.DataFrame) -> list[ClassResult]:
-    """Every tested class by the predictions of all runs, the best known first."""
+    """Return the recall of each tested class over all runs, highest first."""
     rows = []
     for name, of_class in predictions.groupby("label"):
         is_right = of_class["predicted"] == name
@@ -48,13 +48,13 @@ def class_results(predictions: pd.DataFrame) -> list[ClassResult]:
 
 
 def guessing(predictions: pd.DataFrame) -> float:
-    """Percent of the test clips that always naming the most frequent class would get right."""
+    """Return the accuracy of the majority-class baseline, in percent."""
     labels = predictions.drop_duplicates("video_id")["label"]
     return 100 * float(labels.value_counts(normalize=True).iloc[0])
 
 
 def confusion_rows(predictions: pd.DataFrame) -> tuple[list[str], list[tuple[str, int, list[int]]]]:
-    """Classes, and per tested class its number of clips and what it is taken for, in percent."""
+    """Return the classes and the confusion matrix: (class, clips, row percentages) per row."""
     classes = sorted({*predictions["label"], *predictions["predicted"]})
     pairs = Counter(zip(predictions["label"], predictions["predicted"], strict=True))
     counts = np.array([[pairs[label, answer] for answer in classes] for label in classes])
@@ -68,12 +68,12 @@ def confusion_rows(predictions: pd.DataFrame) -> tuple[list[str], list[tuple[str
 
 
 def surest(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
-    """The mistakes that the method is most sure of, each clip once."""
+    """Return the most confident errors, one per clip."""
     return _surest_first(predictions[predictions["label"] != predictions["predicted"]]).head(num)
 
 
 def examples(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
-    """Clips that are always named rightly, of as many classes as there are."""
+    """Return clips that every run classifies correctly, covering as many classes as possible."""
     is_right = (
         (predictions["label"] == predictions["predicted"]).groupby(predictions["video_id"]).all()
     )
@@ -83,7 +83,7 @@ def examples(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
 
 
 def _surest_first(predictions: pd.DataFrame) -> pd.DataFrame:
-    """Each clip once; column `sure` has the probability of its prediction."""
+    """Sort by descending confidence, added as column `sure`, and keep one row per clip."""
     ordered = predictions.assign(sure=predictions["probabilities"].map(max)).sort_values(
         ["sure", "video_id"], ascending=[False, True]
     )
@@ -91,37 +91,37 @@ def _surest_first(predictions: pd.DataFrame) -> pd.DataFrame:
 
 
 def doubts(chosen: Compared, chance: float) -> list[str]:
-    """Why the result may say less than it seems to; none where it is solid."""
+    """Return warnings about a wide confidence interval or chance-level accuracy."""
     lines = []
     reach = max(chosen.top1 - chosen.low, chosen.high - chosen.top1)
     if reach > VAGUE_POINTS:
         lines.append(
-            f"{chosen.test_clips} test clips prove little: on new clips anything from "
-            f"{chosen.low:.0f} to {percent(chosen.high)} is plausible. Label more clips before you "
-            "rely on this number: they are tested, too."
+            f"With only {chosen.test_clips} test clips the estimate is imprecise: the accuracy on "
+            f"new clips could be anywhere from {chosen.low:.0f} to {percent(chosen.high)}. Label "
+            "more clips before you rely on it; they also enlarge the test set."
         )
     if chosen.low <= chance:
         lines.append(
-            f"Whoever always names the most frequent class is right for {percent(chance)}. It is "
-            "not proven that this method does better."
+            f"Always predicting the most frequent class gives {percent(chance)}. This method is "
+            "not significantly better than that baseline."
         )
     return lines
 
 
 def untested(classes: Collection[str], predictions: pd.DataFrame) -> list[str]:
-    """A line on the classes that have no test clip, if any."""
+    """Return a note on classes without test clips, if any."""
     if not (names := sorted({*classes} - {*predictions["label"]})):
         return []
     return [
-        f"These classes have no test clip, so the result says nothing about them: {listed(names)}. "
-        "Label more of their clips, from several recordings."
+        f"These classes have no test clips, so they were not evaluated: {listed(names)}. Label "
+        "more of their clips, from several recordings."
     ]
 
 
 def without_background(predictions: pd.DataFrame, classes: Sequence[str]) -> list[str]:
-    """What each clip would be taken for if classes of background were no answer.
+    """Return each clip's most probable class that is not a background class.
 
-    `classes` are those of the probabilities, in their order.
+    `classes` gives the order of the probabilities.
     """
     places = [place for place, name in enumerate(classes) if name.casefold() not in BACKGROUND]
     if not places:
@@ -131,10 +131,10 @@ def without_background(predictions: pd.DataFrame, classes: Sequence[str]) -> lis
 
 
 def lost_to_background(predictions: pd.DataFrame, recordings: Mapping[str, str]) -> list[str]:
-    """A line on classes that are recognised less often because background is one, if any.
+    """Return a note on clips that are misclassified only because of a background class, if any.
 
-    Column `otherwise` of the predictions has what `without_background` gives; `recordings` are
-    those of clips, by id.
+    Column `otherwise` holds the result of `without_background`; `recordings` maps clip ids to their
+    recordings.
     """
     is_lost = (predictions["predicted"] != predictions["label"]) & (
         predictions["otherwise"] == predictions["label"]
@@ -146,52 +146,51 @@ def lost_to_background(predictions: pd.DataFrame, recordings: Mapping[str, str])
     names = [f"{name} {count}" for name, count in lost["label"].value_counts().items()]
     background = " and ".join(sorted({*predictions["predicted"][is_lost]}))
     return [
-        f"{len(lost)} test clips are taken for {background} and would get the right class without "
-        f"it: {', '.join(names)}. More clips of these classes help most."
+        f"{len(lost)} test clips are classified as {background} and would be correct without that "
+        f"class: {', '.join(names)}. Labelling more clips of these classes helps most."
     ]
 
 
 def why_chosen(methods: Sequence[Compared]) -> str:
-    """Why the chosen method is the chosen one, as a part of a sentence."""
+    """Return a clause that explains the selection of the method."""
     (chosen,) = (row for row in methods if row.chosen)
     if chosen.validation_top1 is None:
-        return "it is the first choice, and no clips were held out from training to try others"
+        return "it is the default, and there was no validation set to compare methods on"
     best = max(methods, key=lambda row: (row.validation_top1 or 0, row.chosen))
     if best.chosen:
-        return "no method did better on clips held out from training"
+        return "no method had a higher validation accuracy"
     return (
-        f"on clips held out from training “{best.name}” was right more often "
-        f"({percent(best.validation_top1 or 0)}, not {percent(chosen.validation_top1)}), but so "
-        "small a difference may be chance, and then the first choice counts"
+        f"“{best.name}” had a higher validation accuracy ({percent(best.validation_top1 or 0)} "
+        f"against {percent(chosen.validation_top1)}), but a difference this small may be chance, "
+        "so the default is kept"
     )
 
 
 def summary(classes: Sequence[ClassResult]) -> str:
-    """What the model knows best and worst, as a sentence; "" where it knows all or nothing."""
+    """Return a sentence on the classes with the highest and lowest recall; "" if all are equal."""
     best, worst = classes[0], classes[-1]
     if worst.right == best.right:
         return ""
-    mistaken = f", mostly taken for {worst.mistaken}" if worst.mistaken else ""
-    # Several may be the best.
-    first = (
-        f"{best.name} best ({percent(best.right)}) and " if best.right > classes[1].right else ""
-    )
-    return f"It knows {first}{worst.name} worst ({percent(worst.right)}{mistaken})."
+    mistaken = f", mostly confused with {worst.mistaken}" if worst.mistaken else ""
+    # The best class is named only if it is unique.
+    highest = f"highest for {best.name} ({percent(best.right)}) and "
+    first = highest if best.right > classes[1].right else ""
+    return f"Recall is {first}lowest for {worst.name} ({percent(worst.right)}{mistaken})."
 
 
 SEED = 0
-# Groups of fewer clips on average would say little.
+# Minimum average cluster size.
 CLIPS_PER_GROUP = 8
 
 
 class Group(NamedTuple):
     clips: int
-    classes: list[tuple[str, int]]  # the two that most of them are taken for, each with its percent
-    shown: list[str]  # ids of the most typical ones
+    classes: list[tuple[str, int]]  # the two most predicted classes, with percentages
+    shown: list[str]  # ids of the clips nearest to the centroid
 
 
 def neighbours(embedded: pd.DataFrame, video_id: str, num: int) -> list[str]:
-    """Ids of at most `num` clips nearest to one, nearest first."""
+    """Return the ids of a clip's `num` nearest neighbours by cosine similarity, nearest first."""
     candidates = embedded[embedded["video_id"] != video_id]
     (query,) = embedded["embedding"][embedded["video_id"] == video_id]
     similarity = np.stack(candidates["embedding"].tolist()) @ query
@@ -200,11 +199,11 @@ def neighbours(embedded: pd.DataFrame, video_id: str, num: int) -> list[str]:
 
 
 def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
-    """Groups of clips by K-means, the largest first; none where there are too few clips."""
+    """Cluster clips by K-means, largest cluster first; [] if there are too few clips."""
     count = min(most, len(embedded) // CLIPS_PER_GROUP)
     if count < 2:
         return []
-    # scikit-learn takes a second to import, and most pages have no groups.
+    # scikit-learn takes a second to import, and most reports have no clusters.
     from pipelines.clustering.kmeans import grouped, members
 
     clusters, distances = grouped(np.stack(embedded["embedding"].tolist()), count, SEED)
@@ -216,7 +215,7 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
             Group(
                 size,
                 [
-                    # The model gives an unfamiliar clip no class.
+                    # The model assigns no class to out-of-distribution clips.
                     (str(name) or "none of your classes", round(100 * count / size))
                     for name, count in classes.head(2).items()
                 ],

@@ -1,4 +1,4 @@
-"""What more labels have changed: how good a model was last time, kept in a hidden file."""
+"""Compare a model's accuracy with that of the previous report, stored in a hidden file."""
 
 from pathlib import Path
 
@@ -10,13 +10,13 @@ from pipelines.web_pages.findings import percent
 
 class Score(msgspec.Struct, frozen=True):
     labels: int  # number of labelled clips
-    right: float  # percent of the test clips
+    right: float  # test accuracy in percent
 
 
 def since_last_time(page: Path, now: Score) -> str:
-    """A sentence for a page that is about to be written; "" where it is the first one.
+    """Record the score and return a sentence on its change; "" for the first report.
 
-    A page that is made again without other labels or results says what it said before.
+    Rebuilding a report with the same labels and results repeats the same sentence.
     """
     path = page.with_name(f".{page.stem}_scores.json")
     try:
@@ -32,5 +32,5 @@ def since_last_time(page: Path, now: Score) -> str:
     unit = "label" if abs(more) == 1 else "labels"
     scores_text = f"{percent(before.right)} last time, {percent(now.right)} now"
     if not more:
-        return f"{scores_text}, with as many labels. A small change may be chance."
+        return f"{scores_text}, with the same number of labels. A small change may be chance."
     return f"{scores_text}, with {abs(more)} {'more' if more > 0 else 'fewer'} {unit}."

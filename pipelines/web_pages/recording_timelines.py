@@ -1,4 +1,4 @@
-"""Ethograms of recordings above stills of them, for the pages of tested and of new recordings."""
+"""Ethograms with stills of the recording, shared by the training and detection reports."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -16,12 +16,12 @@ from pipelines.web_pages.clips import encoded, rendered
 STILL_SIZE = (135, 240)  # height, width in px
 FILM_SIZE = (144, 192)
 NUM_TICKS = 5
-# A film shows at least so much, so that one sees a moment.
+# Minimum duration of a preview, so that point events are visible.
 LEAST_FILM_SECONDS = 1.0
 
 
 class Timeline(NamedTuple):
-    """A recording, and the events of each lane by the lane's name."""
+    """An ethogram of one recording: named lanes of events."""
 
     name: str
     video: Path
@@ -30,7 +30,7 @@ class Timeline(NamedTuple):
 
 
 def shared_parts(timelines: Sequence[Timeline], classes: Sequence[str]) -> Mapping[str, Markup]:
-    """The style of these pages and their ethograms, as HTML in which users' text is escaped."""
+    """Render the shared CSS and the ethograms, with user text escaped."""
     content = {"classes": classes, "recordings": [_drawn(one, classes) for one in timelines]}
     templates = {"style": "recording_pages.css", "ethograms": "recording_timelines.html"}
     return {name: Markup(rendered(template, content)) for name, template in templates.items()}
@@ -55,8 +55,8 @@ def _drawn(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:
 
 
 def _bar(event: Event | Found, seconds: float, classes: Sequence[str]) -> dict[str, object]:
-    """An event on a lane, in percent of the recording."""
-    sure = f", {stated_percent(event.probability)} % sure" if isinstance(event, Found) else ""
+    """Return an event's bar, positioned in percent of the recording."""
+    sure = f", confidence {stated_percent(event.probability)} %" if isinstance(event, Found) else ""
     return {
         "left": 100 * event.start / seconds,
         "width": max(0.2, 100 * (event.end - event.start) / seconds),
@@ -66,7 +66,7 @@ def _bar(event: Event | Found, seconds: float, classes: Sequence[str]) -> dict[s
 
 
 def film(video: Path, name: str, event: Event | Found, caption: str) -> dict[str, str]:
-    """A moving picture of an event, with what it shows and where that is."""
+    """Return an animated preview of an event, with its caption and location."""
     margin = max(0.0, LEAST_FILM_SECONDS - (event.end - event.start)) / 2
     strip = film_strip(video, FILM_SIZE, max(0.0, event.start - margin), event.end + margin)
     where = ", ".join(filter(None, [name, event.subject, when(event)]))
@@ -78,7 +78,7 @@ def when(event: Event | Found) -> str:
 
 
 def clock(time: float) -> str:
-    """A time in a recording.
+    """Format a time as [h:]m:ss.s.
 
     >>> clock(62.54), clock(3723)
     ('1:02.5', '1:02:03.0')

@@ -32,7 +32,7 @@ def track_stills(root: Path, paths: Sequence[str]) -> list[dict[str, object]]:
 
 
 def _stills(video: Path, tracks: AlignedTracks) -> list[dict[str, object]]:
-    """Take frames from all parts of the time in which any animal is tracked."""
+    """Sample stills evenly over the time in which any animal is tracked."""
     frames = np.arange(tracks.times.num_frames)
     if not tracks.is_fixed:
         frames = np.flatnonzero(~np.isnan(tracks.boxes[..., 0]).all(axis=0))

@@ -65,7 +65,7 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     build_recording_page.main(build_recording_page.BuildRecordingPage("flies", root, tested, page))
     main(build_parser().parse_args(["find", "model", "new", "-o", "found.csv"]))
 
-    assert "female: found" in page.read_text()
+    assert "female: detected" in page.read_text()
     # Four frames of each of two recordings show the box of each animal.
     assert page.read_text().count(">female</small></span>") == 8
     pairs = read_pairs(root / "events.csv", Path("found.csv"), [], 24)

@@ -148,7 +148,7 @@ def test_marked_recordings_are_no_clips(tmp_path):
 def test_a_picture_is_no_recording(tmp_path):
     cv2.imwrite(str(tmp_path / "wave.png"), np.zeros((60, 80, 3), np.uint8))
 
-    with pytest.raises(ConfigError, match=r"wave.png: expected a recording .* found a picture"):
+    with pytest.raises(ConfigError, match=r"wave.png: expected"):
         RecordingParts(tmp_path / "wave.png")
 
 

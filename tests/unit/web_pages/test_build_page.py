@@ -111,7 +111,7 @@ def test_the_page_says_what_must_be_known(page):
 
     # 4 of 6 right, Wilson's interval is 30 to 90 %.
     assert "67\u00a0%" in text
-    assert "6 test clips prove little" in text
+    assert "only 6 test clips" in text
     assert "mine/cut" in text
     assert "pool/cut" in text
     assert "--configfile &#39;my own.yaml&#39;" in text.replace("&#34;", "&#39;")

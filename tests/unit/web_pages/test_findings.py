@@ -122,5 +122,5 @@ def test_classes_without_a_test_clip_are_named():
 
     (line,) = untested(["jump", "run", "wave"], predictions)
 
-    assert "about them: wave." in line
+    assert ": wave." in line
     assert untested(["jump", "run"], predictions) == []

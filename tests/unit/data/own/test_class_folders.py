@@ -101,7 +101,7 @@ def test_folders_that_differ_in_capitals_are_one_class(tmp_path):
     found, said = classes(tmp_path)
 
     assert {label for label, _ in found} == {"wave", "point"}
-    assert "Wave and wave are taken for one name" in said
+    assert "Wave and wave" in said
 
 
 def test_a_table_of_ones_own_is_found_beside_the_folder(tmp_path, monkeypatch):

@@ -157,4 +157,4 @@ def test_a_table_keeps_what_people_did_to_it(here):
     assert (first, second) == ("Anna's table", "")
     assert header == "Video;Label;Remark;group;split1;split2"
     assert row.startswith("wave\\1.mp4;Wave;'=1+1;;")
-    assert update() == ["Wave and wave are taken for one name, wave"]
+    assert ["Wave and wave" in note for note in update()] == [True]

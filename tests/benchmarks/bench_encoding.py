@@ -1,4 +1,4 @@
-"""Fisher vectors, mixture fit, sketch."""
+"""Fisher vectors and the mixture fit."""
 
 import tracemalloc
 import warnings
@@ -11,14 +11,12 @@ from sklearn.mixture import GaussianMixture
 from threadpoolctl import threadpool_limits
 
 from pipelines.settings.motion import GmmConfig
-from pipelines.trajectories.encode_fisher import draw_sketch, fisher_vector
+from pipelines.trajectories.encode_fisher import fisher_vector
 from pipelines.trajectories.mixture import DiagonalMixture, MixtureStatistics, maximise
 from tests.benchmarks.contest import Contest, benchmark, rate, seconds
 
 # The paper's components, and the axes that PCA keeps of real trajectories.
 NUM_COMPONENTS, NUM_AXES, NUM_ROWS = 256, 138, 20_000
-# The sketch is far shorter than the clock's noise.
-SKETCH_SIZE, NUM_SKETCHES = 2000, 200
 SCIKIT_LEARN = "scikit-learn, float64, equal start"
 
 
@@ -98,20 +96,3 @@ def fitting_memory():
         return found
 
     return Contest(partial(peak, fit), partial(peak, peers_fit), 3, has_warm_up=False)
-
-
-@benchmark(f"count sketch to {SKETCH_SIZE}", "vectors/s", peer="dense float64 matrix", target=100)
-def sketching():
-    size = 2 * NUM_COMPONENTS * NUM_AXES
-    sketch = draw_sketch(size, SKETCH_SIZE, 0)
-    # As the official code has it.
-    matrix = np.zeros((size, SKETCH_SIZE))
-    matrix[np.arange(size), sketch.outputs] = sketch.signs
-    vector = np.random.default_rng(0).standard_normal(size, dtype=np.float32)
-    wide = vector.astype(np.float64)
-
-    def ours():
-        for _ in range(NUM_SKETCHES):
-            sketch.apply(vector)
-
-    return Contest(rate(ours, NUM_SKETCHES), rate(lambda: wide @ matrix, 1))

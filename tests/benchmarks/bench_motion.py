@@ -15,7 +15,6 @@ from torchvision.models.optical_flow import raft_large
 from pipelines.features.motion_crop import read_both
 from pipelines.features.motion_volume import FRAMES_PER_SECOND, frame_size
 from pipelines.flow import export_flow, extract_flow
-from pipelines.flow.edge_store import encode, sobel_edges, strength
 from pipelines.flow.extract_flow import FlowStore
 from pipelines.flow.methods import opencv_flow
 from pipelines.flow.raft import RaftFlow, RaftNetwork
@@ -41,7 +40,6 @@ NUM_READS = 40
 # Pairs of TV-L1 with the paper's parameters; OpenCV takes up to half a second for one.
 NUM_PAIRS = 4
 RAFT_PAIRS, RAFT_UPDATES = 4, 20
-NUM_FIELDS = 40
 
 
 def grey_videos(shard):
@@ -213,36 +211,3 @@ def raft():
 
     ours = rate(lambda: [*cached.stream(frames, -1)], RAFT_PAIRS)
     return Contest(ours, rate(peer, RAFT_PAIRS), repetitions=3)
-
-
-@benchmark("edge maps of ready flow, 256x344", "maps/s", peer="bare cv2 calls")
-def edges():
-    flows = np.random.default_rng(0).normal(0, 2, (NUM_FIELDS, 2, 256, 344)).astype(np.float32)
-
-    def ours():
-        for flow in flows:
-            found = sobel_edges(flow)[None]
-            encode(found, "edges")
-            strength(found)
-
-    def peer():
-        for flow in flows:
-            magnitude = cv2.magnitude(*flow)
-            across = cv2.Sobel(magnitude, cv2.CV_32F, 1, 0)
-            down = cv2.Sobel(magnitude, cv2.CV_32F, 0, 1)
-            cv2.convertScaleAbs(cv2.magnitude(across, down), alpha=25.5).mean()
-
-    return Contest(rate(ours, NUM_FIELDS), rate(peer, NUM_FIELDS))
-
-
-@benchmark("random 8-field clips from a shard", "clips/s", peer="memory (physical limit)")
-def clip_reads():
-    store = FlowStore([demo_flow()])
-    everything = {key: store.read(key, np.arange(n)) for key, n in store.num_frames.items()}
-    clips = random_clips(store, 8)
-
-    def peer():
-        for video_id, start in clips:
-            everything[video_id][start : start + 8].copy()
-
-    return Contest(reading(store, clips, 8), rate(peer, len(clips)))

@@ -1,32 +1,19 @@
-"""Dense trajectories in frames per second, and the time of each of their steps."""
+"""Dense trajectories in frames per second."""
 
 import itertools
-import time
-from contextlib import ExitStack
 from functools import partial
-from unittest.mock import patch
 
 import cv2
 import numpy as np
 
 from pipelines.settings.motion import TrajectoryParameters
 from pipelines.trajectories import extraction
-from pipelines.trajectories.camera import CameraMotion
 from pipelines.trajectories.farneback import build_levels, shrunk_images
-from pipelines.trajectories.tracking import TrackTable
 from pipelines.video.decoding import VideoReader
 from tests.benchmarks.contest import Contest, benchmark, rate
 from tests.benchmarks.material import videos_to_decode
 
 SIZE, NUM_FRAMES = (240, 320), 24
-# What belongs to a step: owner and name of the functions that do its work.
-STEPS = {
-    "flow": ((extraction, "pyramid_flow"), (extraction, "expand"), (extraction, "smoothed_images")),
-    "camera motion": ((CameraMotion, "estimate"), (extraction, "steadied")),
-    "histograms": ((extraction, "patch_histograms"),),
-    "tracking and descriptors": ((TrackTable, "advance"), (extraction, "select_tracks")),
-    "sampling": ((extraction, "new_points"), (extraction, "shrunk_images")),
-}
 
 
 def decoded():
@@ -48,11 +35,6 @@ def extract(frames):
 @benchmark("extraction, 320x240, without decoding", "frames/s")
 def extracting():
     return Contest(rate(partial(extract, first_frames()), NUM_FRAMES), repetitions=3)
-
-
-@benchmark("decoding, 320x240", "frames/s")
-def decoding():
-    return Contest(rate(decoded, len(decoded())), repetitions=3)
 
 
 @benchmark("flow at every level, 320x240", "frames/s", peer="cv2's, level by level", target=1.0)
@@ -77,34 +59,3 @@ def flow():
                 cv2.calcOpticalFlowFarneback(before, after, still, 0.5, 0, 10, 2, 7, 1.5, gaussian)
 
     return Contest(rate(ours, NUM_FRAMES), rate(peer, NUM_FRAMES), repetitions=3)
-
-
-def share(step):
-    """What one step takes of an extraction without decoding."""
-    frames = first_frames()
-
-    def measured():
-        spent = []
-
-        def watched(function):
-            def call(*arguments):
-                started = time.perf_counter()
-                found = function(*arguments)
-                spent.append(time.perf_counter() - started)
-                return found
-
-            return call
-
-        with ExitStack() as patches:
-            for owner, name in STEPS[step]:
-                call = watched(getattr(owner, name))
-                patches.enter_context(patch.object(owner, name, call))
-            started = time.perf_counter()
-            extract(frames)
-            return sum(spent) / (time.perf_counter() - started)
-
-    return Contest(measured, repetitions=3)
-
-
-for step in STEPS:
-    benchmark(f"share of {step}", "of the time")(partial(share, step))

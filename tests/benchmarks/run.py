@@ -26,9 +26,9 @@ from tests.benchmarks.material import ROOT, settings
 
 # The stages in the order in which data passes through them, then the workflow around them.
 STAGES = (
-    *("data", "frames", "motion", "trajectories", "encoding", "clips", "models", "objectives"),
-    *("training", "clustering", "pretraining", "evaluation", "figures", "tables"),
-    *("own_clips", "recordings", "workflow", "memory", "growth", "gpu"),
+    *("frames", "motion", "trajectories", "encoding", "clips", "training", "clustering"),
+    *("pretraining", "evaluation", "tables", "own_clips", "recordings", "workflow"),
+    *("memory", "growth", "gpu"),
 )
 
 log = logging.getLogger(__name__)

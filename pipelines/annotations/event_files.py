@@ -42,10 +42,6 @@ def is_event_file(path: Path) -> bool:
     return event_reader(path) is not None
 
 
-def read_marks(path: Path, frame_rate: float) -> list[Mark]:
-    return read_annotations(path, frame_rate).marks
-
-
 def read_annotations(path: Path, frame_rate: float) -> Annotations:
     """Read an event file; `frame_rate` is for formats that give times as frame numbers."""
     if read := event_reader(path):

@@ -5,7 +5,7 @@ from pathlib import Path, PurePath
 
 import pytest
 
-from pipelines.annotations.event_files import is_event_file, read_marks
+from pipelines.annotations.event_files import is_event_file, read_annotations
 from pipelines.io.errors import DatasetError
 
 FORMATS = Path("../shared/data/events/formats")
@@ -38,7 +38,7 @@ def test_exports_are_read_as_they_are(name):
     assert is_event_file(path)
     found = [
         (PurePath(video).name, round(event.start, 3), round(event.end, 3), *event[2:])
-        for video, event, *_ in read_marks(path, frame_rate=25)
+        for video, event, *_ in read_annotations(path, frame_rate=25).marks
     ]
     assert sorted(found) == sorted(wanted)
 

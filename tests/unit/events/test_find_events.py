@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.annotations.event_files import is_event_file, read_marks
+from pipelines.annotations.event_files import is_event_file, read_annotations
 from pipelines.annotations.other_programs import why_not_read
 from pipelines.annotations.timed_events import Event
 from pipelines.events.find_events import (
@@ -34,7 +34,7 @@ def test_what_was_found_can_be_read_and_corrected(tmp_path, ending):
         Searched(str(video), 20.0, 25.0, FOUND[number:]) for number, video in enumerate(videos)
     ]
     paths = write_events(tmp_path / f"found.{ending}", searched)
-    marks = [mark for path in paths for mark in read_marks(path, frame_rate=25)]
+    marks = [mark for path in paths for mark in read_annotations(path, frame_rate=25).marks]
     found = {(Path(video).name, event) for video, event, *_ in marks}
     wanted = {(Path(one.video).name, Event(*event[:3])) for one in searched for event in one.events}
     assert found == wanted
@@ -65,14 +65,14 @@ def test_classes_that_were_not_found_can_be_marked(tmp_path):
         *classes,
         "wave [comment]",
     ]
-    assert len(read_marks(project, 25)) == len(read_marks(tiers, 25)) == 3
+    assert len(read_annotations(project, 25).marks) == len(read_annotations(tiers, 25).marks) == 3
 
     # Somebody marks a jump in its tier, and types nothing.
     missed = ElementTree.SubElement(document.find("TIER"), "ANNOTATION")
     times = {"TIME_SLOT_REF1": "ts1", "TIME_SLOT_REF2": "ts2"}
     ElementTree.SubElement(missed, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **times)
     document.write(tiers)
-    assert Event(2.0, 5.2, "jump") in [mark.event for mark in read_marks(tiers, 25)]
+    assert Event(2.0, 5.2, "jump") in [mark.event for mark in read_annotations(tiers, 25).marks]
 
 
 def test_other_programs_show_who_does_it_and_how_sure_that_is(tmp_path):
@@ -82,7 +82,9 @@ def test_other_programs_show_who_does_it_and_how_sure_that_is(tmp_path):
     paths = [write_events(tmp_path / f"a.{end}", searched)[0] for end in ("csv", "boris", "eaf")]
 
     for path in paths:
-        assert [mark.event for mark in read_marks(path, 25)] == [one.event for one in events]
+        assert [mark.event for mark in read_annotations(path, 25).marks] == [
+            one.event for one in events
+        ]
     moments = json.loads(paths[1].read_text())["observations"]["day"]["events"]
     assert [moment[4] for moment in moments] == ["90 % sure", "40 % sure", "", ""]
     comments = ElementTree.parse(paths[2]).iterfind(".//REF_ANNOTATION/ANNOTATION_VALUE")

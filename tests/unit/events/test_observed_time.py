@@ -12,7 +12,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pipelines.annotations.event_files import read_marks
+from pipelines.annotations.event_files import read_annotations
 from pipelines.annotations.timed_events import Event
 from pipelines.cli import recordings
 from pipelines.cli.main import build_parser, main
@@ -371,7 +371,7 @@ def test_point_events_stay_point_events():
     refs = dict(zip(("TIME_SLOT_REF1", "TIME_SLOT_REF2"), slots[1], strict=True))
     ElementTree.SubElement(added, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **refs)
     document.write(elan)
-    assert [mark.event[:3] for mark in read_marks(elan, math.nan)] == [
+    assert [mark.event[:3] for mark in read_annotations(elan, math.nan).marks] == [
         (1, 1, "call"),
         (1, 1, "peck"),
         (1, 2, "run"),

@@ -1,6 +1,6 @@
-"""K-means of many units by PyTorch: on a GPU, or on all cores of the job.
+"""K-means for large problems in PyTorch, on a GPU or on all cores of the job.
 
-N units, D features, K clusters. What `pipelines.clustering.kmeans` says holds here, too.
+Shapes: N samples, D features, K clusters. Called through `pipelines.clustering.kmeans`.
 """
 
 import os
@@ -14,38 +14,39 @@ from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.io.errors import MissingGpuError
 from pipelines.models.device import device
 
-# Distances, or numbers of units, held at a time: 128 MB.
+# Largest number of distances or feature values in a batch: 128 MB.
 CHUNK_SIZE = 2**25
 
 
-def lloyd(
-    features: FloatArray, centres: FloatArray, num_iterations: int, seed: int
-) -> tuple[FloatArray, int]:
-    """Centres (K, D) after at most `num_iterations`, and how many were done; nothing is drawn."""
+def lloyd(features: FloatArray, centres: FloatArray, num_iterations: int) -> tuple[FloatArray, int]:
+    """Run Lloyd's algorithm; return the centres (K, D) and the number of iterations run."""
     with _all_cores():
-        chosen = _device()
-        units, current = torch.from_numpy(features).to(chosen), torch.from_numpy(centres).to(chosen)
+        target = _device()
+        samples, current = (
+            torch.from_numpy(features).to(target),
+            torch.from_numpy(centres).to(target),
+        )
         for iteration in range(num_iterations):
-            moved = _moved(units, current)
-            if torch.equal(moved, current):
-                return moved.cpu().numpy(), iteration + 1
-            current = moved
+            updated = _update(samples, current)
+            if torch.equal(updated, current):
+                return updated.cpu().numpy(), iteration + 1
+            current = updated
         return current.cpu().numpy(), num_iterations
 
 
 def nearest(features: FloatArray, centres: FloatArray) -> tuple[IntArray, FloatArray]:
-    """As `kmeans.assign` of features and centres that lie around zero."""
+    """Return the nearest centres and distances, like `kmeans.assign`, for centred inputs."""
     with _all_cores():
-        chosen = _device()
+        target = _device()
         labels, distances = _nearest(
-            torch.from_numpy(features).to(chosen), torch.from_numpy(centres).to(chosen)
+            torch.from_numpy(features).to(target), torch.from_numpy(centres).to(target)
         )
         return labels.cpu().numpy(), distances.cpu().numpy()
 
 
 @contextmanager
 def _all_cores() -> Iterator[None]:
-    """Compute on the cores of the loaders as well, which wait meanwhile."""
+    """Also use the cores of the data loaders, which are idle during clustering."""
     before = torch.get_num_threads()
     names = "OMP_NUM_THREADS", "PIPELINE_NUM_WORKERS"
     torch.set_num_threads(max(before, sum(int(os.environ.get(name, "0")) for name in names)))
@@ -59,27 +60,27 @@ def _device() -> torch.device:
     try:
         return device()
     except MissingGpuError:
-        # Rules that only cluster ask a cluster for none.
+        # Clustering rules do not request a GPU from the scheduler.
         return torch.device("cpu")
 
 
-def _moved(units: Tensor, centres: Tensor) -> Tensor:
-    """Means of the units nearest to each centre; empty clusters get the farthest units."""
+def _update(samples: Tensor, centres: Tensor) -> Tensor:
+    """Run one Lloyd iteration; empty clusters move to the farthest samples."""
     num_clusters = len(centres)
-    labels, distances = _nearest(units, centres)
+    labels, distances = _nearest(samples, centres)
     empty = torch.nonzero(torch.bincount(labels, minlength=num_clusters) == 0)[:, 0]
     if len(empty):
         labels[torch.argsort(distances, descending=True, stable=True)[: len(empty)]] = empty
     counts = torch.bincount(labels, minlength=num_clusters)
-    # Sums of sorted rows are the same on every run, also on a GPU.
-    sums = torch.segment_reduce(units[torch.argsort(labels, stable=True)], "sum", lengths=counts)
-    # Taking its only unit away empties another cluster: it stays and is filled next time.
+    # Unlike scatter-add, a segmented sum is deterministic on a GPU.
+    sums = torch.segment_reduce(samples[torch.argsort(labels, stable=True)], "sum", lengths=counts)
+    # A cluster that just lost its only sample keeps its centre until the next iteration.
     return torch.where(counts[:, None] > 0, sums / counts.clamp(min=1)[:, None], centres)
 
 
-def _nearest(units: Tensor, centres: Tensor) -> tuple[Tensor, Tensor]:
+def _nearest(samples: Tensor, centres: Tensor) -> tuple[Tensor, Tensor]:
     half_norms, labels, distances = 0.5 * centres.square().sum(dim=1), [], []
-    for rows in torch.split(units, max(1, CHUNK_SIZE // max(centres.shape))):
+    for rows in torch.split(samples, max(1, CHUNK_SIZE // max(centres.shape))):
         labels.append(torch.addmm(half_norms, rows, centres.T, alpha=-1).argmin(dim=1))
         distances.append(torch.linalg.vector_norm(rows - centres[labels[-1]], dim=1))
     return torch.cat(labels), torch.cat(distances)

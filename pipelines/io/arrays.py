@@ -42,8 +42,7 @@ def fill_buffer(product: Callable[[FloatArray, FloatArray], object]) -> None:
     """Warm up OpenBLAS with one wide product, making narrow ones up to three times faster.
 
     Observed on virtual machines: narrow products write only part of OpenBLAS's buffer but seem to
-    prefetch from the rest, which is slow until its pages are mapped. NumPy and faiss each bundle
-    their own OpenBLAS.
+    prefetch from the rest, which is slow until its pages are mapped.
     """
     wide = np.ones((512, 512), np.float32)
     product(wide[:256], wide)

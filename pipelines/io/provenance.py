@@ -77,7 +77,6 @@ LIBRARIES = (
     "numpy",
     "numba",
     "scikit-learn",
-    "faiss-cpu",
     "opencv-contrib-python-headless",
     "av",
     "h5py",

@@ -44,7 +44,7 @@ class FeatureClusters(Config):
     # Maximum number of iterations, from the authors' video_cluster code.
     num_iterations: Count = 20
     init: KmeansStart = "k-means++"  # Centroid initialisation.
-    # K-means implementation. Both use the same initialisation; inertia agrees within 0.1 %.
+    # Legacy (0.3), ignored: small problems use scikit-learn, and large ones PyTorch.
     method: KmeansMethod = "faiss"
     num_restarts: Count = 1  # Number of initialisations; the lowest inertia wins.
 
@@ -69,7 +69,8 @@ class ReclusteringConfig(Config):
     num_iterations: Count = 20
     # Centroid initialisation. Random is faiss's default; k-means++ takes hours at K = 6000.
     init: KmeansStart = "random"
-    method: KmeansMethod = "faiss"  # See `clustering.kmeans.method`.
+    # Legacy (0.3), ignored.
+    method: KmeansMethod = "faiss"
 
 
 class VectorsConfig(ReclusteringConfig):

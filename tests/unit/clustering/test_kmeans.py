@@ -1,8 +1,3 @@
-import os
-import subprocess
-import sys
-from pathlib import Path
-
 import numpy as np
 import pytest
 
@@ -18,23 +13,16 @@ from pipelines.clustering.kmeans import (
 )
 from pipelines.settings.clustering import KmeansConfig
 
-ROOT = Path(__file__).resolve().parents[3]
-METHODS = ["faiss", "sklearn", "torch"]
 
-
-@pytest.fixture(autouse=True)
-def large(request, monkeypatch):
-    """Whether PyTorch clusters: what is large for a test of it."""
-    if "torch" in getattr(getattr(request.node, "callspec", None), "params", {}).values():
+@pytest.fixture(params=["sklearn", "torch"])
+def backend(request, monkeypatch):
+    if request.param == "torch":
         monkeypatch.setattr(kmeans, "LARGE", 0)
         monkeypatch.setattr(large_kmeans, "CHUNK_SIZE", 600)
 
 
-def config(num_iterations, init, method):
-    """PyTorch takes over from either library."""
-    return KmeansConfig(
-        num_iterations=num_iterations, init=init, method="faiss" if method == "torch" else method
-    )
+def config(num_iterations, init):
+    return KmeansConfig(num_iterations=num_iterations, init=init)
 
 
 def blobs(num_units=300, num_features=5, num_blobs=6, seed=0, spread=0.3):
@@ -59,50 +47,36 @@ def literal_lloyd(features, centres, num_iterations):
     return centres, inertia
 
 
-@pytest.mark.parametrize("method", METHODS)
 @pytest.mark.parametrize("init", ["k-means++", "random"])
 @pytest.mark.parametrize("num_iterations", [1, 2, 5])
-def test_equals_literal_lloyd_from_the_same_start(init, num_iterations, method):
+def test_equals_literal_lloyd_from_the_same_start(init, num_iterations, backend):
     features, _, _ = blobs(num_units=120, spread=2.0)
     start = initial_centres(features, 4, init, seed=3)
 
-    found = fit_kmeans(features, 4, config(num_iterations, init, method), 3)
+    found = fit_kmeans(features, 4, config(num_iterations, init), 3)
 
     centres, inertia = literal_lloyd(features.astype(np.float64), start, num_iterations)
     np.testing.assert_allclose(found.centres, centres, rtol=1e-4, atol=1e-4)
     assert found.inertia == pytest.approx(inertia, rel=1e-4)
 
 
-@pytest.mark.parametrize("method", METHODS)
-def test_a_cluster_that_runs_empty_is_placed_anew(method):
+def test_a_cluster_that_runs_empty_is_relocated(backend):
     # Ten of twelve rows are equal, so that this start has equal centres.
     features = np.array([[0.0]] * 10 + [[5.0], [9.0]], dtype=np.float32)
 
     start = initial_centres(features, 3, "random", seed=0)
-    found = fit_kmeans(features, 3, config(20, "random", method), 0)
+    found = fit_kmeans(features, 3, config(20, "random"), 0)
 
     assert len(np.unique(start)) < 3
     assert sorted(found.centres[:, 0].tolist()) == pytest.approx([0, 5, 9], abs=1e-5)
     assert found.inertia == pytest.approx(0, abs=1e-9)
 
 
-@pytest.mark.parametrize("method", METHODS)
-def test_all_units_are_fitted(method):
-    # faiss by itself takes 256 units per cluster: the last, far ones would not count.
-    features = np.zeros((2000, 2), np.float32)
-    features[1990:] = 100.0
-
-    found = fit_kmeans(features, 2, config(5, "k-means++", method), 0)
-
-    assert sorted(found.centres[:, 0].tolist()) == pytest.approx([0, 100], abs=1e-3)
-
-
-@pytest.mark.parametrize("method", METHODS)
-def test_restarts_keep_the_least_inertia(method):
+def test_restarts_keep_the_least_inertia(backend):
     features, _, _ = blobs(spread=1.0)
 
     found = [
-        fit_kmeans(features, 12, config(3, "random", method), 0, num_restarts=n).inertia
+        fit_kmeans(features, 12, config(3, "random"), 0, num_restarts=n).inertia
         for n in range(1, 6)
     ]
 
@@ -110,38 +84,16 @@ def test_restarts_keep_the_least_inertia(method):
     assert found[-1] < found[0]
 
 
-def test_faiss_and_torch_share_a_process_and_rerun_bit_by_bit():
-    # Both bring an OpenMP of their own, in either order of import.
-    program = """
-import sys, hashlib
-import numpy as np
-if sys.argv[1] == "torch": import torch
-from pipelines.clustering.kmeans import fit_kmeans
-from pipelines.settings.clustering import KmeansConfig
-config = KmeansConfig(num_iterations=5, init="random")
-rows = np.random.default_rng(0).normal(size=(3000, 16)).astype(np.float32)
-def digest():
-    return hashlib.sha256(fit_kmeans(rows, 50, config, 0).centres.tobytes()).hexdigest()
-first = digest()
-import torch
-product = torch.from_numpy(rows) @ torch.from_numpy(rows).T
-assert torch.isfinite(product).all()
-assert digest() == first
-print(first)
-"""
-    found = [
-        subprocess.run(
-            [sys.executable, "-c", program, order],
-            cwd=ROOT,
-            text=True,
-            capture_output=True,
-            check=True,
-            env={**os.environ, "OMP_NUM_THREADS": "1"},
-        ).stdout
-        for order in ("torch", "faiss")
-    ]
+def test_reruns_are_identical_whatever_the_legacy_method(backend):
+    features, _, _ = blobs(spread=2.0)
+    original = features.copy()
 
-    assert len(set(found)) == 1
+    first, second = (
+        fit_kmeans(features, 12, KmeansConfig(method=method), 0) for method in ("faiss", "sklearn")
+    )
+
+    np.testing.assert_array_equal(first.centres, second.centres)
+    np.testing.assert_array_equal(features, original)
 
 
 @pytest.mark.parametrize("offset", [0.0, 1e4])

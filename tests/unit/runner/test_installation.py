@@ -13,7 +13,7 @@ DEFAULT_MODEL = (
 
 def test_only_commands_with_networks_are_refused_without_torch(monkeypatch):
     find_spec = importlib.util.find_spec
-    absent = ("torch", "matplotlib", "faiss", "transformers")
+    absent = ("torch", "matplotlib", "transformers")
     monkeypatch.setattr(
         importlib.util, "find_spec", lambda name: None if name in absent else find_spec(name)
     )

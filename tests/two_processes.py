@@ -26,8 +26,8 @@ from pipelines.training.distributed import (
     gather_rows,
     join,
     leave,
+    local_slice,
     num_processes,
-    own_part,
     rank,
     sum_gradients,
     summed,
@@ -98,7 +98,7 @@ class Poisoned(Contrast):
 
 def batches(first: int, last: int) -> Iterable[Batch]:
     """This process's part of each batch."""
-    for keys in step_batches(NUM_VIDEOS, BATCH_SIZE, 0, first, last, own_part(BATCH_SIZE)):
+    for keys in step_batches(NUM_VIDEOS, BATCH_SIZE, 0, first, last, local_slice(BATCH_SIZE)):
         index = torch.tensor([key.index for key in keys])
         yield {
             "x": samples()[index],
@@ -116,7 +116,7 @@ def samples() -> Tensor:
 
 def validate(task: Task) -> float:
     """Over seven videos, each on one process."""
-    own = range(7)[own_part(7)]
+    own = range(7)[local_slice(7)]
     items = [{"x": samples()[number], "video_id": f"v{number}"} for number in own]
     return mean_score(task, items, CPU)
 
@@ -150,7 +150,7 @@ def facts_of(run: Run) -> dict[str, Any]:
 
 def collectives() -> dict[str, Any]:
     """What each function gives on this process."""
-    own = own_part(BATCH_SIZE)
+    own = local_slice(BATCH_SIZE)
     layer = nn.Linear(2, 1, bias=False)
     nn.init.constant_(layer.weight, rank() + 5.0)
     broadcast([layer.weight])

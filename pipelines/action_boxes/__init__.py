@@ -1,1 +1,1 @@
-"""Actions in boxes, several at a time, as in AVA."""
+"""Spatio-temporal, multi-label action detection, as in AVA."""

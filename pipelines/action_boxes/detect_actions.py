@@ -1,7 +1,7 @@
-"""Command: what the people of the test frames do, one clip about each frame.
+"""Command: classify the actions in the person boxes of each annotated test frame.
 
-The boxes are the annotated ones or those of a detector of people. Frames that nobody annotated
-are not looked at.
+Each frame is represented by a clip centred on it. The boxes are the ground truth or come from a
+person detector.
 """
 
 import csv
@@ -40,23 +40,23 @@ class DetectActions(SplitArguments, kw_only=True):
     model: Path
     validation: ValidationConfig
     widen_last_stage: bool
-    boxes: str  # "annotated", or a file of a detector's boxes
+    boxes: str  # "annotated", or a CSV file of detected person boxes
     min_box_score: float
     max_labels_per_frame: Count | None  # (box, class) pairs; None for all
 
 
 def main(args: DetectActions) -> None:
-    """Score the boxes of every test frame and keep the true ones beside them."""
+    """Score the boxes of every test frame and store them with the ground truth."""
     device = prepare(args.seed)
     source = open_clip_source(args.index, args.frames)
     if source.frames is None:
-        raise ConfigError("action detection reads RGB; give --frames")
+        raise ConfigError("action detection needs RGB frames; pass --frames")
     boxes, held = read_action_boxes(args.annotated), args.validation.fraction
     annotated = annotated_frames(boxes, args.manifest, args.split, source, held, args.seed)
     model, meta = load_classifier(args.model, "finetune_detector")
     if meta.classes != annotated.classes:
         raise ContractError(
-            f"{args.model}: its classes are not the {len(annotated.classes)} actions of "
+            f"{args.model}: its classes differ from the {len(annotated.classes)} actions of "
             f"{args.annotated}; {remedy('finetune_detector')}"
         )
     if args.widen_last_stage:
@@ -65,20 +65,22 @@ def main(args: DetectActions) -> None:
     is_evaluated = np.array([name in annotated.evaluated for name in annotated.classes])
     rows = []
     for frame in annotated.test:
-        done = [
-            [annotated.classes[place] for place in np.flatnonzero(is_action)]
+        true_actions = [
+            [annotated.classes[index] for index in np.flatnonzero(is_action)]
             for is_action in frame.actions & is_evaluated
         ]
-        rows += _rows(frame, True, done, [[1.0] * len(names) for names in done])
-    looked_at = _with_boxes(annotated.test, args)
-    log.info("boxes: %s; %d of %d frames have any", args.boxes, len(looked_at), len(annotated.test))
-    if looked_at:
-        dataset = KeyFrameDataset(source.frames, looked_at, args.clips, train=False)
+        rows += _rows(frame, True, true_actions, [[1.0] * len(names) for names in true_actions])
+    scored_frames = _with_boxes(annotated.test, args)
+    log.info(
+        "boxes: %s; %d of %d frames have any", args.boxes, len(scored_frames), len(annotated.test)
+    )
+    if scored_frames:
+        dataset = KeyFrameDataset(source.frames, scored_frames, args.clips, train=False)
         names = np.array(annotated.classes)[is_evaluated].tolist()
-        for frame, scores in zip(looked_at, _scores(model, dataset, device), strict=True):
-            # Frames with fewer boxes than the most of any are padded.
-            found_scores = scores[: len(frame.boxes), is_evaluated].tolist()
-            rows += _rows(frame, False, [names] * len(frame.boxes), found_scores)
+        for frame, scores in zip(scored_frames, _scores(model, dataset, device), strict=True):
+            # Drop the padding boxes.
+            box_scores = scores[: len(frame.boxes), is_evaluated].tolist()
+            rows += _rows(frame, False, [names] * len(frame.boxes), box_scores)
     table = pd.DataFrame(rows, columns=DetectionRow._fields)
     precisions = average_precisions(table, args.max_labels_per_frame)
     value = 100 * float(np.mean(list(precisions.values())))
@@ -87,32 +89,32 @@ def main(args: DetectActions) -> None:
 
 
 def _with_boxes(frames: list[KeyFrame], args: DetectActions) -> list[KeyFrame]:
-    """The frames with the boxes that are to be scored; those without any are left out."""
+    """Return the frames with the boxes to score, dropping frames without any."""
     if args.boxes == ANNOTATED:
         return frames
     dataset = frames[0].video_id.split("/")[0]
-    given = read_given_boxes(Path(args.boxes), dataset, args.min_box_score)
+    detected = read_person_boxes(Path(args.boxes), dataset, args.min_box_score)
     num_classes = frames[0].actions.shape[1]
     boxed_frames = []
     for frame in frames:
-        boxes = given.get((frame.video_id, frame.timestamp))
+        boxes = detected.get((frame.video_id, frame.timestamp))
         if boxes is not None:
             unknown = np.zeros((len(boxes), num_classes), dtype=bool)
             boxed_frames.append(frame._replace(boxes=boxes, actions=unknown))
     return boxed_frames
 
 
-def read_given_boxes(
+def read_person_boxes(
     path: Path, dataset: str, min_score: float
 ) -> dict[tuple[str, int], NDArray[np.float64]]:
-    """Boxes (M, 4) of a detector of people, by video id and timestamp.
+    """Read detected person boxes (M, 4), keyed by video id and timestamp.
 
-    The file is a CSV as SlowFast's person boxes for AVA, without a header: video, timestamp, x1,
-    y1, x2, y2 (0..1), action (ignored, mostly empty), score.
+    The CSV has the format of SlowFast's AVA person boxes, without a header: video, timestamp, x1,
+    y1, x2, y2 (0..1), action (ignored), score.
     """
     if not path.is_file():
         raise DatasetError(
-            f"{path}: no such file; expected boxes of people as rows of video, timestamp, x1, y1, "
+            f"{path}: no such file; expected person boxes as rows of video, timestamp, x1, y1, "
             "x2, y2, action, score, or evaluation.detection.boxes: annotated"
         )
     by_frame: dict[tuple[str, int], list[list[float]]] = defaultdict(list)
@@ -121,27 +123,27 @@ def read_given_boxes(
         for row in filter(None, reader):
             try:
                 corners, score = [float(cell) for cell in row[2:6]], float(row[7])
-                place = (f"{dataset}/{row[0]}", int(float(row[1])))
+                key = (f"{dataset}/{row[0]}", int(float(row[1])))
             except (ValueError, IndexError) as error:
                 raise DatasetError(
                     f"{path} line {reader.line_num}: expected video,timestamp,x1,y1,x2,y2,action,"
                     f"score, found {','.join(row)}"
                 ) from error
             if score >= min_score:
-                by_frame[place].append(corners)
-    return {place: np.clip(np.array(boxes), 0, 1) for place, boxes in by_frame.items()}
+                by_frame[key].append(corners)
+    return {key: np.clip(np.array(boxes), 0, 1) for key, boxes in by_frame.items()}
 
 
 @torch.inference_mode()
 def _scores(
     model: Classifier, dataset: KeyFrameDataset, device: torch.device
 ) -> Iterator[NDArray[np.float32]]:
-    """Per frame, (M, K) probabilities, 0 for a box without area."""
+    """Yield each frame's class probabilities (M, K), 0 for empty boxes."""
     items = ordered_items(dataset, num_workers())
     for item in counted(items, len(dataset), "detect", "frames"):
-        places = item["boxes"].to(device)
-        clip = torch.zeros(len(places), dtype=torch.int64, device=device)
-        logits = box_logits(model, item["rgb"][None].to(device), places, clip)
+        boxes = item["boxes"].to(device)
+        clip = torch.zeros(len(boxes), dtype=torch.int64, device=device)
+        logits = box_logits(model, item["rgb"][None].to(device), boxes, clip)
         scores = logits.float().sigmoid().cpu() * item["is_box"][:, None]
         yield scores.numpy()
 
@@ -149,7 +151,7 @@ def _scores(
 def _rows(
     frame: KeyFrame, is_true: bool, actions: Sequence[list[str]], scores: Sequence[list[float]]
 ) -> list[DetectionRow]:
-    """One for each box of a frame, from its actions and their scores."""
+    """Build one row for each box of a frame."""
     video_id, timestamp = frame.video_id, frame.timestamp
     return [
         DetectionRow(video_id, timestamp, is_true, x1, y1, x2, y2, names, values)

@@ -1,6 +1,6 @@
-"""Command: train a detector of actions on the target's boxes, from random or pretrained weights.
+"""Command: train an action detector on the target's boxes, from random or pretrained weights.
 
-MoDist section 4.4, AVA. The network is a classifier of clips whose linear layer looks at boxes.
+MoDist section 4.4, AVA. The network is a clip classifier applied to RoI-pooled features.
 """
 
 from collections import defaultdict
@@ -29,13 +29,12 @@ from pipelines.training.finetune import starting_model
 from pipelines.training.tasks import Batch, Task
 from pipelines.training.trainer import Training, TrainingArguments, prepare, train_and_publish
 
-# Classifying boxes in a clip with a classifier of clips: the action head of SlowFast.
+# SlowFast's RoI head, on top of a clip classifier.
 #
-# N clips, C channels, T frames, H x W px; D features on a map of T' x H' x W'; B boxes, K classes.
+# Shapes: N clips, C channels, T frames, H x W px; B boxes, K classes.
 #
-# The feature map after the last stage is averaged over time, each box takes 7 x 7 cells of it
-# (RoIAlign), of which every feature's maximum goes to the linear layer. No weight is new but the
-# linear layer's, which a classifier has anyway: it is stored as any other.
+# The last feature map is averaged over time, sampled at 7 x 7 cells per box (RoIAlign), max-pooled
+# and passed to the linear layer. This adds no parameters, so the model is stored as a classifier.
 #
 # Source: MoDist section 4.4 follows Feichtenhofer et al., "SlowFast Networks", ICCV 2019;
 # facebookresearch/SlowFast, slowfast/models/head_helper.py, ResNetRoIHead.
@@ -44,18 +43,17 @@ ROI_SIZE = 7
 
 
 def widen_last_stage(backbone: Backbone) -> None:
-    """Take the spatial stride from the last stage and dilate it by 2: the map is twice as fine.
+    """Replace the last stage's spatial stride by a dilation of 2, as SlowFast does for AVA.
 
-    As SlowFast for AVA: spatial stride 1 and dilation 2 in the last stage's kernels over space;
-    strides over time stay. The weights keep their shapes.
+    This doubles the feature map's resolution. Temporal strides and weight shapes are unchanged.
     """
     name = backbone.stage_names[-1]
     stage = backbone.get_submodule(name)
     layers = [layer for layer in stage.modules() if isinstance(layer, nn.Conv3d)]
     if not any(layer.stride[1:] == (2, 2) for layer in layers):
         raise ConfigError(
-            f"the backbone's last stage {name} has no convolution of spatial stride 2 to take it "
-            "from; set evaluation.detection.widen_last_stage: false"
+            f"the backbone's last stage {name} has no convolution with spatial stride 2; "
+            "set evaluation.detection.widen_last_stage: false"
         )
     for layer in layers:
         layer.stride = (layer.stride[0], 1, 1)
@@ -68,19 +66,19 @@ def widen_last_stage(backbone: Backbone) -> None:
 def box_logits(
     model: Classifier, clips: torch.Tensor, boxes: torch.Tensor, clip_of_box: torch.Tensor
 ) -> torch.Tensor:
-    """Logits (B, K) of boxes in clips (N, C, T, H, W).
+    """Return the logits (B, K) of boxes in clips (N, C, T, H, W).
 
-    Boxes are (B, 4): x1, y1, x2, y2 as shares of width and height; `clip_of_box` (B,) says in which
-    clip each lies.
+    `boxes` (B, 4) holds x1, y1, x2, y2 as fractions of width and height, and `clip_of_box` (B,) the
+    clip index of each box.
     """
     from torchvision.ops import roi_align
 
     planes = model.backbone.forward_map(clips).mean(dim=2).float()
     height, width = planes.shape[2:]
     scale = torch.tensor([width, height, width, height], device=planes.device)
-    places = torch.cat([clip_of_box[:, None].to(planes), boxes.to(planes) * scale], dim=1)
-    # With `aligned` a cell's value stands in its middle, as in SlowFast (ROIAlign v2).
-    cells: torch.Tensor = roi_align(planes, places, ROI_SIZE, aligned=True)
+    rois = torch.cat([clip_of_box[:, None].to(planes), boxes.to(planes) * scale], dim=1)
+    # `aligned` samples at cell centres, as in SlowFast (ROIAlign v2).
+    cells: torch.Tensor = roi_align(planes, rois, ROI_SIZE, aligned=True)
     return model.classify(cells.amax(dim=(2, 3)))
 
 
@@ -89,37 +87,34 @@ class AnnotatedFrames:
     classes: tuple[str, ...]  # every action of the split's training and test frames, sorted
     evaluated: frozenset[str]  # those that the official evaluation covers
     train: list[KeyFrame]
-    validation: list[KeyFrame]  # frames of the films that are held out, maybe none
+    validation: list[KeyFrame]  # frames of the held-out videos, may be empty
     test: list[KeyFrame]
 
 
 class ActionDetection(Task):
-    """Sigmoid of every class for every person, binary cross-entropy, mean over both.
-
-    SlowFast takes the mean over the boxes of the whole batch, as here.
-    """
+    """Multi-label binary cross-entropy, averaged over classes and all boxes, as in SlowFast."""
 
     def __init__(self, model: Classifier) -> None:
         super().__init__()
         self.model = model
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        """Loss of a batch of `pipelines.action_boxes.key_frames`."""
+        """Return the loss of a batch from `pipelines.action_boxes.key_frames`."""
         return {"loss": self._losses(batch).mean()}
 
     def score(self, batch: Batch) -> Tensor:
-        """Negative loss of every box, (number of boxes,)."""
+        """Return the negative loss of each box."""
         return -self._losses(batch).mean(dim=1)
 
     def _losses(self, batch: Batch) -> Tensor:
-        """(number of boxes, K); of a batch without any box, zeros, so that nothing is learned."""
-        clip, place = batch["is_box"].nonzero(as_tuple=True)
+        """Return the losses (boxes, K), or zeros with zero gradient if the batch has no box."""
+        clip, box = batch["is_box"].nonzero(as_tuple=True)
         is_empty = not len(clip)
         if is_empty:
-            clip = place = torch.zeros(1, dtype=torch.int64, device=batch["rgb"].device)
-        logits = box_logits(self.model, batch["rgb"], batch["boxes"][clip, place], clip).float()
+            clip = box = torch.zeros(1, dtype=torch.int64, device=batch["rgb"].device)
+        logits = box_logits(self.model, batch["rgb"], batch["boxes"][clip, box], clip).float()
         losses = functional.binary_cross_entropy_with_logits(
-            logits, batch["actions"][clip, place], reduction="none"
+            logits, batch["actions"][clip, box], reduction="none"
         )
         return losses * 0 if is_empty else losses
 
@@ -132,14 +127,14 @@ def annotated_frames(
     fraction: float,
     seed: int,
 ) -> AnnotatedFrames:
-    """The boxes of a split, frame by frame; a share of the training films is held out.
+    """Group a split's boxes by frame, holding out `fraction` of the training videos.
 
-    Only the source's videos are used.
+    Videos missing from `source` are ignored.
     """
-    everyone = read_manifest(manifest, "select_split")
-    videos = [video for video in everyone if video.video_id in source.num_frames]
-    kept, held = hold_out(videos_in_role(videos, split, ["train"]), fraction, seed)
-    parts = (kept, held, videos_in_role(videos, split, ["test"]))
+    all_videos = read_manifest(manifest, "select_split")
+    videos = [video for video in all_videos if video.video_id in source.num_frames]
+    training, held = hold_out(videos_in_role(videos, split, ["train"]), fraction, seed)
+    parts = (training, held, videos_in_role(videos, split, ["test"]))
     ids = [{video.video_id for video in part} for part in parts]
     used = [box for box in boxes if any(box.video_id in part for part in ids)]
     classes = tuple(sorted({box.action for box in used} - {NO_ACTION}))
@@ -154,20 +149,20 @@ def annotated_frames(
 
 
 def key_frames(boxes: Iterable[ActionBox], classes: Sequence[str]) -> list[KeyFrame]:
-    """Boxes by frame, by video and time; all actions of one person's box are one row."""
+    """Group boxes into key frames, sorted by video and time, with one row per person."""
     position = {name: index for index, name in enumerate(classes)}
     people: dict[tuple[str, int, float], dict[tuple[float, ...], set[int]]] = defaultdict(dict)
     for box in boxes:
         frame = people[(box.video_id, box.timestamp, box.at_seconds)]
         person = (box.x1, box.y1, box.x2, box.y2, box.person_id)
-        done = frame.setdefault(person, set())
+        action_indices = frame.setdefault(person, set())
         if box.action != NO_ACTION:
-            done.add(position[box.action])
+            action_indices.add(position[box.action])
     annotated = []
     for (video_id, timestamp, at_seconds), persons in sorted(people.items()):
         actions = np.zeros((len(persons), len(classes)), dtype=bool)
-        for row, done in enumerate(persons.values()):
-            actions[row, list(done)] = True
+        for row, action_indices in enumerate(persons.values()):
+            actions[row, list(action_indices)] = True
         corners = np.array([person[:4] for person in persons], dtype=np.float64)
         annotated.append(KeyFrame(video_id, timestamp, at_seconds, corners, actions))
     return annotated
@@ -177,19 +172,19 @@ class FinetuneDetector(TrainingArguments, kw_only=True):
     manifest: Path
     boxes: Path
     split: str
-    init_from: Path | None = None  # random weights without
+    init_from: Path | None = None  # checkpoint; random weights if omitted
     clips: ClipConfig
     validation: ValidationConfig
-    widen_last_stage: bool  # its spatial stride becomes a dilation
+    widen_last_stage: bool  # replace the last stage's spatial stride by a dilation
     recipe: DetectorRecipe
 
 
 def main(args: FinetuneDetector) -> None:
-    """Train on the split's annotated frames; an epoch is counted in them."""
+    """Train on the split's annotated frames; an epoch is one pass over them."""
     prepare(args.seed)
     recipe, source = args.recipe, clip_sources.open_clip_source(args.index, args.frames)
     if source.frames is None:
-        raise ConfigError("action detection reads RGB; give --frames")
+        raise ConfigError("action detection needs RGB frames; pass --frames")
     boxes, held_share = read_action_boxes(args.boxes), args.validation.fraction
     annotated = annotated_frames(boxes, args.manifest, args.split, source, held_share, args.seed)
     model = starting_model(args.backbone, args.init_from, len(annotated.classes), recipe, args.seed)

@@ -1,12 +1,12 @@
-"""Clips about annotated frames, with the boxes in them, for action detection.
+"""Dataset of clips centred on annotated key frames, with their boxes.
 
-M boxes of a frame, padded to the most of any; K classes; T frames per clip. Boxes are x1, y1, x2,
-y2 as shares of the width and height of what the network sees, 0..1.
+Shapes: M boxes per frame (padded to the maximum), K classes, T frames per clip. Boxes are x1, y1,
+x2, y2 as fractions of the network input's width and height.
 
-An item is a dict with ``video_id`` (text), ``rgb`` ``(3, T, H, W)`` float32, ``boxes``
-``(M, 4)`` float32, ``is_box`` ``(M,)`` bool (false: padding, or out of the crop), ``actions``
-``(M, K)`` float32 of 0 and 1, ``index`` and ``seed`` as other items. In training the clip is a
-random square, mirrored or not; otherwise it is the whole frame, as in SlowFast's tests on AVA.
+An item is a dict with ``video_id``, ``rgb`` ``(3, T, H, W)`` float32, ``boxes`` ``(M, 4)`` float32,
+``is_box`` ``(M,)`` bool (false for padding and boxes outside the crop), multi-hot ``actions``
+``(M, K)`` float32, ``index`` and ``seed``. Training uses random square crops and flips; evaluation
+uses the whole frame, as SlowFast does on AVA.
 """
 
 from collections import defaultdict
@@ -29,14 +29,14 @@ from pipelines.video.frame_store import FrameStore
 
 class KeyFrame(NamedTuple):
     video_id: str
-    timestamp: int  # its second, as officially counted
-    at_seconds: float  # the same from the video's first frame on, where it is no whole film
-    boxes: DoubleArray  # (M, 4), shares of the whole frame
-    actions: NDArray[np.bool_]  # (M, K), 1 where a person does what the class says
+    timestamp: int  # official timestamp, in seconds of the full movie
+    at_seconds: float  # time from the start of the file, if that is a trimmed movie
+    boxes: DoubleArray  # (M, 4), fractions of the frame's width and height
+    actions: NDArray[np.bool_]  # (M, K), multi-hot labels
 
 
 class KeyFrameDataset(Dataset[Item]):
-    """The clips about some annotated frames; crops and flips are drawn to `train` only."""
+    """Clips centred on key frames, randomly cropped and flipped if `train`."""
 
     def __init__(
         self, frames: FrameStore, key_frames: Sequence[KeyFrame], config: ClipConfig, train: bool
@@ -51,7 +51,7 @@ class KeyFrameDataset(Dataset[Item]):
         return len(self._key_frames)
 
     def __getitem__(self, key: SampleKey) -> Item:
-        """The clip about one frame; the same key gives the same clip, bit by bit."""
+        """Return the clip around one key frame, deterministically for a given key."""
         frame, config = self._key_frames[key.index], self._config
         rng = np.random.default_rng([key.seed, key.index])
         size, fps = self._frames.sizes[frame.video_id], self._frames.fps[frame.video_id]
@@ -80,10 +80,10 @@ class KeyFrameDataset(Dataset[Item]):
 
 
 def _centres(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> list[int]:
-    """Stored frames that are shown at the annotated times.
+    """Return the stored frame index of each key frame.
 
-    AVA's films are handed out whole, and others have cut minutes 15 to 30 out of them: a video that
-    lasts to the film's last annotated second is the whole film.
+    AVA's movies are distributed both whole and trimmed to minutes 15 to 30. A video that extends to
+    its last annotated timestamp is taken to be whole.
     """
     last: dict[str, int] = defaultdict(int)
     for frame in key_frames:
@@ -91,8 +91,8 @@ def _centres(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> list[int]:
     times = {video_id: frames.times(video_id) for video_id in last}
     frame_numbers = []
     for frame in key_frames:
-        shown, step = times[frame.video_id], 1 / frames.fps[frame.video_id]
-        end = float(shown[-1]) + step
+        frame_times, step = times[frame.video_id], 1 / frames.fps[frame.video_id]
+        end = float(frame_times[-1]) + step
         at_seconds = frame.timestamp if end >= last[frame.video_id] else frame.at_seconds
         if at_seconds > end + 1:
             raise DatasetError(
@@ -100,21 +100,20 @@ def _centres(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> list[int]:
                 f"file's first frame, but the stored video ends after {end:.1f} s; see "
                 "datasets.<name>.first_second and frames.max_frames"
             )
-        place = float(np.interp(at_seconds, shown, np.arange(len(shown))))
-        beyond = max(0.0, at_seconds - float(shown[-1])) / step
-        # Rounding errors of times must not decide between two frames that are equally far.
-        frame_numbers.append(round(round(place + beyond, 6)))
+        position = float(np.interp(at_seconds, frame_times, np.arange(len(frame_times))))
+        beyond = max(0.0, at_seconds - float(frame_times[-1])) / step
+        # Round to 6 digits first, so that floating-point noise does not break ties.
+        frame_numbers.append(round(round(position + beyond, 6)))
     return frame_numbers
 
 
 def centred_indices(
     centre: int, num_frames: int, stride: int, video_frames: int, frames_per_step: float = 1.0
 ) -> IntArray:
-    """Frames (T,) of a clip about one frame; beyond the ends the first or last one is repeated.
+    """Return the frame indices (T,) of a clip around `centre`, clamped to the video.
 
-    As SlowFast's `get_sequence` (slowfast/datasets/utils.py): frames centre - T / 2 * stride and
-    on, so that the frame itself is the clip's T / 2-th, counted from 0. A stride counts steps of so
-    many stored frames; between two of them the nearest one is taken.
+    As in SlowFast's `get_sequence` (slowfast/datasets/utils.py), the clip starts at centre - T / 2
+    * stride, so `centre` is at index T / 2. Offsets are scaled by `frames_per_step` and rounded.
     """
     steps = stride * np.arange(num_frames) - num_frames * stride // 2
     indices: IntArray = np.rint(centre + steps * frames_per_step).astype(np.int64)
@@ -122,7 +121,7 @@ def centred_indices(
 
 
 def cropped_boxes(boxes: DoubleArray, crop: Crop, size: tuple[int, int]) -> DoubleArray:
-    """Boxes (M, 4) as shares of a crop, cut off at its border; those outside have no area."""
+    """Convert boxes (M, 4) to fractions of a crop, clipped; boxes outside it become empty."""
     scale = np.array([size[1], size[0], size[1], size[0]], dtype=np.float64)
     corner = np.array([crop.left, crop.top, crop.left, crop.top], dtype=np.float64)
     cropped = np.clip((boxes * scale - corner) / crop.side, 0, 1)
@@ -134,6 +133,6 @@ def cropped_boxes(boxes: DoubleArray, crop: Crop, size: tuple[int, int]) -> Doub
 
 
 def ordered_items(dataset: KeyFrameDataset, num_workers: int) -> DataLoader[Item]:
-    """Loader of all annotated frames once, one at a time, in order."""
+    """Return an unbatched loader over all key frames, in order."""
     keys = [SampleKey(index, 0) for index in range(len(dataset))]
     return build_view_loader(dataset, num_workers, keys)

@@ -1,1 +1,1 @@
-"""Clips for training and testing, read from frame and flow shards."""
+"""Sampling, augmentation and loading of clips from frame and flow shards."""

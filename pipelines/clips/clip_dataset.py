@@ -1,13 +1,16 @@
-"""Clips of a list of videos, as torch datasets; they own no randomness.
+"""PyTorch datasets and loaders of video clips; all randomness comes from explicit seeds.
 
-B videos in a batch, R clips per video, T frames per clip, S x S px.
+Shapes: B videos per batch, R clips per video, T frames per clip, S x S px.
 
-An item is a dict with ``video_id`` (text), ``rgb`` ``(R, 3, T, S, S)`` and/or ``flow``
-``(R, 2, T, S, S)`` float32, ``first_frame`` and ``last_frame`` ``(R,)`` int64 (both inside the
-clip), and ``label`` ``(R,)`` int64 where a label function is given. Training items also have
-``index``, the video's place in the list, and ``seed``, the sample's own, for what is drawn later.
-RGB and flow of a clip are the same place, crop and flip. A flow clip takes the fields that start
-at its frames.
+An item is a dict with:
+
+- ``video_id``;
+- ``rgb`` ``(R, 3, T, S, S)`` and/or ``flow`` ``(R, 2, T, S, S)``, float32;
+- ``first_frame`` and ``last_frame`` (inclusive), ``(R,)`` int64;
+- ``label`` ``(R,)`` int64, if there is a label function;
+- in training, the video's ``index`` and a per-sample ``seed`` for later augmentation.
+
+The RGB and flow of a clip share frames, crop and flip. Flow fields start at the clip's frames.
 """
 
 import functools
@@ -38,7 +41,7 @@ from pipelines.settings.evaluation import ViewsConfig
 from pipelines.video.frame_store import FrameReader, FrameStore
 
 Item = dict[str, Any]
-# (generator, number of clips, length of a clip, frames of the video) -> starts
+# (generator, number of clips, clip length, video length) -> start frames
 DrawStarts = Callable[[np.random.Generator, int, int, int], IntArray]
 # (video id, first frame, last frame) -> class, or several labels of one clip
 LabelFunction = Callable[[str, int, int], int | tuple[int, ...]]
@@ -46,25 +49,25 @@ LabelFunction = Callable[[str, int, int], int | tuple[int, ...]]
 
 @dataclass(frozen=True)
 class SampleKey:
-    """Which video, and the seed of everything random about its clips."""
+    """Video index and the seed for sampling and augmenting its clips."""
 
     index: int
     seed: int
 
     def entries(self) -> Item:
-        """What an item says of its sample: integers ``index`` and ``seed``, below 2^63."""
+        """Return the item's ``index`` and ``seed`` entries, which fit into int64."""
         return {"index": self.index, "seed": self.seed >> 1}
 
 
 def check_stored(videos: Iterable[str], num_frames: Mapping[str, int]) -> None:
-    """Check that a store, which has so many frames of each video, holds all of some videos."""
+    """Raise KeyError if any video is missing from a store's `num_frames`."""
     missing = [video_id for video_id in videos if video_id not in num_frames]
     if missing:
-        raise KeyError(f"{len(missing)} videos are in no shard, first {missing[0]!r}")
+        raise KeyError(f"{len(missing)} videos are missing from the shards, e.g. {missing[0]!r}")
 
 
 class ClipReader:
-    """Reads clips of one video from the stores; shared by the datasets."""
+    """Reader of clips from the frame and flow stores, shared by the datasets."""
 
     def __init__(
         self,
@@ -72,7 +75,7 @@ class ClipReader:
         flow: FlowStore | None,
         config: ClipConfig,
         label: LabelFunction | None,
-        videos: Sequence[str] = (),  # that must be there
+        videos: Sequence[str] = (),  # ids that the stores must contain
     ) -> None:
         self._stores = [store for store in (frames, flow) if store is not None]
         sizes = {store.size for store in self._stores}
@@ -93,13 +96,13 @@ class ClipReader:
         return self._stores[0].sizes[video_id]
 
     def centre(self, video_id: str) -> Crop:
-        """The window of a video that is shown where none is drawn."""
+        """Return the centre crop, used when there is no random cropping."""
         size, config = self.size(video_id), self.config
-        # Networks that train on windows of several sizes are shown the whole shorter side.
+        # Networks trained with multi-scale crops are evaluated on the full shorter side.
         return centre_crop(size, min(size) if config.crop_scales else config.crop_px)
 
     def clip_frames(self, video_id: str, rng: np.random.Generator | None = None) -> ClipFrames:
-        """The frames of a clip of a video; the generator is asked where they are random."""
+        """Return the frame offsets of one clip; `rng` is only used for random sampling."""
         config = self.config
         shape = config.sampling, config.num_frames, config.stride
         return clip_frames(*shape, self.num_frames(video_id), self._stores[0].fps[video_id], rng)
@@ -112,7 +115,7 @@ class ClipReader:
         rng: np.random.Generator | None = None,
         raw: bool = False,
     ) -> Item:
-        """Read the R clips that begin at `starts`, one crop each; `raw` RGB is uint8."""
+        """Read R clips with the given start frames and crops; with `raw`, RGB stays uint8."""
         config, video_frames = self.config, self.num_frames(video_id)
         clips = [(start, self.clip_frames(video_id, rng)) for start in starts.tolist()]
         indices = np.concatenate([clip.indices(start, video_frames) for start, clip in clips])
@@ -134,11 +137,10 @@ class ClipReader:
 
 
 class ClipDataset(Dataset[Item]):
-    """Training clips: `num_clips` per video, each with its own random start, crop and flip.
+    """Training dataset: `num_clips` per video, each with a random start, crop and flip.
 
-    Clips are drawn anew for every `SampleKey`, whose `index` counts in `videos`. `label` gives the
-    class of a clip, and `draw_starts` where the clips of one video begin. See `ClipReader` for the
-    other arguments.
+    It is indexed by `SampleKey`, whose `index` refers to `videos`. `label` returns the class of a
+    clip and `draw_starts` samples the start frames. See `ClipReader` for the other arguments.
     """
 
     def __init__(
@@ -160,7 +162,7 @@ class ClipDataset(Dataset[Item]):
         return len(self._videos)
 
     def __getitem__(self, key: SampleKey) -> Item:
-        """The clips of one video; the same key gives the same clips, bit by bit."""
+        """Return the clips of one video, deterministically for a given key."""
         config, reader = self._config, self._reader
         video_id = self._videos[key.index]
         rng = np.random.default_rng([key.seed, key.index])
@@ -172,11 +174,11 @@ class ClipDataset(Dataset[Item]):
 
 
 class ViewDataset(Dataset[Item]):
-    """Views of each video that are always the same: by default evenly spaced clips, centre crop.
+    """Evaluation dataset of deterministic views: by default evenly spaced, centre-cropped clips.
 
-    Papers test with others, as `views` says: 10 such clips (VCOP, MotionFit, MoSI), 5 random ones
-    (Video LA), 10 with 3 crops each (MoDist), a single one (Something-Something). `seed` is that of
-    random placement. None is mirrored, and flow is never resized.
+    `views` selects the protocol: 10 such clips (VCOP, MotionFit, MoSI), 5 random clips (Video LA),
+    10 clips x 3 crops (MoDist) or a single clip (Something-Something). `seed` is for random
+    placement. Views are never flipped, and flow is never resized.
     """
 
     def __init__(
@@ -192,18 +194,18 @@ class ViewDataset(Dataset[Item]):
     ) -> None:
         self._reader = ClipReader(frames, flow, config, label, videos)
         if views and views.window == "short_side_unresized" and videos:
-            # One for all videos, those that keep their shape included.
+            # Use one crop size for all videos, even if their frame sizes differ.
             side = min(self._reader.size(videos[0]))
             self._reader.config = msgspec.structs.replace(config, crop_px=side)
-        usual = ViewsConfig(window="short_side") if config.crop_scales else ViewsConfig()
-        self._views = views or msgspec.structs.replace(usual, num_clips=num_clips)
+        default_views = ViewsConfig(window="short_side") if config.crop_scales else ViewsConfig()
+        self._views = views or msgspec.structs.replace(default_views, num_clips=num_clips)
         self._videos, self._seed = list(videos), seed
 
     def __len__(self) -> int:
         return len(self._videos)
 
     def __getitem__(self, index: int) -> Item:
-        """All views of one video, clip by clip and within a clip window by window."""
+        """Return all views of one video, ordered by clip, then by crop."""
         video_id, reader = self._videos[index], self._reader
         shape = reader.clip_frames(video_id).length, reader.num_frames(video_id)
         starts = view_starts(self._views, self._seed, video_id, *shape)
@@ -214,10 +216,10 @@ class ViewDataset(Dataset[Item]):
 def view_starts(
     views: ViewsConfig, seed: int, video_id: str, length: int, video_frames: int
 ) -> IntArray:
-    """First frames of a video's tested clips, increasing.
+    """Return the sorted start frames of a video's test clips.
 
-    A video's random clips do not depend on the other videos. In a video shorter than the clip all
-    begin at frame 0.
+    Random starts depend only on the seed and the video. If the video is shorter than a clip, all
+    starts are 0.
     """
     if views.placement == "uniform":
         return uniform_starts(views.num_clips, length, video_frames)
@@ -227,15 +229,13 @@ def view_starts(
 
 
 def view_crops(views: ViewsConfig, size: tuple[int, int], crop_px: int) -> list[Crop]:
-    """Windows of every tested clip in frames of (height, width) px."""
+    """Return the test crops for frames of `size` (height, width) px."""
     side = crop_px if views.window == "crop" else min(size)
     return spread_crops(size, side, views.num_crops)
 
 
-# Which samples form a training batch, and the loaders that deliver them.
-#
-# The batch of step k depends on the seed and k alone, so that a resumed run sees exactly the
-# batches that an uninterrupted one would have seen.
+# The batch of step k depends only on the seed and k, so a resumed run sees exactly the batches of
+# an uninterrupted one.
 
 WHOLE = slice(None)
 
@@ -248,14 +248,11 @@ def step_batches(
     num_steps: int,
     part: slice = WHOLE,
 ) -> Iterator[list[SampleKey]]:
-    """Batches by step: seeded permutations of all videos, one after the other.
+    """Yield each step's batch from a sequence of seeded permutations, one per epoch.
 
-    No batch is short: one that reaches the end of a permutation goes on in the next. Every
-    `num_videos` consecutive samples from a multiple of `num_videos` on hold each video once.
-
-    A resumed run begins with `first_step`, the number of steps done; `num_steps` are those of the
-    whole run. `part` says which of each batch's samples are yielded: one process's, in training by
-    several.
+    Batches are always full and may span two epochs. `first_step` is the number of completed steps
+    when resuming, and `num_steps` the total of the run. `part` selects this process's slice of each
+    batch in distributed training.
     """
 
     @functools.lru_cache(maxsize=2)
@@ -265,9 +262,9 @@ def step_batches(
     for first in range(first_step * batch_size, num_steps * batch_size, batch_size):
         keys = []
         for number in range(first, first + batch_size)[part]:
-            epoch, place = divmod(number, num_videos)
+            epoch, position = divmod(number, num_videos)
             sample_seed = np.random.SeedSequence([seed, number]).generate_state(1, np.uint64)
-            keys.append(SampleKey(int(permutation(epoch)[place]), int(sample_seed[0])))
+            keys.append(SampleKey(int(permutation(epoch)[position]), int(sample_seed[0])))
         yield keys
 
 
@@ -278,10 +275,9 @@ def build_loader(
     seed: int,
     pin_memory: bool = False,
 ) -> DataLoader[Item]:
-    """Loader of training batches, from a dataset that gives an item for a `SampleKey`.
+    """Build a training loader for a dataset indexed by `SampleKey`.
 
-    `seed` is that of the loader's own generator, so that it draws nothing from torch's global one.
-    In pinned memory a GPU fetches batches while it works.
+    The loader has its own generator, seeded with `seed`, and leaves torch's global RNG untouched.
     """
     return DataLoader(
         dataset, batch_sampler=batches, pin_memory=pin_memory, **_workers(num_workers, seed)
@@ -291,15 +287,15 @@ def build_loader(
 def build_view_loader(
     dataset: Dataset[Item], num_workers: int, keys: Sequence[SampleKey] | None = None
 ) -> DataLoader[Item]:
-    """Loader of one item at a time, in the order of `keys` or of the dataset, without axis B."""
+    """Build an unbatched loader, in the order of `keys` if given."""
     return DataLoader(dataset, batch_size=None, sampler=keys, **_workers(num_workers, 0))
 
 
 def _workers(num_workers: int, seed: int) -> dict[str, Any]:
-    """Options of a loader about its processes; 0 load in this one."""
+    """Return the DataLoader's worker options; with 0 workers it loads in the main process."""
     if num_workers:
-        # OpenCV's own threads do not exist in forked processes, where the first
-        # `cv2.setNumThreads` would wait for them forever.
+        # OpenCV's thread pool does not survive a fork, and a worker's first `cv2.setNumThreads`
+        # would deadlock waiting for it.
         cv2.setNumThreads(1)
     return {
         "num_workers": num_workers,
@@ -310,6 +306,5 @@ def _workers(num_workers: int, seed: int) -> dict[str, Any]:
 
 
 def _limit_threads(worker: int) -> None:
-    """One thread per loading process."""
     cv2.setNumThreads(1)
     torch.set_num_threads(1)

@@ -1,7 +1,7 @@
-"""Colour jitter on a CPU: a frame goes through all its steps while it is in the first cache.
+"""Numba kernels for colour jitter, applying all steps to a frame while it is in the L1 cache.
 
-The numbers are those of the tensor operations in `pipelines.clips.colour`, which GPUs run, bit by
-bit. A frame's three channels are arrays ``(P,)`` of its pixels in 0..1, which change in place.
+Results are bit-identical to the tensor operations in `pipelines.clips.colour`, which GPUs use. Each
+channel is a flat array ``(P,)`` of values in 0..1 and is modified in place.
 """
 
 from typing import Any
@@ -13,7 +13,7 @@ from pipelines.io.arrays import IntArray
 from pipelines.io.compiling import compiled, compiled_loops
 
 Plane = NDArray[np.float32]
-# Flat memory of F frames, and the places ``(F, 3)`` where their channels begin in it.
+# Flat buffer of F frames, and the offset of each channel in it, shape ``(F, 3)``.
 Frames = tuple[NDArray[Any], IntArray]
 
 # Steps; the first four are `pipelines.clips.colour.OPERATIONS`.
@@ -46,22 +46,22 @@ def _blend_luma(red: Plane, green: Plane, blue: Plane, factor: np.float32, weigh
         blue[i] = min(max(blue[i] * factor + rest, _FLOAT(0)), _FLOAT(1))
 
 
-# torch's `addcmul` rounds once where the processor can, and so does this with "contract".
+# "contract" enables fused multiply-add, to round like torch's `addcmul`.
 @compiled(error_model="numpy", boundscheck=False, nogil=True, fastmath={"contract"})
-def _turn_hue(red: Plane, green: Plane, blue: Plane, shift: np.float32) -> None:
+def _rotate_hue(red: Plane, green: Plane, blue: Plane, shift: np.float32) -> None:
     turn = _FLOAT(6) * shift
     for i in range(_INDEX(red.size)):
         r, g, b = red[i], green[i], blue[i]
         high, low = max(max(r, g), b), min(min(r, g), b)
-        reach = high - low
-        place = (b - r) + _FLOAT(2) * reach if high == g else (r - g) + _FLOAT(4) * reach
-        place = g - b if high == r else place
-        hue = place / max(reach, _TINY) + turn
+        chroma = high - low
+        sector = (b - r) + _FLOAT(2) * chroma if high == g else (r - g) + _FLOAT(4) * chroma
+        sector = g - b if high == r else sector
+        hue = sector / max(chroma, _TINY) + turn
         hue = hue + _FLOAT(6) if hue < _FLOAT(0) else hue
         hue = hue - _FLOAT(6) if hue >= _FLOAT(6) else hue
-        red[i] = low + reach * min(max(abs(hue - _FLOAT(3)) - _FLOAT(1), _FLOAT(0)), _FLOAT(1))
-        green[i] = low + reach * min(max(_FLOAT(2) - abs(hue - _FLOAT(2)), _FLOAT(0)), _FLOAT(1))
-        blue[i] = low + reach * min(max(_FLOAT(2) - abs(hue - _FLOAT(4)), _FLOAT(0)), _FLOAT(1))
+        red[i] = low + chroma * min(max(abs(hue - _FLOAT(3)) - _FLOAT(1), _FLOAT(0)), _FLOAT(1))
+        green[i] = low + chroma * min(max(_FLOAT(2) - abs(hue - _FLOAT(2)), _FLOAT(0)), _FLOAT(1))
+        blue[i] = low + chroma * min(max(_FLOAT(2) - abs(hue - _FLOAT(4)), _FLOAT(0)), _FLOAT(1))
 
 
 @compiled_loops
@@ -83,7 +83,7 @@ def _channels(frames: Frames, number: int, size: int) -> tuple[Plane, Plane, Pla
 
 
 @compiled_loops
-def _take(
+def _apply_steps(
     planes: tuple[Plane, Plane, Plane],
     steps: IntArray,
     amounts: Plane,
@@ -100,11 +100,11 @@ def _take(
             factor = amounts[step] if step == SATURATION else _FLOAT(0)
             _blend_luma(red, green, blue, factor, weights)
         elif step == HUE:
-            _turn_hue(red, green, blue, amounts[step])
+            _rotate_hue(red, green, blue, amounts[step])
 
 
-# F frames take K steps each. `amounts` ``(F, 4)`` are those of the first four steps, and `weights`
-# ``(3,)`` those of the channels in the luma.
+# `steps` is ``(F, K)``: K operations per frame. `amounts` ``(F, 4)`` holds the jitter parameters
+# and `weights` ``(3,)`` the luma coefficients.
 
 
 @compiled_loops
@@ -117,13 +117,13 @@ def begin(
     amounts: Plane,
     weights: Plane,
 ) -> None:
-    """Read the source, 0 to `white`, take the steps, and write the luma then, ``(F, P)``."""
+    """Scale the source from 0..`white` to 0..1, apply `steps`, and write the luma ``(F, P)``."""
     size = luma.shape[1]
     for f in range(len(steps)):
         planes = _channels(target, f, size)
         for values, plane in zip(_channels(source, f, size), planes):  # noqa: B905
             _load(values, white, plane)
-        _take(planes, steps[f], amounts[f], weights, _FLOAT(0))
+        _apply_steps(planes, steps[f], amounts[f], weights, _FLOAT(0))
         _write_luma(planes[0], planes[1], planes[2], weights, luma[f])
 
 
@@ -135,14 +135,14 @@ def finish(
     amounts: Plane,
     weights: Plane,
     means: Plane,
-    moments: Plane,
+    mean_std: Plane,
 ) -> None:
-    """Take the steps, contrast away from `means` ``(F,)``, and normalise.
+    """Apply the remaining steps, with contrast relative to `means` ``(F,)``, and normalise.
 
-    `moments` ``(2, 3)`` are the mean and the deviation of each channel.
+    `mean_std` ``(2, 3)`` holds the mean and standard deviation of each channel.
     """
     for f in range(len(steps)):
         planes = _channels(target, f, luma.shape[1])
-        _take(planes, steps[f], amounts[f], weights, means[f])
+        _apply_steps(planes, steps[f], amounts[f], weights, means[f])
         for channel in range(3):
-            _normalise(planes[channel], moments[0, channel], moments[1, channel])
+            _normalise(planes[channel], mean_std[0, channel], mean_std[1, channel])

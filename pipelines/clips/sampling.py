@@ -1,8 +1,8 @@
-"""Which frames form a clip: index arithmetic only.
+"""Temporal sampling of clips: start frames and frame indices.
 
-A clip of `num_frames` frames, `stride` apart, that starts at frame s of a video of
-`video_frames` frames holds the frames s, s + stride, ... In a video shorter than the clip's
-span every clip starts at frame 0 and loops back to it. `clip_frames` has the other ways.
+With stride sampling, a clip that starts at frame s has the frames s, s + stride, ... If the video
+is shorter than the clip's span, the clip starts at frame 0 and loops. See `clip_frames` for the
+other sampling modes.
 """
 
 from typing import NamedTuple
@@ -12,23 +12,22 @@ import numpy as np
 from pipelines.io.arrays import IntArray
 from pipelines.settings.clips import Sampling
 
-# At which SlowFast and TAdaConv count the frames of a clip.
+# Frame rate at which SlowFast and TAdaConv define clip lengths.
 COUNTED_FPS = 30
-# Keeps products of float64 that are a whole number in theory from being rounded down.
+# Keeps floor() from rounding down products that are mathematically integers.
 ROUNDING = 1e-9
 
 
 class ClipFrames(NamedTuple):
-    """The frames of a clip, counted from the one at which it starts."""
+    """Frame offsets of a clip, relative to its start."""
 
-    offsets: IntArray  # (T,), not decreasing
-    length: int  # frames of the video that belong to the clip, those between its own included
-    # Whether a clip that is longer than its video begins again; otherwise the last frame is
-    # repeated.
+    offsets: IntArray  # (T,), non-decreasing
+    length: int  # span in video frames, including those skipped by the stride
+    # Whether a clip longer than its video loops; otherwise the last frame is repeated.
     is_looping: bool
 
     def indices(self, start: int, video_frames: int) -> IntArray:
-        """Frame indices (T,) of the clip that starts at a frame."""
+        """Return the frame indices (T,) of the clip that starts at `start`."""
         positions = start + self.offsets
         return (
             positions % video_frames if self.is_looping else np.minimum(positions, video_frames - 1)
@@ -43,11 +42,12 @@ def clip_frames(
     fps: float,
     rng: np.random.Generator | None = None,
 ) -> ClipFrames:
-    """The frames of a clip of a video, see `ClipConfig.sampling`; `rng` draws those of segments.
+    """Return a clip's frame offsets for a sampling mode; see `ClipConfig.sampling`.
 
-    At 30 fps they are those of SlowFast (slowfast/datasets/decoder.py, get_start_end_idx and
-    temporal_sampling) and TAdaConv (base_dataset.py, _interval_based_sampling), but for starts
-    between two frames; segments are those of slowfast/datasets/ssv2.py, get_seq_frames.
+    "at_30_fps" follows SlowFast (slowfast/datasets/decoder.py, get_start_end_idx and
+    temporal_sampling) and TAdaConv (base_dataset.py, _interval_based_sampling), except that starts
+    are integers. "segments" follows slowfast/datasets/ssv2.py, get_seq_frames: one random frame per
+    segment with `rng`, else the middle one.
 
     >>> clip_frames("stride", 4, 3, 5, 25.0).indices(0, 5).tolist()
     [0, 3, 1, 4]
@@ -64,47 +64,47 @@ def clip_frames(
         offsets = np.floor(np.linspace(0, last, num_frames) + ROUNDING).astype(np.int64)
         return ClipFrames(offsets, int(last + ROUNDING) + 1, is_looping=False)
     edges = np.rint(np.arange(num_frames + 1) * (video_frames - 1) / num_frames).astype(np.int64)
-    first, last_ones = edges[:-1], edges[1:]
-    chosen = (first + last_ones) // 2 if rng is None else rng.integers(first, last_ones + 1)
-    return ClipFrames(chosen, video_frames, is_looping=False)
+    starts, ends = edges[:-1], edges[1:]
+    sampled = (starts + ends) // 2 if rng is None else rng.integers(starts, ends + 1)
+    return ClipFrames(sampled, video_frames, is_looping=False)
 
 
 def span(num_frames: int, stride: int) -> int:
-    """Frames from a clip's first to its last, both counted."""
+    """Return the number of video frames from a clip's first frame to its last, inclusive."""
     return (num_frames - 1) * stride + 1
 
 
-# Where clips begin follows from their `length` alone, the frames from the first to the last.
+# Below, `length` is a clip's span in video frames.
 
 
 def last_start(length: int, video_frames: int) -> int:
-    """The last frame at which a whole clip can start; 0 in a video that is too short."""
+    """Return the last start frame at which a clip fits, or 0 if the video is too short."""
     return max(0, video_frames - length)
 
 
 def random_starts(
     rng: np.random.Generator, num_clips: int, length: int, video_frames: int
 ) -> IntArray:
-    """Independent uniform starts.
+    """Sample independent, uniformly distributed start frames.
 
-    MotionFit leaves the spacing of the clips of one video open (section 3.1); with the
-    order loss off nothing ties them to each other.
+    MotionFit does not specify the spacing of a video's clips (section 3.1), and only the order loss
+    would constrain it.
     """
     return rng.integers(0, last_start(length, video_frames) + 1, size=num_clips)
 
 
 def tuple_span(num_clips: int, length: int, gap: int) -> int:
-    """Frames from the first to the last of `num_clips` clips in a row, `gap` frames between two."""
+    """Return the span of `num_clips` consecutive clips that are `gap` frames apart."""
     return num_clips * length + (num_clips - 1) * gap
 
 
 def consecutive_starts(
     rng: np.random.Generator, num_clips: int, length: int, video_frames: int, gap: int
 ) -> IntArray:
-    """Starts of clips in a row, `gap` frames between two, the first one uniform (VCOP).
+    """Sample the starts of consecutive clips, `gap` frames apart, at a uniform offset.
 
-    VCOP (xudejing/video-clip-order-prediction, datasets/ucf101.py) takes 3 clips of 16 frames
-    with gap 8, 64 frames in all, from videos that are long enough.
+    VCOP (xudejing/video-clip-order-prediction, datasets/ucf101.py) takes 3 clips of 16 frames with
+    gap 8, 64 frames in all, from videos that are long enough.
     """
     last = video_frames - tuple_span(num_clips, length, gap)
     first = int(rng.integers(0, last + 1))
@@ -112,11 +112,11 @@ def consecutive_starts(
 
 
 def uniform_starts(num_clips: int, length: int, video_frames: int) -> IntArray:
-    """Evenly spaced starts from the first frame to the last possible one.
+    """Return evenly spaced starts from frame 0 to the last possible one; one clip is centred.
 
-    The clips' centres are those of VCOP's test,
-    ``np.linspace(clip / 2, length - clip / 2, num_clips)`` truncated (xudejing/video-clip-order-
-    prediction, datasets/ucf101.py), in exact integers. A single clip is the middle one.
+    This is VCOP's test protocol (xudejing/video-clip-order-prediction, datasets/ucf101.py) in exact
+    integer arithmetic: clip centres are ``np.linspace(clip / 2, length - clip / 2, num_clips)``,
+    truncated.
     """
     last = last_start(length, video_frames)
     if num_clips == 1:
@@ -125,10 +125,9 @@ def uniform_starts(num_clips: int, length: int, video_frames: int) -> IntArray:
 
 
 def dense_starts(length: int, step: int, video_frames: int) -> IntArray:
-    """Starts every `step` frames; `step` equal to the length gives windows side by side.
+    """Return sliding-window starts, `step` frames apart.
 
-    Where half a step or more would stay uncovered at the end, one more clip ends with the
-    video.
+    If at least half a step remains uncovered, a final clip is aligned with the end of the video.
     """
     last = last_start(length, video_frames)
     starts = np.arange(0, last + 1, step, dtype=np.int64)

@@ -1,10 +1,9 @@
 """Crop, flip, resize and normalise clips.
 
-- Stored clips: RGB ``(T, H, W, 3)`` uint8; flow ``(T, 2, H, W)`` of any unit, channel 0
-  rightward, channel 1 downward.
-- Network input: R clips at once, ``(R, C, T, S, S)`` float32 with C = 3 or 2.
-- A clip is cropped and flipped as a whole: all its frames, and its RGB and flow, alike.
-- The size of frames is (height, width), px. A window that does not fit into it is refused.
+- Stored clips: RGB ``(T, H, W, 3)`` uint8; flow ``(T, 2, H, W)``, (rightward, downward).
+- Network input: R clips, ``(R, C, T, S, S)`` float32 with C = 3 or 2.
+- All frames of a clip, RGB and flow, get the same crop and flip.
+- Frame sizes are (height, width) in px. A crop that does not fit raises ValueError.
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,14 +18,14 @@ from torch.nn import functional
 from pipelines.io.arrays import FloatArray
 from pipelines.settings.clips import ClipConfig
 
-# Stored RGB frames, joined or each on its own.
+# RGB frames, as one array or a sequence of arrays.
 Frames = NDArray[np.uint8] | Sequence[NDArray[np.uint8]]
-# Flow is never divided by less, so that the noise of a static clip is not amplified.
+# Added to the divisor when standardising flow, so that noise in static clips is not amplified.
 FLOW_NOISE_PX = 0.01
 
 
 class Crop(NamedTuple):
-    """A square window, px, and whether its content is mirrored left to right."""
+    """Square crop in px, with a horizontal flip flag."""
 
     top: int
     left: int
@@ -35,12 +34,12 @@ class Crop(NamedTuple):
 
 
 def training_crop(rng: np.random.Generator, size: tuple[int, int], config: ClipConfig) -> Crop:
-    """A `random_crop`; where the config names shares of the shorter side, its side is one of them.
+    """Sample a `random_crop`, with a side chosen uniformly from `crop_scales` if they are set.
 
-    All are equally likely. Video LA, 4.2: "exactly as in" Hara et al.; MultiScaleRandomCrop in
-    pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/datasets/spatial_transforms.py, with
-    the scales 1 to 0.5 in steps of 0.8409. Only the place differs: it is drawn among whole px here,
-    and rounded to them there.
+    Scales are fractions of the shorter side. Video LA (section 4.2) follows Hara et al. with scales
+    from 1 to 0.5 in factors of 0.8409: MultiScaleRandomCrop in pvtokmakov/video_cluster at e8b6b4c,
+    LocalAggregation/src/datasets/spatial_transforms.py. That code rounds a continuous position,
+    while this samples an integer one.
     """
     side = config.crop_px
     if config.crop_scales:
@@ -51,28 +50,27 @@ def training_crop(rng: np.random.Generator, size: tuple[int, int], config: ClipC
 def random_crop(
     rng: np.random.Generator, size: tuple[int, int], side: int, is_flipping: bool
 ) -> Crop:
-    """A window placed uniformly, mirrored half of the time if `is_flipping`.
+    """Sample a uniformly positioned crop, flipped with probability 0.5 if `is_flipping`.
 
-    The generator is always asked for the same numbers, so that switching flips on does not
-    move the windows.
+    The same random numbers are always consumed, so enabling flips does not move the crops.
     """
-    rows, columns = _freedom(size, side)
-    # One call for all three takes twice as long.
+    rows, columns = _max_offsets(size, side)
+    # A single vectorised call takes twice as long.
     top, left, coin = (int(rng.integers(count)) for count in (rows + 1, columns + 1, 2))
     return Crop(top, left, side, is_flipping and coin == 1)
 
 
 def centre_crop(size: tuple[int, int], side: int) -> Crop:
-    """The window in the middle, not mirrored; half a px up and left where it cannot be."""
-    rows, columns = _freedom(size, side)
+    """Return the centre crop, rounding its position down."""
+    rows, columns = _max_offsets(size, side)
     return Crop(rows // 2, columns // 2, side, False)
 
 
 def spread_crops(size: tuple[int, int], side: int, count: int) -> list[Crop]:
-    """Windows spread from the begin to the end of the longer side, none mirrored; one is central.
+    """Return `count` crops evenly spaced along the longer side; a single crop is centred.
 
-    Three are SlowFast's spatial crops (facebookresearch/SlowFast, slowfast/datasets/transform.py,
-    uniform_crop): left, centre, right, or of upright videos top, centre, bottom.
+    Three give SlowFast's spatial crops (facebookresearch/SlowFast, slowfast/datasets/transform.py,
+    uniform_crop): left, centre and right, or top, centre and bottom for portrait videos.
     """
     middle = centre_crop(size, side)
     if count == 1:
@@ -84,10 +82,9 @@ def spread_crops(size: tuple[int, int], side: int, count: int) -> list[Crop]:
 
 
 def resized_window(frames: Frames, crop: Crop, side: int) -> NDArray[np.uint8]:
-    """Cut a window out of every frame, not mirrored, and resize it: ``(T, side, side, 3)``.
+    """Crop and resize frames to ``(T, side, side, 3)``, without flipping.
 
-    PIL's bilinear filter: where the window shrinks, the filter widens with it, so that nothing is
-    skipped.
+    Resizing is bilinear with antialiasing, as in PIL.
     """
     rows, columns = (slice(start, start + crop.side) for start in (crop.top, crop.left))
     window = np.array([frame[rows, columns] for frame in frames])
@@ -141,8 +138,8 @@ def flow_input(
     return np.clip(values, -1, 1, out=values)
 
 
-def _freedom(size: tuple[int, int], side: int) -> tuple[int, int]:
-    """How far a window can move down and right."""
+def _max_offsets(size: tuple[int, int], side: int) -> tuple[int, int]:
+    """Return the largest valid (top, left) of a crop."""
     rows, columns = size[0] - side, size[1] - side
     if side < 1 or rows < 0 or columns < 0:
         raise ValueError(f"a crop of {side} px does not fit into frames of {size} px")
@@ -150,12 +147,10 @@ def _freedom(size: tuple[int, int], side: int) -> tuple[int, int]:
 
 
 class Transform(nn.Module):
-    """Resizes, crops and normalises clips, in people's own code and inside ONNX graphs.
+    """Resize, crop and normalise clips, for use in Python and in exported ONNX graphs.
 
-    N clips, T frames, H x W px; S is the side of what the network sees.
-
-    Frames are resized to `size`, whatever their aspect ratio; a crop is resized to S where it has
-    another side.
+    Frames are resized to `size`, ignoring their aspect ratio. The crop is then resized to the
+    network's input side S. Shapes: N clips, T frames, H x W px.
     """
 
     scale: Tensor
@@ -169,7 +164,7 @@ class Transform(nn.Module):
         self.register_buffer("shift", (-mean / std).float(), persistent=False)
 
     def forward(self, frames: Tensor) -> Tensor:
-        """Network input of RGB frames in 0..255, (N, T, H, W, 3) -> (N, 3, T, S, S)."""
+        """Convert RGB frames in 0..255 to network input, (N, T, H, W, 3) -> (N, 3, T, S, S)."""
         top, left, side, _ = self._crop
         images = frames.flatten(0, 1).permute(0, 3, 1, 2).float()
         images = _resized(images, self._size)[:, :, top : top + side, left : left + side]
@@ -179,7 +174,7 @@ class Transform(nn.Module):
 
 
 def _resized(images: Tensor, size: tuple[int, int]) -> Tensor:
-    """Images (N, 3, H, W) at another size, in whole grey levels as images have them."""
+    """Resize images (N, 3, H, W), rounding to integer values as uint8 resizing would."""
     if images.shape[2:] == size:
         return images
     return functional.interpolate(images, size, mode="bilinear", antialias=True).round()

@@ -1,1 +1,1 @@
-"""Tests on held-out videos, and the comparison of methods."""
+"""Classification and retrieval on held-out videos, and their metrics."""

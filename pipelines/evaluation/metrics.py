@@ -1,6 +1,6 @@
-"""Scores, and means, spreads and gaps of runs; every share is in percent.
+"""Accuracy and recall in percent, confidence intervals, and summaries over runs.
 
-V videos or queries, K classes.
+Shapes: V videos or queries, K classes.
 """
 
 import math
@@ -12,13 +12,13 @@ import numpy as np
 
 from pipelines.io.arrays import FloatArray
 
-# Probability that an interval covers the true value.
+# Confidence level of all intervals.
 LEVEL = 0.95
 NORMAL_QUANTILE = NormalDist().inv_cdf((1 + LEVEL) / 2)
 
 
 class Interval(NamedTuple):
-    """A mean and the ends of its 95 % confidence interval, None for one value."""
+    """Mean with its 95 % confidence interval; the bounds are None for a single value."""
 
     mean: float
     low: float | None
@@ -28,28 +28,26 @@ class Interval(NamedTuple):
 def top_k_percent(
     probabilities: FloatArray, classes: Sequence[str], labels: Sequence[str], k: int
 ) -> float:
-    """Share of videos whose class is among the k most probable ones.
+    """Return the top-k accuracy in percent.
 
-    Of equally probable classes the earlier one counts as more probable, as in `argmax`.
-
-    `probabilities` are (V, K), `classes` their K names; a label that is none of them is never
-    found.
+    `probabilities` is (V, K), with columns named by `classes`. Ties go to the earlier class, as in
+    `argmax`. A label that is not in `classes` counts as an error.
     """
     best = np.argsort(-probabilities, axis=1, kind="stable")[:, :k]
-    right = (np.asarray(classes)[best] == np.asarray(labels)[:, None]).any(axis=1)
-    return 100.0 * float(right.mean())
+    is_correct = (np.asarray(classes)[best] == np.asarray(labels)[:, None]).any(axis=1)
+    return 100.0 * float(is_correct.mean())
 
 
 def recall_percent(
     neighbour_labels: Sequence[Sequence[str]], labels: Sequence[str], k: int
 ) -> float:
-    """R@k: share of queries with one of their class among the k nearest, which come first."""
+    """Return R@k: the percentage of queries whose class is among their first k neighbours."""
     pairs = zip(neighbour_labels, labels, strict=True)
     return 100.0 * fmean(label in list(nearest)[:k] for nearest, label in pairs)
 
 
 def student_quantile(num_draws: int) -> float:
-    """How many standard errors the interval of the mean of two or more draws reaches."""
+    """Return the Student's t quantile for a 95 % interval of the mean of at least two samples."""
     # SciPy is slow to import, and most commands don't need it.
     from scipy.special import stdtrit
 
@@ -57,7 +55,7 @@ def student_quantile(num_draws: int) -> float:
 
 
 def confidence_interval(values: Sequence[float]) -> Interval:
-    """Student's t interval of the mean over draws, one value each."""
+    """Return the mean of `values` with its Student's t confidence interval."""
     mean = float(np.mean(values))
     if len(values) == 1:
         return Interval(mean, None, None)
@@ -66,13 +64,13 @@ def confidence_interval(values: Sequence[float]) -> Interval:
 
 
 def wilson_interval(share: float, count: float) -> tuple[float, float]:
-    """Wilson's 95 % interval of a share: honest for few clips and for shares near 0 and 1.
+    """Return the 95 % Wilson score interval of a proportion observed in `count` >= 1 trials.
+
+    Unlike the normal approximation, it is reliable for small samples and proportions near 0 or 1.
 
     >>> low, high = wilson_interval(0.9, 10)
     >>> round(low, 2), round(high, 2)
     (0.6, 0.98)
-
-    It was found in `count` independent trials, at least one.
     """
     z = NORMAL_QUANTILE
     centre = share + z * z / (2 * count)
@@ -82,35 +80,34 @@ def wilson_interval(share: float, count: float) -> tuple[float, float]:
 
 
 class TestScore(NamedTuple):
-    """How many test clips a method is right about, in percent."""
+    """Top-1 accuracy on the test clips, in percent."""
 
     top1: float
-    low: float  # ends of the 95 % interval
+    low: float  # bounds of the 95 % confidence interval
     high: float
     clips: int
 
 
 def score_tests(right: Sequence[float], recordings: Sequence[str]) -> TestScore:
-    """The share of clips that are classified rightly, with Wilson's interval.
+    """Return the accuracy with a Wilson interval that accounts for clustering by recording.
 
-    Clips of one recording are alike, so they count for fewer than they are: for as many independent
-    clips as would make the share as uncertain as it is from recording to recording. A clip whose
-    recording is not known has one of its own.
+    Clips of one recording are correlated, so the interval uses the effective sample size from the
+    cluster-robust variance. A clip with an unknown recording must be given a unique one.
     """
-    scores, share = np.asarray(right), fmean(right)
-    _, places, sizes = np.unique(recordings, return_inverse=True, return_counts=True)
+    scores, accuracy = np.asarray(right), fmean(right)
+    _, groups, sizes = np.unique(recordings, return_inverse=True, return_counts=True)
     count = float(len(scores))
-    # Where all are right, nothing tells how alike they are.
-    if 1 < len(sizes) < count and 0 < share < 1:
-        deviations = np.bincount(places, scores) - share * sizes
+    # The correlation can't be estimated at an accuracy of 0 or 1.
+    if 1 < len(sizes) < count and 0 < accuracy < 1:
+        deviations = np.bincount(groups, scores) - accuracy * sizes
         variance = len(sizes) / (len(sizes) - 1) * float(np.square(deviations).sum()) / count**2
-        count = min(count, max(1.0, share * (1 - share) / max(variance, 1e-12)))
-    low, high = wilson_interval(share, count)
-    return TestScore(100 * share, 100 * low, 100 * high, len(scores))
+        count = min(count, max(1.0, accuracy * (1 - accuracy) / max(variance, 1e-12)))
+    low, high = wilson_interval(accuracy, count)
+    return TestScore(100 * accuracy, 100 * low, 100 * high, len(scores))
 
 
 class Repeat(NamedTuple):
-    """Which run of a row; `draw` is that of the labels that it knows."""
+    """Key of one run of a table row; `draw` identifies the random subset of labelled videos."""
 
     split: str
     seed: int
@@ -121,17 +118,17 @@ Values = Mapping[Repeat, float]
 
 
 class Summary(NamedTuple):
-    mean: float  # over splits of the mean over seeds and draws
-    # Sample standard deviation over splits, or over seeds and draws where there is one split; None
-    # for a single value.
+    mean: float  # over splits, after averaging over seeds and draws
+    # Sample standard deviation over splits or, with one split, over seeds and draws. None for a
+    # single value.
     std: float | None
-    # Ends of the mean's 95 % interval over seeds and draws (Student's t): how far others would move
-    # it, not other splits or videos. None where nothing was repeated.
+    # 95 % Student's t interval of the mean over seeds and draws; it does not cover variation
+    # between splits or videos. None without repeats.
     low: float | None
     high: float | None
-    num_splits: int  # behind the mean
-    num_seeds: int  # of each split and draw
-    num_draws: int  # of each split
+    num_splits: int
+    num_seeds: int  # per split and draw
+    num_draws: int  # per split
 
 
 def summarise(values: Values) -> Summary:
@@ -143,31 +140,30 @@ def summarise(values: Values) -> Summary:
     first_repeats = next(iter(repeats.values()))
     if any(split_repeats != first_repeats for split_repeats in repeats.values()):
         raise ValueError(f"expected the same seeds and draws for every split, found {repeats}")
-    of_split = [
+    split_means = [
         fmean(values[Repeat(split, *repeat)] for repeat in first_repeats) for split in repeats
     ]
-    spread = of_split if len(of_split) > 1 else list(values.values())
-    of_repeat = [
+    spread = split_means if len(split_means) > 1 else list(values.values())
+    repeat_means = [
         fmean(values[Repeat(split, *repeat)] for split in repeats) for repeat in first_repeats
     ]
-    mean, low, high = confidence_interval(of_repeat)
+    mean, low, high = confidence_interval(repeat_means)
     return Summary(
         mean=mean,
         std=stdev(spread) if len(spread) > 1 else None,
         low=low,
         high=high,
-        num_splits=len(of_split),
+        num_splits=len(split_means),
         num_seeds=len({seed for seed, _ in first_repeats}),
         num_draws=len({draw for _, draw in first_repeats}),
     )
 
 
 def paired_gap(top1: Values, base: Values) -> Interval:
-    """How far a row stands above another one on the same splits and seeds, in points.
+    """Return the paired difference `top1` - `base` in percentage points, with its 95 % interval.
 
-    The gap of a seed is the mean over splits of the differences; the 95 % interval is Student's t
-    over the seeds' gaps, which says how far another draw of seeds would move it, not another draw
-    of videos.
+    Differences are averaged over splits for each seed. The Student's t interval is over seeds, so
+    it covers seed variance but not the sampling of videos.
     """
     if not top1 or top1.keys() != base.keys():
         raise ValueError(

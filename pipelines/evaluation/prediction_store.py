@@ -1,4 +1,4 @@
-"""What a tested network said of a split's videos: classes, or the clips nearest to them."""
+"""Parquet storage of classification and retrieval results."""
 
 import json
 import math
@@ -17,13 +17,13 @@ CLASSES = "classes"
 
 
 class PredictionRow(NamedTuple):
-    """One row for each tested video, sorted by id.
+    """One row per test video, sorted by id.
 
     The stamp also has `classes`, a JSON list of the class names in the order of the probabilities.
     """
 
     video_id: str
-    label: str  # Its true class.
+    label: str  # True class.
     predicted: str  # The most probable class.
     # Probability of each class. For idt_svm it is the softmax of the SVM's margins.
     probabilities: list[float]
@@ -43,11 +43,11 @@ def write_predictions(
     for row in predictions:
         if not all(map(math.isfinite, row.probabilities)):
             raise PipelineError(
-                f"{row.video_id}: found probabilities {row.probabilities}; what classifies it has "
-                "diverged or has met a clip that it cannot use. Please report this"
+                f"{row.video_id}: non-finite probabilities {row.probabilities}; the classifier "
+                "diverged or cannot handle this clip. Please report this"
             )
-    named = {CLASSES: json.dumps(list(classes))} if classes else {}
-    write_rows(path, sorted(predictions), PredictionRow, {**stamp, **named})
+    metadata = {CLASSES: json.dumps(list(classes))} if classes else {}
+    write_rows(path, sorted(predictions), PredictionRow, {**stamp, **metadata})
 
 
 def read_predictions(path: Path) -> pd.DataFrame:
@@ -55,7 +55,7 @@ def read_predictions(path: Path) -> pd.DataFrame:
 
 
 def read_class_names(path: Path) -> tuple[str, ...]:
-    """Names of the classes whose probabilities a file of predictions holds, in their order."""
+    """Read the class names of a predictions file, in the order of its probabilities."""
     text = read_stamp(path).get(CLASSES)
     if text is None:
         raise ContractError(
@@ -68,23 +68,23 @@ RETRIEVAL_RULE = "retrieve"
 
 
 class Retrieved(NamedTuple):
-    """The training videos or clips nearest to each test video or clip, by pretrained features.
+    """Nearest training neighbours of each test video or clip, by pretrained features.
 
-    Rows are sorted by video and clip. Lists begin with the nearest, and are as long as the largest
-    wanted rank or as the gallery.
+    Rows are sorted by video and clip. Lists are ordered nearest first and extend to the largest
+    requested rank, or to the size of the gallery if that is smaller.
     """
 
     video_id: str  # Id of the query.
-    clip: int  # Number of its clip, from 0; always 0 if whole videos are compared.
-    label: str  # Its class.
+    clip: int  # Clip index of the query, from 0; always 0 for video-level retrieval.
+    label: str  # Class of the query.
     neighbours: list[str]  # Ids of the training videos.
-    neighbour_clips: list[int]  # Numbers of their clips.
-    neighbour_labels: list[str]  # Their classes.
-    distances: list[float]  # Their distances, 1 - cosine or Euclidean.
+    neighbour_clips: list[int]  # Clip indices of the neighbours.
+    neighbour_labels: list[str]  # Classes of the neighbours.
+    distances: list[float]  # Distances to the neighbours, 1 - cosine or Euclidean.
 
 
 def write_retrieved(path: Path, rows: Sequence[Retrieved], stamp: Mapping[str, str]) -> None:
-    """Write what was found, sorted by video id and clip."""
+    """Write retrieval results, sorted by video id and clip."""
     write_rows(path, sorted(rows), Retrieved, stamp)
 
 

@@ -1,14 +1,14 @@
-"""Command: find the nearest training videos of every test video by a pretrained network's features.
+"""Command: retrieve each test video's nearest training videos by pretrained features.
 
-Nothing is trained: the network is as pretraining left it, or random where a row has none. Labels
-are read to say what was found and change nothing.
+The network is frozen, and randomly initialised if there is no checkpoint. Labels are used only for
+scoring.
 
-Q queries, G items of the gallery, D features; a feature map is (R, C, T, H, W) for R clips.
+Shapes: Q queries, G gallery items, D features; a feature map is (R, C, T, H, W) for R clips.
 
-Protocols: VCOP's code (xudejing/video-clip-order-prediction, retrieve_clips.py) pools the last
-map by 1 x 2 x 2 maxima, averages the 10 clips of a video and takes the cosine distance. SeLaVi
-pools by 2 x 2 x 2 maxima and takes the Euclidean distance. CoCLR pools globally and, before the
-cosine, takes from each split its own mean. MotionFit's text compares clips with clips.
+Protocols: VCOP's code (xudejing/video-clip-order-prediction, retrieve_clips.py) max-pools the last
+feature map by 1 x 2 x 2, averages the 10 clips of a video and uses the cosine distance. SeLaVi
+max-pools by 2 x 2 x 2 and uses the Euclidean distance. CoCLR pools globally, centres each split and
+uses the cosine distance. MotionFit's paper compares individual clips.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -44,12 +44,12 @@ from pipelines.training.finetune import PRETRAINING_RULES
 from pipelines.training.trainer import prepare
 
 POOLING = {"max_1x2x2": (1, 2, 2), "max_2x2x2": (2, 2, 2)}
-# Numbers of the gallery that all queries are compared with at a time: 64 MB.
+# Gallery values per block of the distance computation (64 MB).
 BLOCK_SIZE = 2**24
 
 
 class Retrieve(SplitArguments, kw_only=True):
-    init_from: Path | None = None  # random weights without
+    init_from: Path | None = None  # checkpoint; random weights if omitted
     backbone: str
     retrieval: RetrievalConfig
 
@@ -62,35 +62,35 @@ class Item(NamedTuple):
 
 
 class Neighbours(NamedTuple):
-    """Nearest first: places in the gallery (Q, k) and distances (Q, k)."""
+    """Gallery indices (Q, k) and distances (Q, k), nearest first."""
 
-    places: IntArray
+    indices: IntArray
     distances: FloatArray
 
 
 def main(args: Retrieve) -> None:
-    """Look up every test video, or clip of one, among all training videos of the split."""
+    """Query the split's training videos with every test video or clip."""
     device = prepare(args.seed)
     source = open_clip_source(args.index, args.frames, args.flow)
     videos = read_labelled_videos(args.manifest, args.split, source.num_frames, 0.0, args.seed)
-    tested = scored_videos(videos, "test", args.manifest, args.split)
+    test_ids = scored_videos(videos, "test", args.manifest, args.split)
     if args.init_from is not None:
         model, _ = load_classifier(args.init_from, PRETRAINING_RULES)
-    else:  # As fine-tuning would start.
+    else:  # The same initialisation as for fine-tuning.
         model = build_classifier(args.backbone, NUM_CHANNELS["rgb"], 0, 0.0, args.seed)
     model.to(device).eval()
     features = partial(_features, model, source, args)
-    queries, asked = _joined(features(tested, "queries"), len(tested))
+    queries, query_items = _concatenate(features(test_ids, "queries"), len(test_ids))
     gallery_items: list[Item] = []
 
     def gallery() -> Iterator[FloatArray]:
-        for owners, batch in features(sorted(videos.train), "gallery"):
-            gallery_items.extend(owners)
+        for items, batch in features(sorted(videos.train), "gallery"):
+            gallery_items.extend(items)
             yield batch
 
     blocks = gathered(gallery(), BLOCK_SIZE)
     ranked = nearest(queries, blocks, args.retrieval.distance, max(args.retrieval.ranks))
-    batch = _found(asked, gallery_items, ranked, videos)
+    batch = _result_rows(query_items, gallery_items, ranked, videos)
     labels, neighbours = [row.label for row in batch], [row.neighbour_labels for row in batch]
     for k in sorted(set(args.retrieval.ranks)):
         recall = recall_percent(neighbours, labels, k)
@@ -100,45 +100,49 @@ def main(args: Retrieve) -> None:
 
 @torch.inference_mode()
 def _features(
-    model: Classifier, source: ClipSource, args: Retrieve, video_ids: Sequence[str], what: str
+    model: Classifier,
+    source: ClipSource,
+    args: Retrieve,
+    video_ids: Sequence[str],
+    description: str,
 ) -> Iterator[tuple[list[Item], FloatArray]]:
-    """Items of each video, and their features (N, D)."""
-    chosen, device = args.retrieval, next(model.parameters()).device
-    dataset = ViewDataset(video_ids, source.frames, None, args.clips, num_clips=chosen.num_clips)
-    for item in counted(build_view_loader(dataset, num_workers()), len(video_ids), what):
+    """Yield each video's items and their features (N, D)."""
+    config, device = args.retrieval, next(model.parameters()).device
+    dataset = ViewDataset(video_ids, source.frames, None, args.clips, num_clips=config.num_clips)
+    for item in counted(build_view_loader(dataset, num_workers()), len(video_ids), description):
         views = item["rgb"].to(device)
-        if chosen.pooling == "gap":
+        if config.pooling == "gap":
             vectors = model.features(views).float()
         else:
-            vectors = pool_map(model.backbone.forward_map(views), chosen.pooling).float()
-        if chosen.unit == "video":
+            vectors = pool_map(model.backbone.forward_map(views), config.pooling).float()
+        if config.unit == "video":
             vectors = vectors.mean(dim=0, keepdim=True)
-        owners = [Item(item["video_id"], clip) for clip in range(len(vectors))]
-        yield owners, vectors.cpu().numpy()
+        items = [Item(item["video_id"], clip) for clip in range(len(vectors))]
+        yield items, vectors.cpu().numpy()
 
 
-def _joined(
+def _concatenate(
     batches: Iterable[tuple[list[Item], FloatArray]], num_videos: int
 ) -> tuple[FloatArray, list[Item]]:
-    """All features in one array, without a second copy of them."""
+    """Concatenate features into a preallocated array, avoiding a second copy."""
     items: list[Item] = []
     joined = np.empty((0, 0), np.float32)
-    for owners, features in batches:
+    for batch_items, features in batches:
         if not items:
-            joined = np.empty((num_videos * len(owners), features.shape[1]), np.float32)
-        joined[len(items) : len(items) + len(owners)] = features
-        items += owners
+            joined = np.empty((num_videos * len(batch_items), features.shape[1]), np.float32)
+        joined[len(items) : len(items) + len(batch_items)] = features
+        items += batch_items
     return joined, items
 
 
 def pool_map(features: Tensor, pooling: str) -> Tensor:
-    """Maxima of blocks of a feature map, (R, C, T, H, W) -> (R, D); incomplete blocks drop."""
+    """Max-pool and flatten a feature map, (R, C, T, H, W) -> (R, D), dropping partial windows."""
     block = POOLING[pooling]
     size = tuple(features.shape[2:])
-    if any(extent < least for extent, least in zip(size, block, strict=True)):
+    if any(extent < minimum for extent, minimum in zip(size, block, strict=True)):
         raise ConfigError(
             f"evaluation.retrieval.pooling: {pooling} needs a feature map of at least {block}, "
-            f"found {size} (time, height, width); take gap, or larger or longer clips"
+            f"found {size} (time, height, width); use gap, or larger or longer clips"
         )
     return functional.max_pool3d(features, block).flatten(1)
 
@@ -146,11 +150,11 @@ def pool_map(features: Tensor, pooling: str) -> Tensor:
 def nearest(
     queries: FloatArray, gallery: Iterable[FloatArray], distance: Distance, k: int
 ) -> Neighbours:
-    """The k nearest items of the gallery, all if it has fewer; of equal ones the earlier first.
+    """Find each query's k nearest gallery items (at most all); ties go to the earlier item.
 
-    "cosine" is 1 - cosine; so is "centred_cosine", after queries (Q, D) and gallery each lost their
-    own mean; "l2" is Euclidean. Features of the gallery come in blocks (G, D), which need not be
-    kept: with large maps they take more memory than there is.
+    "cosine" is 1 - cosine similarity, "centred_cosine" the same after centring queries (Q, D) and
+    gallery separately, and "l2" is Euclidean. The gallery is streamed in blocks (G, D), since large
+    feature maps may not fit into memory.
     """
     if distance == "centred_cosine":
         items = np.concatenate(list(gallery))
@@ -165,9 +169,9 @@ def nearest(
             block_distances = 1 - products / np.maximum(
                 np.sqrt(query_norms) * np.sqrt(block_norms), 1e-12
             )
-        # Numbers in the order of distances and then of places.
-        places = np.arange(first, first + len(block))
-        ranks = _ordered(block_distances.view(np.int32)).astype(np.int64) << 32 | places
+        # Pack distance and index into one int64 sort key.
+        indices = np.arange(first, first + len(block))
+        ranks = _ordered(block_distances.view(np.int32)).astype(np.int64) << 32 | indices
         best = np.concatenate([best, ranks], axis=1)
         if best.shape[1] > k:
             best = np.partition(best, k - 1, axis=1)[:, :k]
@@ -177,20 +181,20 @@ def nearest(
 
 
 def _ordered(bits: NDArray[np.int32]) -> NDArray[np.int32]:
-    """Bits of float32 numbers as whole numbers in the same order, and back."""
+    """Map float32 bits to integers with the same order; the map is its own inverse."""
     return bits ^ (bits >> 31 & 0x7FFFFFFF)
 
 
-def _found(
+def _result_rows(
     queries: Sequence[Item], gallery: Sequence[Item], ranked: Neighbours, videos: LabelledVideos
 ) -> list[Retrieved]:
     names = {key: videos.classes[index] for key, index in videos.label.items()}
     rows = []
-    for query, places, distances in zip(queries, *ranked, strict=True):
-        ids, clips = map(list, zip(*(gallery[place] for place in places), strict=True))
+    for query, indices, distances in zip(queries, *ranked, strict=True):
+        ids, clips = map(list, zip(*(gallery[position] for position in indices), strict=True))
         labels = [names[video_id] for video_id in ids]
-        label, far = names[query.video_id], distances.tolist()
-        rows.append(Retrieved(*query, label, ids, clips, labels, far))
+        label, distance_list = names[query.video_id], distances.tolist()
+        rows.append(Retrieved(*query, label, ids, clips, labels, distance_list))
     return rows
 
 

@@ -1,7 +1,7 @@
-"""Command: predict held-out videos from several views each.
+"""Command: classify held-out videos by averaging over several views.
 
-MotionFit does not state its test clips; as VCOP's code, 10 uniform clips and a centre crop. The
-other papers' views: `pipelines.clips.clip_dataset`.
+MotionFit does not state its test protocol, so it gets VCOP's: 10 evenly spaced clips with a centre
+crop. See `pipelines.clips.clip_dataset` for the other papers' views.
 """
 
 from pathlib import Path
@@ -32,14 +32,14 @@ def main(args: TestModel) -> None:
     videos = read_labelled_videos(
         args.manifest, args.split, source.num_frames, args.validation.fraction, args.seed
     )
-    chosen = scored_videos(videos, args.role, args.manifest, args.split)
+    video_ids = scored_videos(videos, args.role, args.manifest, args.split)
     model, meta = load_classifier(args.model, "finetune")
     model.to(device)
     views = ViewDataset(
-        chosen, source.frames, source.flow, args.clips, views=args.test, seed=args.seed
+        video_ids, source.frames, source.flow, args.clips, views=args.test, seed=args.seed
     )
     predictions = []
-    for item in counted(build_view_loader(views, num_workers()), len(chosen), "test"):
+    for item in counted(build_view_loader(views, num_workers()), len(video_ids), "test"):
         scores = score_video(model, item[meta.modality], args.test.average).probabilities
         label = videos.classes[videos.label[item["video_id"]]]
         predicted = meta.classes[int(scores.argmax())]

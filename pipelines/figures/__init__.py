@@ -1,1 +1,1 @@
-"""Pictures to look at: what the motion stages see and make of a video."""
+"""Figures of motion inputs, training curves, learned features and predictions."""

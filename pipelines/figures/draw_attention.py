@@ -1,4 +1,4 @@
-"""Command: where two fine-tuned networks look on test videos, right and wrong ones apart.
+"""Command: compare Grad-CAM maps of two fine-tuned networks on test videos, by outcome.
 
 MoDist, Figure 3: linear probes of MoDist and of its RGB-only control.
 """
@@ -23,28 +23,25 @@ from pipelines.settings.clips import ClipConfig
 from pipelines.training.trainer import prepare
 from pipelines.video.frame_store import FrameStore
 
-# Where in a video a network looks: Grad-CAM of its last stage (Selvaraju et al., ICCV 2017).
-#
-# N clips, C channels, T frames, H x W px.
+# Shapes: N clips, C channels, T frames, H x W px.
 
 
 def middle_clip(
     video_id: str, frames: FrameStore, config: ClipConfig
 ) -> tuple[torch.Tensor, plotting.ImageArray]:
-    """The clip in the middle of a video as a network sees it, and its middle frame, (H, W, 3)."""
+    """Return a video's centre clip as network input, and its middle frame (H, W, 3) as uint8."""
     clip = ViewDataset([video_id], frames, None, config, num_clips=1)[0]["rgb"]
     middle = clip[0, :, clip.shape[2] // 2].numpy().transpose(1, 2, 0)
     levels = middle * np.asarray(config.rgb_std) + np.asarray(config.rgb_mean)
-    picture: plotting.ImageArray = np.round(255 * np.clip(levels, 0, 1)).astype(np.uint8)
-    return clip, picture
+    image: plotting.ImageArray = np.round(255 * np.clip(levels, 0, 1)).astype(np.uint8)
+    return clip, image
 
 
 def grad_cam(model: Classifier, clips: torch.Tensor, outputs: torch.Tensor) -> FloatArray:
-    """How far each position speaks for an output, (N, C, T, H, W) -> (N, T, H, W) in [0, 1].
+    """Compute Grad-CAM for the classes `outputs` (N,): (N, C, T, H, W) -> (N, T, H, W).
 
-    The map of the last stage, each channel weighted by the mean gradient of the output (N,),
-    positive parts alone, enlarged to the clip (trilinear), as a share of the clip's maximum. 0
-    everywhere where nothing speaks for the output.
+    Selvaraju et al., ICCV 2017. The last stage's map is upsampled trilinearly and divided by its
+    maximum per clip, giving values in [0, 1]. A map without positive evidence is all zeros.
     """
     last = model.backbone.get_submodule(model.backbone.stage_names[-1])
     maps = LayerGradCam(model, last).attribute(clips, outputs, relu_attributions=True)
@@ -55,7 +52,7 @@ def grad_cam(model: Classifier, clips: torch.Tensor, outputs: torch.Tensor) -> F
     return (enlarged / peaks[:, None, None, None]).cpu().numpy()
 
 
-# Of each outcome.
+# Videos shown per outcome.
 NUM_VIDEOS = 2
 
 
@@ -77,30 +74,30 @@ def main(args: DrawAttention) -> None:
     for model, _ in networks:
         model.to(device)
     rows = []
-    for heading, chosen in outcomes(predictions, args.names):
-        for video_id, line in chosen.iterrows():
-            clip, picture = middle_clip(str(video_id), frames, args.clips)
-            pictures, captions = [picture], [str(line["label"])]
+    for heading, examples in outcomes(predictions, args.names):
+        for video_id, line in examples.iterrows():
+            clip, image = middle_clip(str(video_id), frames, args.clips)
+            images, captions = [image], [str(line["label"])]
             for (model, meta), column in zip(networks, ("predicted_a", "predicted_b"), strict=True):
                 predicted = str(line[column])
                 output = torch.tensor([meta.classes.index(predicted)], device=device)
                 heat = grad_cam(model, clip.to(device), output)[0]
-                pictures.append(plotting.heat_over(picture, heat[len(heat) // 2]))
-                verdict = "right" if predicted == captions[0] else "wrong"
+                images.append(plotting.overlay_heat_map(image, heat[len(heat) // 2]))
+                verdict = "correct" if predicted == captions[0] else "wrong"
                 captions.append(f"{verdict}: {predicted}")
-            rows.append(plotting.GridRow(heading, pictures, captions))
+            rows.append(plotting.GridRow(heading, images, captions))
     figure = plotting.draw_grid(rows, ("middle frame", *args.names), args.title)
     plotting.write_figure(figure, args)
     log.info("%s: %d of %d test videos", args.png, len(rows), len(predictions))
 
 
 def joined(first: pd.DataFrame, second: pd.DataFrame) -> pd.DataFrame:
-    """Both tests of each video: label, predicted_a, predicted_b by sorted video id."""
+    """Join two prediction tables into label, predicted_a and predicted_b, by sorted video id."""
     a, b = (table.set_index("video_id").sort_index() for table in (first, second))
     if not a.index.equals(b.index):
         raise ContractError(
             f"expected predictions of the same videos, found {len(a)} and {len(b)}, "
-            f"{len(a.index.intersection(b.index))} of them in both; test both rows anew"
+            f"{len(a.index.intersection(b.index))} of them in both; evaluate both models again"
         )
     return pd.DataFrame(
         {"label": a["label"], "predicted_a": a["predicted"], "predicted_b": b["predicted"]}
@@ -108,13 +105,13 @@ def joined(first: pd.DataFrame, second: pd.DataFrame) -> pd.DataFrame:
 
 
 def outcomes(predictions: pd.DataFrame, names: Sequence[str]) -> list[tuple[str, pd.DataFrame]]:
-    """Heading and videos of each outcome that occurs, at most NUM_VIDEOS each."""
+    """Return a heading and up to NUM_VIDEOS videos for each outcome that occurs."""
     is_a = predictions["predicted_a"] == predictions["label"]
     is_b = predictions["predicted_b"] == predictions["label"]
     groups = [
-        (f"{names[0]}\nalone right", is_a & ~is_b),
-        (f"{names[1]}\nalone right", ~is_a & is_b),
-        ("both right", is_a & is_b),
+        (f"only {names[0]}\ncorrect", is_a & ~is_b),
+        (f"only {names[1]}\ncorrect", ~is_a & is_b),
+        ("both correct", is_a & is_b),
         ("both wrong", ~is_a & ~is_b),
     ]
     return [

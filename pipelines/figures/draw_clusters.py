@@ -1,6 +1,6 @@
-"""Command: t-SNE map and cluster members of a source's videos by a pretrained network.
+"""Command: plot a t-SNE embedding and cluster examples of a pretrained network's features.
 
-MoSI, Figure 5 (t-SNE with five clusters) and Video LA, Figures 2 and 3 (members of clusters).
+MoSI, Figure 5 (t-SNE with five clusters) and Video LA, Figures 2 and 3 (cluster members).
 """
 
 from collections.abc import Mapping, Sequence
@@ -27,23 +27,24 @@ from pipelines.training.clip_sources import num_workers, open_clip_source
 from pipelines.training.trainer import prepare
 from pipelines.video.frame_store import FrameStore
 
-# scikit-learn's own; fewer videos take a third of their number, as t-SNE's authors advise.
+# scikit-learn's default, capped at a third of the number of videos as t-SNE's authors advise.
 PERPLEXITY = 30.0
-LEAST_VIDEOS = 4
+MIN_VIDEOS = 4
 PICTURE_INCHES = 1.1
 
 
 def draw_gallery(
-    places: FloatArray,
+    embedding: FloatArray,
     clusters: IntArray,
     shown: Sequence[Sequence[int]],
     pictures: Mapping[int, plotting.ImageArray],
     titles: Sequence[str],
     title: str,
 ) -> Figure:
-    """The map on the left; on the right one row of pictures per cluster.
+    """Plot the t-SNE embedding on the left and one row of example frames per cluster on the right.
 
-    Pictures are named by the number of their video among all.
+    `shown` lists each cluster's examples as video indices, which also index `pictures` and
+    `titles`.
     """
     columns = max(len(row) for row in shown)
     height = max(4.0, len(shown) * PICTURE_INCHES * 1.25)
@@ -54,16 +55,16 @@ def draw_gallery(
         figure.set_layout_engine("constrained")
         chart, grid = left.subplots(), right.subplots(len(shown), columns, squeeze=False)
         for cluster, (row, members_shown) in enumerate(zip(grid, shown, strict=True)):
-            look, (x, y) = plotting.look(cluster), places[clusters == cluster].T
-            chart.scatter(x, y, s=14, label=f"cluster {cluster + 1}", **look)
+            cluster_style, (x, y) = plotting.series_style(cluster), embedding[clusters == cluster].T
+            chart.scatter(x, y, s=14, label=f"cluster {cluster + 1}", **cluster_style)
             for axes in row:
                 axes.set_axis_off()
-            for axes, place in zip(row, members_shown, strict=False):
-                plotting.show_picture(axes, pictures[place], plotting.shortened(titles[place], 18))
+            for axes, index in zip(row, members_shown, strict=False):
+                plotting.show_image(axes, pictures[index], plotting.shortened(titles[index], 18))
             text = f"cluster {cluster + 1}\n{len(x)} {'video' if len(x) == 1 else 'videos'}"
-            style = {"ha": "right", "va": "center", "color": look["color"]}
+            style = {"ha": "right", "va": "center", "color": cluster_style["color"]}
             row[0].text(-0.08, 0.5, text, transform=row[0].transAxes, **style)
-        chart.set(xticks=[], yticks=[], title="t-SNE of the features, one mark per video")
+        chart.set(xticks=[], yticks=[], title="t-SNE of the features, one point per video")
         chart.legend(fontsize=7, loc="best")
         figure.suptitle(plotting.shortened(title), fontsize=10)
     return figure
@@ -71,8 +72,8 @@ def draw_gallery(
 
 NUM_MEMBERS = 6
 NUM_CLIPS = 3
-# More marks than this hide each other, and t-SNE takes minutes.
-MOST_VIDEOS = 3000
+# With more videos, points overlap and t-SNE takes minutes.
+MAX_VIDEOS = 3000
 
 
 class DrawClusters(plotting.FigureArguments, kw_only=True):
@@ -86,30 +87,30 @@ class DrawClusters(plotting.FigureArguments, kw_only=True):
 
 
 def main(args: DrawClusters) -> None:
-    """Draw up to MOST_VIDEOS videos of the source, evenly spread over their ids."""
+    """Draw up to MAX_VIDEOS videos of the source, evenly spread over their ids."""
     device = prepare(args.seed)
     source, frames = open_clip_source(args.index), FrameStore(args.frames)
     labels = read_source(args.source)
     video_ids = source.usable(labels)
-    step = -(-len(video_ids) // MOST_VIDEOS)
+    step = -(-len(video_ids) // MAX_VIDEOS)
     video_ids = video_ids[:: max(1, step)]
-    if len(video_ids) < max(LEAST_VIDEOS, args.num_clusters):
+    if len(video_ids) < max(MIN_VIDEOS, args.num_clusters):
         raise ConfigError(
             f"{args.source}: {len(video_ids)} usable videos are too few for {args.num_clusters} "
-            "clusters; ask for fewer, or take a larger source"
+            "clusters; use fewer clusters or a larger source"
         )
     model, _ = load_classifier(args.model, "pretrain")
     features = video_features(model.to(device), video_ids, frames, args.clips)
     clusters, distances = grouped(features, args.num_clusters, args.seed)
     shown = members(clusters, distances, NUM_MEMBERS)
     pictures = {
-        place: plotting.middle_frame(frames, video_ids[place]) for row in shown for place in row
+        index: plotting.middle_frame(frames, video_ids[index]) for row in shown for index in row
     }
     titles = [labels[video_id] or video_id.rpartition("/")[2] for video_id in video_ids]
     perplexity = min(PERPLEXITY, (len(features) - 1) / 3)
     tsne = TSNE(metric="cosine", init="random", perplexity=perplexity, random_state=args.seed)
-    places = np.asarray(tsne.fit_transform(features), np.float32)
-    figure = draw_gallery(places, clusters, shown, pictures, titles, args.title)
+    embedding = np.asarray(tsne.fit_transform(features), np.float32)
+    figure = draw_gallery(embedding, clusters, shown, pictures, titles, args.title)
     plotting.write_figure(figure, args)
     log.info("%s: %d videos, sizes %s", args.png, len(video_ids), np.bincount(clusters).tolist())
 
@@ -118,7 +119,7 @@ def main(args: DrawClusters) -> None:
 def video_features(
     model: Classifier, video_ids: Sequence[str], frames: FrameStore, config: ClipConfig
 ) -> NDArray[np.float32]:
-    """Mean feature of NUM_CLIPS evenly spaced clips of each video, (V, D)."""
+    """Return the mean feature over NUM_CLIPS evenly spaced clips of each video, (V, D)."""
     device = next(model.parameters()).device
     views = ViewDataset(video_ids, frames, None, config, num_clips=NUM_CLIPS)
     items = counted(build_view_loader(views, num_workers()), len(video_ids), "features")

@@ -1,7 +1,7 @@
-"""Command: one video's frames, flow, motion maps, trajectories and people on a contact sheet.
+"""Command: draw a contact sheet of one video's frames, flow, motion maps, tracks and people.
 
-Everything is computed from the video file as the stages would: nothing needs to be extracted
-before, and the sheet shows what a configuration does before it is run over a dataset.
+Everything is computed directly from the video file, so the sheet previews a configuration before it
+is run on a dataset.
 """
 
 import json
@@ -50,12 +50,13 @@ COUNTING_SIZE = (8, 8)
 
 
 class SheetTexts(NamedTuple):
-    """A motion sheet has four more chunks. Its `{video}` is the id without the dataset's name."""
+    """A motion sheet has four extra text chunks. `{video}` is the id without the dataset name."""
 
     video_id: str
-    frames: str  # The stored frames that are shown, as a JSON list.
+    frames: str  # Indices of the displayed stored frames, as a JSON list.
     weights: str  # Name, sha256 and licence of RAFT's weights, as JSON; empty if there are none.
-    people: str  # What found the people, as JSON with the fields that the stamp of boxes adds.
+    # Provenance of the person detector, as JSON with the same fields as in the stamp of boxes.
+    people: str
 
 
 RESULTS_VERSION = 2
@@ -67,10 +68,10 @@ class DrawMotion(plotting.FigureArguments, kw_only=True):
     video_id: str
     motion: MotionFigure
     frames: FramesConfig
-    flow: FlowConfig  # its TV-L1 is that of the motion maps, too
+    flow: FlowConfig  # `flow.tvl1` also applies to the motion maps
     raft: RaftParameters
-    edges: EdgeParameters  # their size is RAFT's, too
-    max_height_px: int | None  # for trajectories and people
+    edges: EdgeParameters  # `edges.size` also applies to the RAFT row
+    max_height_px: int | None  # height limit for tracking and person detection
     people: PeopleParameters
     tracks: TrajectoryParameters
 
@@ -82,50 +83,54 @@ def main(args: DrawMotion) -> None:
         raise DatasetError(
             f"no usable video {args.video_id!r}: expected an id as in the dataset's manifest, such "
             f"as {', '.join([*videos][:NUM_EXAMPLES]) or '(this shard has none)'}; unreadable "
-            "videos stand in the dataset's problems"
+            "videos are listed in the dataset's problems table"
         )
     sheet = Sheet(videos[args.video_id], args)
     figure = sheet.drawn()
     people = json.dumps(origin(args.people), sort_keys=True)
-    texts = SheetTexts(args.video_id, json.dumps(sheet.moments), sheet.weights, people)
+    texts = SheetTexts(args.video_id, json.dumps(sheet.frame_indices), sheet.weights, people)
     plotting.write_figure(figure, args, artifact="motion sheet", **texts._asdict())
-    log.info("%s: frames %s", args.png, sheet.moments)
+    log.info("%s: frames %s", args.png, sheet.frame_indices)
 
 
 class Sheet:
-    """The rows of one video's sheet, each computed as its stage would compute it.
+    """Contact sheet of one video, with each row computed as in its pipeline stage.
 
-    Trajectories and people are looked for in the video's own frames, shrunk where it is higher than
+    Trajectories and people are computed on the original frames, downscaled to at most
     `max_height_px`.
 
     Attributes:
-        moments: Numbers of the stored frames that are shown.
-        frames: Those frames at the video's own size.
-        weights: What is known of those of a network on flow, once they were used.
+        frame_indices: Indices of the displayed stored frames.
+        frames: Those frames, at the resolution used for tracking.
+        weights: JSON record of the flow network's weights, once it has run.
     """
 
     def __init__(self, video: ProbedFile, config: DrawMotion) -> None:
         self._video, self._config, motion = video, config, config.motion
-        # Some containers promise more frames than they hold.
+        # Count frames by decoding, since some containers overstate their number.
         with self._reader(COUNTING_SIZE) as reader:
             self._step = max(1, round(video.fps / reader.fps))
             stored = [(reader.number, reader.seconds) for _ in islice(reader, motion.max_frames)]
-        self.moments = choose_moments(len(stored), motion.num_pictures, config.edges.frame_gap)
-        # Of the moments among all frames of the file, which trajectories and boxes count.
+        self.frame_indices = choose_frames(len(stored), motion.num_pictures, config.edges.frame_gap)
+        # Trajectories and boxes use the frame indices of the original video.
         self._numbers, self._seconds = zip(
-            *(stored[moment] for moment in self.moments), strict=True
+            *(stored[frame_index] for frame_index in self.frame_indices), strict=True
         )
         path = config.root / video.path
         with VideoReader(path, None, max_height_px=config.max_height_px) as reader:
             gathered = gather(reader, self._numbers)
-            self._own_height = (reader.own_size or (video.height,))[0]
+            self._original_height = (reader.own_size or (video.height,))[0]
         if not gathered:
-            raise UnreadableVideoError("unreadable", f"{path}: none of {self.moments} can be read")
-        places = dict(zip(self._numbers, self.moments, strict=True))
-        self.frames = {places[number]: frame for number, frame in gathered.items()}
+            raise UnreadableVideoError(
+                "unreadable", f"{path}: none of {self.frame_indices} can be read"
+            )
+        stored_index = dict(zip(self._numbers, self.frame_indices, strict=True))
+        self.frames = {stored_index[number]: frame for number, frame in gathered.items()}
         height, self._width = next(iter(self.frames.values())).shape[:2]
-        self._size = motion_rows.picture_size(height, self._width, motion.picture_px)
-        self._pictures = [motion_rows.fitted(self.frames.get(n), self._size) for n in self.moments]
+        self._size = motion_rows.image_size(height, self._width, motion.picture_px)
+        self._pictures = [
+            motion_rows.fitted(self.frames.get(n), self._size) for n in self.frame_indices
+        ]
         self.weights = ""
         self._method = cache(self._build)
 
@@ -134,7 +139,7 @@ class Sheet:
         return VideoReader(self._config.root / self._video.path, size, *thinning)
 
     def stored_frames(self, size: Size, wanted: Collection[int]) -> dict[int, FrameArray]:
-        """Some stored frames by number, decoded at a size."""
+        """Decode the `wanted` stored frames at `size`, keyed by index."""
         with self._reader(size) as reader:
             return gather(reader, wanted)
 
@@ -144,8 +149,8 @@ class Sheet:
             f"{video.video_id}: {video.width}x{video.height} px, {video.num_frames} frames, "
             f"{video.fps:.4g} per second, {'all' if step == 1 else f'1 of {step}'} stored"
         )
-        moments = zip(self.moments, self._seconds, strict=True)
-        columns = [f"{moment} ({seconds:.1f} s)" for moment, seconds in moments]
+        frame_indices = zip(self.frame_indices, self._seconds, strict=True)
+        columns = [f"{frame_index} ({seconds:.1f} s)" for frame_index, seconds in frame_indices]
         rows = [
             plotting.GridRow(
                 "\n".join(wrap(row.label, HEADING_LETTERS)),
@@ -159,22 +164,22 @@ class Sheet:
             rows, columns, title, self._config.motion.picture_px / plotting.PNG_DPI
         )
         across, up = LEGEND_INCHES / figure.get_size_inches()
-        plotting.show_picture(
-            figure.add_axes((0, 1 - up, across, up)), motion_rows.wheel_picture(LEGEND_PX)
+        plotting.show_image(
+            figure.add_axes((0, 1 - up, across, up)), motion_rows.colour_wheel(LEGEND_PX)
         )
         return figure
 
     def _rows(self) -> list[motion_rows.Row]:
         edges = self._config.edges
         makers: dict[str, Callable[[], motion_rows.Row]] = {
-            "frames": lambda: motion_rows.frames_row(self.frames, self.moments),
+            "frames": lambda: motion_rows.frames_row(self.frames, self.frame_indices),
             "difference": lambda: self._maps(replace(edges, kind="frame-difference")),
             "edges": lambda: self._maps(edges),
             "trajectories": self._trajectories,
             "people": self._people,
         }
         names = self._config.motion.rows
-        # Computed before any is drawn: they share one scale of colours.
+        # Compute all flow rows first, because they share one colour scale.
         flows = {name: self._flow(name) for name in names if name not in makers}
         limit = motion_rows.flow_limit(*(fields for _, fields in flows.values()))
         rows = []
@@ -186,7 +191,7 @@ class Sheet:
         return rows
 
     def _flow(self, name: RowName) -> tuple[str, list[FlowArray | None]]:
-        """What computed the flow of a row, and the flow; nothing where that is not possible."""
+        """Return a flow row's label and fields; no fields if the method is unavailable."""
         config, is_stored = self._config, name == "flow"
         method = config.flow.source if is_stored else name
         text = f"RAFT {config.raft.variant}" if method == "raft" else method
@@ -194,16 +199,22 @@ class Sheet:
         if isinstance(flow, str):
             return f"{text} is missing: {flow}", []
         size = config.frames.size if is_stored else config.edges.size or config.frames.size
-        wanted = {number for moment in self.moments for number in (moment, moment + 1)}
-        return text, motion_rows.forward_flow(self.stored_frames(size, wanted), self.moments, flow)
+        wanted = {
+            number
+            for frame_index in self.frame_indices
+            for number in (frame_index, frame_index + 1)
+        }
+        return text, motion_rows.forward_flow(
+            self.stored_frames(size, wanted), self.frame_indices, flow
+        )
 
     def _build(self, method: str) -> FlowStream | str:
-        """What computes flow, or why it can't: a network may have no weights."""
+        """Return a flow function, or the reason why it is unavailable, such as missing weights."""
         try:
             flow, weights = build_flow(method, self._config.flow, self._config.raft)
         except ConfigError as error:
-            log.warning("no flow by %s: %s", method, error)
-            # What to do about it is in the log.
+            log.warning("flow method %s is unavailable: %s", method, error)
+            # Drop the remedy from the figure; it is in the log.
             return str(error).partition(";")[0]
         self.weights = weights or self.weights
         return flow
@@ -214,9 +225,13 @@ class Sheet:
             return motion_rows.Row(
                 f"Motion maps, {edges.kind} of {edges.flow} flow, are missing: {flow}", []
             )
-        wanted = {n for moment in self.moments for n in (moment - edges.frame_gap, moment)}
+        wanted = {
+            n
+            for frame_index in self.frame_indices
+            for n in (frame_index - edges.frame_gap, frame_index)
+        }
         frames = self.stored_frames(edges.size or self._config.frames.size, wanted)
-        return motion_rows.edges_row(frames, self.moments, edges, flow)
+        return motion_rows.edges_row(frames, self.frame_indices, edges, flow)
 
     def _trajectories(self) -> motion_rows.Row:
         config = self._config
@@ -224,7 +239,7 @@ class Sheet:
             batches = stream_trajectories(
                 self._video, config.root, config.tracks, config.max_height_px, self.boxes
             )
-            tracks = motion_rows.tracks_seen(batches, self._numbers)
+            tracks = motion_rows.active_tracks(batches, self._numbers)
         except UnreadableVideoError as error:
             return motion_rows.Row(f"Trajectories are missing: {error.kind}, {error.detail}", [])
         return motion_rows.tracks_row(
@@ -235,15 +250,15 @@ class Sheet:
         people = self._config.people
         if people.detector == "none":
             return motion_rows.Row(
-                "People are not looked for: trajectories.people.detector is none", []
+                "People are not detected: trajectories.people.detector is none", []
             )
-        scale = self._size[0] / self._own_height
+        scale = self._size[0] / self._original_height
         boxes = self.boxes.boxes_of(self._video.video_id, scale)
         return motion_rows.people_row(people.detector, self._pictures, self._numbers, boxes)
 
     @cached_property
     def boxes(self) -> BoxesTable:
-        """People, as long as tracks through the moments last."""
+        """Person boxes, up to the end of the last track through a displayed frame."""
         config, people = self._config, self._config.people
         if people.detector == "none":
             return BoxesTable([])
@@ -254,17 +269,17 @@ class Sheet:
         stream = stream_boxes(
             self._video, config.root, detect, people.every_frames, config.max_height_px
         )
-        return BoxesTable(takewhile(lambda seen: seen.frame <= last, stream))
+        return BoxesTable(takewhile(lambda detection: detection.frame <= last, stream))
 
 
-def choose_moments(num_frames: int, num_shown: int, gap: int) -> list[int]:
-    """Evenly spread frame numbers that have a frame `gap` before them and one after them.
+def choose_frames(num_frames: int, num_shown: int, gap: int) -> list[int]:
+    """Return evenly spaced frame indices with `gap` frames before and one frame after them.
 
-    A video that is too short for that shows what it has.
+    Short videos give fewer indices.
 
-    >>> choose_moments(100, 3, 5)
+    >>> choose_frames(100, 3, 5)
     [5, 52, 98]
-    >>> choose_moments(4, 6, 5)
+    >>> choose_frames(4, 6, 5)
     [2]
     """
     last = max(num_frames - 2, 0)
@@ -273,7 +288,7 @@ def choose_moments(num_frames: int, num_shown: int, gap: int) -> list[int]:
 
 
 def gather(frames: Iterable[FrameArray], wanted: Collection[int]) -> dict[int, FrameArray]:
-    """The wanted frames of a stream by number, as far as they come; nothing is read after them."""
+    """Collect the `wanted` frames of a stream by index, stopping after the last one."""
     numbered = islice(enumerate(frames), max(wanted) + 1)
     return {number: frame for number, frame in numbered if number in wanted}
 

@@ -1,6 +1,6 @@
-"""Command: where a network that was pretrained by MoSI looks, beside where something moves.
+"""Command: compare a MoSI network's Grad-CAM maps with the optical flow magnitude.
 
-MoSI, Figures 1, 4 and 8: Grad-CAM of the last stage on real videos, no fine-tuning.
+MoSI, Figures 1, 4 and 8: Grad-CAM of the last stage on real videos, without fine-tuning.
 """
 
 import math
@@ -28,11 +28,11 @@ from pipelines.training.clip_sources import open_clip_source
 from pipelines.training.trainer import prepare
 from pipelines.video.frame_store import FrameStore
 
-# Looked at, and shown at either end of the order.
-MOST_VIDEOS = 200
+# Number of videos to analyse, and to show at each end of the ranking.
+MAX_VIDEOS = 200
 NUM_SHOWN = 4
-# Where nothing moves farther than this, the flow is noise.
-LEAST_MOTION_PX = 1.0
+# Flow whose maximum magnitude is below this is treated as noise.
+MIN_MOTION_PX = 1.0
 
 
 class DrawPretext(plotting.FigureArguments, kw_only=True):
@@ -46,17 +46,17 @@ class DrawPretext(plotting.FigureArguments, kw_only=True):
     axes: str
 
 
-class Look(NamedTuple):
-    agreement: float  # with the flow's length, -1 to 1; NaN where nothing can be compared
+class Saliency(NamedTuple):
+    agreement: float  # correlation of heat and magnitude; NaN if undefined
     video_id: str
-    picture: plotting.ImageArray  # middle frame of the clip, RGB (H, W, 3)
-    heat: FloatArray  # mean over the clip, (H, W)
-    magnitude: FloatArray  # of the flow, px per stored frame, (H, W)
-    label: str  # pseudo motion that the network sees
+    image: plotting.ImageArray  # middle frame of the clip, RGB (H, W, 3)
+    heat: FloatArray  # Grad-CAM averaged over the clip, (H, W)
+    magnitude: FloatArray  # flow magnitude in px per stored frame, (H, W)
+    label: str  # predicted pseudo motion
 
 
 def main(args: DrawPretext) -> None:
-    """Draw the videos where heat and flow agree most and least."""
+    """Draw the videos with the highest and lowest correlation of Grad-CAM and flow."""
     device = prepare(0)
     source = open_clip_source(args.index)
     frames, flow = FrameStore(args.frames), FlowStore(args.flow)
@@ -65,41 +65,43 @@ def main(args: DrawPretext) -> None:
     if meta.num_classes != len(speeds):
         raise ConfigError(
             f"{args.model}: expected one output for each of {len(speeds)} pseudo motions, found "
-            f"{meta.num_classes}; only networks of MoSI have them"
+            f"{meta.num_classes}; use a network pretrained with MoSI"
         )
     model.to(device)
     video_ids = source.usable(read_source(args.source))
-    chosen = [video_ids[place] for place in plotting.spaced(video_ids, MOST_VIDEOS)]
-    looks = []
-    for video_id in counted(chosen, len(chosen), "Grad-CAM"):
-        clip, picture = middle_clip(video_id, frames, args.clips)
-        magnitude = flow_length(video_id, flow, args.clips)
+    sample = [video_ids[index] for index in plotting.spaced(video_ids, MAX_VIDEOS)]
+    saliencies = []
+    for video_id in counted(sample, len(sample), "Grad-CAM"):
+        clip, image = middle_clip(video_id, frames, args.clips)
+        magnitude = flow_magnitude(video_id, flow, args.clips)
         with torch.no_grad():
             output = model(clip.to(device)).argmax(1)
         heat = grad_cam(model, clip.to(device), output)[0].mean(0)
         label = speed_name(*speeds[int(output)])
-        moves = magnitude.max() >= LEAST_MOTION_PX
-        correlation = agreement(heat, magnitude) if moves else math.nan
-        looks.append(Look(correlation, video_id, picture, heat, magnitude, label))
-    rows = grid_rows(looks)
+        has_motion = magnitude.max() >= MIN_MOTION_PX
+        correlation = agreement(heat, magnitude) if has_motion else math.nan
+        saliencies.append(Saliency(correlation, video_id, image, heat, magnitude, label))
+    rows = grid_rows(saliencies)
     if not rows:
         raise ConfigError(
-            f"{args.source}: in none of {len(chosen)} videos the network looks somewhere and "
-            f"something moves {LEAST_MOTION_PX:g} px a frame; expected videos with motion"
+            f"{args.source}: none of {len(sample)} videos has both a Grad-CAM response and "
+            f"flow of at least {MIN_MOTION_PX:g} px per frame; expected videos with motion"
         )
-    columns = ("middle frame", "Grad-CAM", "length of the flow")
-    correlations = [look.agreement for look in looks if not math.isnan(look.agreement)]
+    columns = ("middle frame", "Grad-CAM", "flow magnitude")
+    correlations = [
+        saliency.agreement for saliency in saliencies if not math.isnan(saliency.agreement)
+    ]
     summary = f"median of {len(correlations)} videos: {median(correlations):+.2f}"
     title = f"{args.title}\ncorrelation, {summary}"
     figure = plotting.draw_grid(rows, columns, title)
     plotting.write_figure(figure, args, title)
-    log.info("%s: %s; %d videos looked at", args.png, title, len(looks))
+    log.info("%s: %s; %d videos analysed", args.png, title, len(saliencies))
 
 
-def flow_length(video_id: str, flow: FlowStore, config: ClipConfig) -> FloatArray:
-    """Mean length of the flow in the clip of `middle_clip`, px per stored frame, (H, W).
+def flow_magnitude(video_id: str, flow: FlowStore, config: ClipConfig) -> FloatArray:
+    """Return the centre clip's mean flow magnitude (H, W), in px per stored frame.
 
-    Flow beyond `flow_scale_px` is clipped, as a network sees it.
+    Flow is clipped to `flow_scale_px`, as for network input.
     """
     config = msgspec.structs.replace(config, standardise_flow=False)
     field = ViewDataset([video_id], None, flow, config, num_clips=1)[0]["flow"][0]
@@ -108,17 +110,14 @@ def flow_length(video_id: str, flow: FlowStore, config: ClipConfig) -> FloatArra
 
 
 def agreement(heat: FloatArray, magnitude: FloatArray) -> float:
-    """Correlation over the picture of where a network looks and where something moves, -1 to 1.
-
-    NaN where either is the same everywhere.
-    """
+    """Return the Pearson correlation of two maps, or NaN if either is constant."""
     if np.ptp(heat) == 0 or np.ptp(magnitude) == 0:
         return math.nan
     return float(np.corrcoef(heat.ravel(), magnitude.ravel())[0, 1])
 
 
 def speed_name(right: int, down: int) -> str:
-    """What a label says of the picture's contents, which move against the window.
+    """Describe a label by the motion of the image content, which is opposite to the window's.
 
     >>> speed_name(2, 0), speed_name(0, -1), speed_name(0, 0)
     ('moves left, speed 2', 'moves down, speed 1', 'stands still')
@@ -130,26 +129,32 @@ def speed_name(right: int, down: int) -> str:
     return "stands still"
 
 
-def grid_rows(looks: list[Look]) -> list[plotting.GridRow]:
-    """The NUM_SHOWN videos of greatest and of least agreement, those without one left out."""
-    ordered = sorted((look for look in looks if not math.isnan(look.agreement)), reverse=True)
+def grid_rows(saliencies: list[Saliency]) -> list[plotting.GridRow]:
+    """Build rows for the NUM_SHOWN highest and lowest correlations, ignoring NaN."""
+    ordered = sorted(
+        (saliency for saliency in saliencies if not math.isnan(saliency.agreement)), reverse=True
+    )
     if len(ordered) > 2 * NUM_SHOWN:
         ordered = [*ordered[:NUM_SHOWN], *ordered[-NUM_SHOWN:]]
     return [
         plotting.GridRow(
-            f"correlation\n{look.agreement:+.2f}",
+            f"correlation\n{saliency.agreement:+.2f}",
             [
-                look.picture,
-                plotting.heat_over(look.picture, look.heat / max(look.heat.max(), 1e-12)),
-                plotting.heat_over(look.picture, look.magnitude / look.magnitude.max()),
+                saliency.image,
+                plotting.overlay_heat_map(
+                    saliency.image, saliency.heat / max(saliency.heat.max(), 1e-12)
+                ),
+                plotting.overlay_heat_map(
+                    saliency.image, saliency.magnitude / saliency.magnitude.max()
+                ),
             ],
             [
-                look.video_id.rpartition("/")[2],
-                look.label,
-                f"at most {look.magnitude.max():.1f} px a frame",
+                saliency.video_id.rpartition("/")[2],
+                saliency.label,
+                f"at most {saliency.magnitude.max():.1f} px per frame",
             ],
         )
-        for look in ordered
+        for saliency in ordered
     ]
 
 

@@ -1,6 +1,6 @@
-"""Command: test videos and the training videos that a pretrained network finds nearest to them.
+"""Command: show test videos next to their nearest training videos in feature space.
 
-MotionFit section 4.5 and Table 7 count them; here they are looked at.
+This is the qualitative counterpart of MotionFit's section 4.5 and Table 7.
 """
 
 from collections.abc import Mapping
@@ -25,14 +25,14 @@ class DrawRetrieval(plotting.FigureArguments, kw_only=True):
 
 
 def main(args: DrawRetrieval) -> None:
-    """Draw up to NUM_QUERIES queries, half of them with a nearest video of another class."""
+    """Draw up to NUM_QUERIES queries, half with a correct nearest neighbour and half without."""
     frames = FrameStore(args.frames)
     retrieved = read_retrieved(args.retrieved)
-    queries = chosen_queries(retrieved, NUM_QUERIES)
+    queries = select_queries(retrieved, NUM_QUERIES)
     num_neighbours = min(NUM_NEIGHBOURS, *map(len, retrieved["neighbours"]))
     shown = {*queries["video_id"], *(v for neighbours in queries["neighbours"] for v in neighbours)}
     pictures = {video_id: plotting.middle_frame(frames, video_id) for video_id in sorted(shown)}
-    columns = ["query", *(f"number {rank + 1}" for rank in range(num_neighbours))]
+    columns = ["query", *(f"rank {rank + 1}" for rank in range(num_neighbours))]
     figure = plotting.draw_grid(
         retrieval_rows(queries, pictures, num_neighbours), columns, args.title
     )
@@ -40,14 +40,11 @@ def main(args: DrawRetrieval) -> None:
     log.info("%s: %d of %d queries", args.png, len(queries), len(retrieved))
 
 
-def chosen_queries(retrieved: pd.DataFrame, num_queries: int) -> pd.DataFrame:
-    """Queries whose nearest video is of their class, then others, half of the number each.
-
-    Evenly spread over their ids; where one kind has fewer, there are fewer.
-    """
+def select_queries(retrieved: pd.DataFrame, num_queries: int) -> pd.DataFrame:
+    """Select up to `num_queries` / 2 correct and as many wrong queries, evenly spaced by id."""
     nearest = [labels[0] for labels in retrieved["neighbour_labels"]]
-    is_right = np.array(nearest, dtype=object) == retrieved["label"].to_numpy()
-    parts = [retrieved[is_right], retrieved[~is_right]]
+    is_correct = np.array(nearest, dtype=object) == retrieved["label"].to_numpy()
+    parts = [retrieved[is_correct], retrieved[~is_correct]]
     return pd.concat(
         [part.iloc[plotting.spaced(part["video_id"].tolist(), num_queries // 2)] for part in parts]
     )
@@ -56,15 +53,18 @@ def chosen_queries(retrieved: pd.DataFrame, num_queries: int) -> pd.DataFrame:
 def retrieval_rows(
     queries: pd.DataFrame, pictures: Mapping[str, plotting.ImageArray], num_neighbours: int
 ) -> list[plotting.GridRow]:
-    """One row per query: its picture, then its nearest videos', right or wrong."""
+    """Build one row per query: its frame, then its neighbours' frames, captioned by outcome."""
     rows = []
     for query in queries.to_dict("records"):
         shown = [query["video_id"], *query["neighbours"][:num_neighbours]]
         verdicts = [
-            "right" if label == query["label"] else "wrong" for label in query["neighbour_labels"]
+            "correct" if label == query["label"] else "wrong" for label in query["neighbour_labels"]
         ]
         neighbours = zip(verdicts, query["neighbour_labels"], query["distances"], strict=True)
-        captions = [f"{verdict}: {label}\ndistance {far:.3f}" for verdict, label, far in neighbours]
+        captions = [
+            f"{verdict}: {label}\ndistance {distance:.3f}"
+            for verdict, label, distance in neighbours
+        ]
         rows.append(
             plotting.GridRow(
                 f"nearest\n{verdicts[0]}",

@@ -1,4 +1,4 @@
-"""Command: a table whose rows differ in one number, as curves of accuracy against that number."""
+"""Command: plot a table's accuracy against the parameter that varies between its rows."""
 
 import math
 from pathlib import Path
@@ -15,13 +15,13 @@ from pipelines.settings.evaluation import CurveDefinition
 
 NUM_COLUMNS = 2
 PANEL_INCHES = 5.0
-# In the letters of titles and labels.
+# Line width for wrapping titles and labels, in characters.
 LETTERS_PER_PANEL = 60
 WORDS = {
     "top1": "top-1 (%)",
     "top5": "top-5 (%)",
     "pretext_top1": "pretext accuracy (%)",
-    "percent_of_supervised": "share of the supervised accuracy (%)",
+    "percent_of_supervised": "relative to supervised accuracy (%)",
     "gain": "gain (points)",
 }
 
@@ -41,19 +41,19 @@ def main(args: DrawTableCurves) -> None:
 
 
 def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: str) -> Figure:
-    """One plot per measure; measured values with their deviation, printed ones hollow.
+    """Plot one panel per measure: measured values with error bars, published ones hollow.
 
-    Rows that were not measured are left out.
+    Missing values are omitted.
     """
     points = {measure: read_points(table, measure) for measure in definition.measures}
     shown = pd.concat([series[series.index.isin(definition.rows())] for series in points.values()])
     if shown[["mean", "published"]].isna().all(axis=None):
         raise ValueError(
-            f"{title}: expected measured or printed rows for a curve, found none; the table's "
-            "column reason says what each row lacks"
+            f"{title}: expected measured or published rows for a curve, found none; the table's "
+            "column reason explains why"
         )
     if (table["status"] == "smoke").any():
-        title = f"{title} (smoke: the numbers mean nothing)"
+        title = f"{title} (smoke test: the numbers are meaningless)"
     with plotting.house_style():
         figure, grid = plotting.panels(len(points), NUM_COLUMNS, PANEL_INCHES, 3.6)
         for axes, (measure, by) in zip(grid, points.items(), strict=True):
@@ -65,25 +65,25 @@ def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: s
 
 
 def read_points(table: pd.DataFrame, measure: str) -> pd.DataFrame:
-    """A measure by row, in percent, of a table as `build_table` writes it; NaN where not known."""
-    chosen = table[(table["measure"] == measure) & (table["status"] != "published")]
-    return chosen.set_index("row")[["mean", "std", "published"]].apply(pd.to_numeric)
+    """Extract one measure by row from a `build_table` table, in percent; NaN if missing."""
+    rows = table[(table["measure"] == measure) & (table["status"] != "published")]
+    return rows.set_index("row")[["mean", "std", "published"]].apply(pd.to_numeric)
 
 
 def _draw(axes: Axes, points: pd.DataFrame, definition: CurveDefinition) -> None:
-    for number, (name, places) in enumerate(definition.curves.items()):
-        style = plotting.look(number) | {"markersize": 4}
-        placed = points.assign(x=points.index.map(places)).dropna(subset="x").sort_values("x")
-        measured, printed = (placed.dropna(subset=kind) for kind in ("mean", "published"))
+    for number, (name, x_by_row) in enumerate(definition.curves.items()):
+        style = plotting.series_style(number) | {"markersize": 4}
+        ordered = points.assign(x=points.index.map(x_by_row)).dropna(subset="x").sort_values("x")
+        measured, published = (ordered.dropna(subset=kind) for kind in ("mean", "published"))
         if len(measured):
             x, mean, spread = measured["x"], measured["mean"], measured["std"].fillna(0)
             axes.errorbar(x, mean, spread, capsize=2, label=name, **style)
-        if len(printed):
+        if len(published):
             hollow = style | {"markerfacecolor": "white", "linestyle": ":"}
-            axes.plot(printed["x"], printed["published"], label=f"{name}, printed", **hollow)
+            axes.plot(published["x"], published["published"], label=f"{name}, published", **hollow)
     for number, (name, row) in enumerate(definition.levels.items()):
         if row in points.index and not math.isnan(level := points["mean"][row]):
-            colour = plotting.look(len(definition.curves) + number)["color"]
+            colour = plotting.series_style(len(definition.curves) + number)["color"]
             line = ("--", "-.", (0, (1, 1)))[number % 3]
             axes.axhline(level, color=colour, linestyle=line, label=name)
     axes.set_xscale(definition.scale)

@@ -1,4 +1,4 @@
-"""Command: the curves of one training: loss, learning rate, accuracy, and what its monitors say."""
+"""Command: plot the loss, learning rate, accuracy and monitors of one training run."""
 
 from pathlib import Path
 
@@ -13,11 +13,11 @@ from pipelines.training.history_store import read_history
 WORDS = {
     "top1": "accuracy on training clips (%)",
     "validation_score": "score on held-out videos",
-    "cluster_largest": "cluster largest (share)",
+    "cluster_largest": "largest cluster (fraction)",
 }
 NUM_COLUMNS = 3
-# More points than this need no mark each.
-MOST_MARKED = 40
+# Longer curves are plotted without markers.
+MAX_MARKERS = 40
 
 
 class DrawTraining(plotting.FigureArguments, kw_only=True):
@@ -33,17 +33,15 @@ def main(args: DrawTraining) -> None:
 
 
 def draw_curves(history: pd.DataFrame, title: str) -> Figure:
-    """One plot per quantity over training steps."""
+    """Plot each logged quantity against the training step."""
     measured = [name for name in history.columns if name != "step" and history[name].notna().any()]
     with plotting.house_style():
         figure, grid = plotting.panels(len(measured), NUM_COLUMNS, 3.2, 2.3)
         for axes, name in zip(grid, measured, strict=True):
-            chosen = history[["step", name]].dropna()
-            values = chosen[name] * (100 if name == "top1" else 1)
-            marker = plotting.MARKERS[0] if len(chosen) <= MOST_MARKED else ""
-            axes.plot(
-                chosen["step"], values, color=plotting.COLOURS[0], marker=marker, markersize=3
-            )
+            curve = history[["step", name]].dropna()
+            values = curve[name] * (100 if name == "top1" else 1)
+            marker = plotting.MARKERS[0] if len(curve) <= MAX_MARKERS else ""
+            axes.plot(curve["step"], values, color=plotting.COLOURS[0], marker=marker, markersize=3)
             axes.set_xlabel("training step")
             axes.set_title(quantity(name))
             axes.ticklabel_format(axis="y", scilimits=(-3, 4))
@@ -52,7 +50,7 @@ def draw_curves(history: pd.DataFrame, title: str) -> Figure:
 
 
 def quantity(name: str) -> str:
-    """A column's name in words; some names end in their unit.
+    """Convert a column name to a title, with a unit suffix in parentheses.
 
     >>> quantity("cluster_entropy_bits"), quantity("top1"), quantity("loss")
     ('cluster entropy (bits)', 'accuracy on training clips (%)', 'loss')

@@ -1,6 +1,6 @@
-"""What all plots share: looks, grids of pictures, and files that say how they were made.
+"""Shared plot style, image grids, and saving of figures with their provenance.
 
-Figures are built without pyplot: nothing is global, and no screen is needed.
+Figures are built without pyplot, so there is no global state and no display is needed.
 """
 
 import json
@@ -23,7 +23,7 @@ ImageArray = NDArray[np.uint8]
 
 # Okabe and Ito, "Color Universal Design", 2008, without its yellow, which is faint on white.
 COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#000000")
-# Lines and groups are also told apart in grey.
+# Markers keep series distinguishable in greyscale.
 MARKERS = ("o", "s", "^", "D", "v", "P", "X")
 STYLE: dict[Any, Any] = {
     "font.size": 9,
@@ -35,25 +35,25 @@ STYLE: dict[Any, Any] = {
     "axes.grid": True,
     "grid.color": "#dddddd",
     "axes.axisbelow": True,
-    # The same figure gives the same bytes.
+    # Makes SVG output reproducible.
     "svg.hashsalt": "figure",
     "path.simplify": True,
 }
-# Everything drawn and saved inside looks alike.
+# Context manager that applies `STYLE`; use it for both drawing and saving.
 house_style = partial(mpl.rc_context, STYLE)
 LONGEST_TITLE = 100
 
 
-def look(number: int) -> dict[str, Any]:
-    """Colour and marker of a line or group."""
-    place = number % len(COLOURS)
-    return {"color": COLOURS[place], "marker": MARKERS[place]}
+def series_style(number: int) -> dict[str, Any]:
+    """Return the colour and marker of series `number`."""
+    index = number % len(COLOURS)
+    return {"color": COLOURS[index], "marker": MARKERS[index]}
 
 
 def panels(
     num_panels: int, num_columns: int, width: float, height: float
 ) -> tuple[Figure, list[Axes]]:
-    """A figure with so many plots, at least one, row by row; each is `width` x `height` inches."""
+    """Create a grid of `num_panels` >= 1 axes, each `width` x `height` inches, in row order."""
     columns = min(num_panels, num_columns)
     rows = -(-num_panels // columns)
     figure = Figure(figsize=(columns * width, rows * height), layout="constrained")
@@ -63,37 +63,37 @@ def panels(
     return figure, grid[:num_panels]
 
 
-def show_picture(axes: Axes, picture: ImageArray, title: str = "") -> None:
-    """An image without axes; its title in small letters."""
+def show_image(axes: Axes, picture: ImageArray, title: str = "") -> None:
+    """Show an image without axes, with a small title."""
     axes.imshow(picture, interpolation="nearest", aspect="equal")
     axes.set_axis_off()
     axes.set_title(shortened(title), fontsize=7)
 
 
 def shortened(text: str, length: int = LONGEST_TITLE) -> str:
-    """A text that is cut in the middle where it is too long.
+    """Shorten a text to `length` characters with an ellipsis in the middle.
 
     >>> shortened("abcdefghij", 7)
     'abc…hij'
     """
     if len(text) <= length:
         return text
-    kept = (length - 1) // 2
-    return f"{text[: length - 1 - kept]}…{text[-kept:]}"
+    tail = (length - 1) // 2
+    return f"{text[: length - 1 - tail]}…{text[-tail:]}"
 
 
-def spaced(names: Sequence[str], most: int) -> list[int]:
-    """Places of at most so many names, evenly spread.
+def spaced(names: Sequence[str], limit: int) -> list[int]:
+    """Return up to `limit` evenly spaced indices into `names`.
 
     >>> spaced(["a", "b", "c", "d", "e"], 3)
     [0, 2, 4]
     >>> spaced(["a", "b"], 5), spaced([], 5)
     ([0, 1], [])
     """
-    return np.linspace(0, len(names) - 1, min(most, len(names))).round().astype(int).tolist()
+    return np.linspace(0, len(names) - 1, min(limit, len(names))).round().astype(int).tolist()
 
 
-# Dark to bright in grey, too; blue is the least, yellow the most.
+# A colour map with monotonic lightness, readable in greyscale.
 HEAT_COLOURS = "plasma"
 HEAT_SHARE = 0.6
 PICTURE_INCHES = 1.5
@@ -102,21 +102,21 @@ LONGEST_CAPTION = 34
 
 
 class GridRow(NamedTuple):
-    """One row of a grid: text on its left, and a picture with its caption for each column."""
+    """One row of an image grid: a heading, and an image and caption for each column."""
 
     heading: str
-    pictures: Sequence[ImageArray | None]  # None for an empty place
+    pictures: Sequence[ImageArray | None]  # None for an empty cell
     captions: Sequence[str]
 
 
 def middle_frame(frames: FrameStore, video_id: str) -> ImageArray:
-    """The frame in the middle of a video, RGB (H, W, 3)."""
+    """Return a video's middle frame, RGB (H, W, 3)."""
     number = frames.num_frames[video_id] // 2
     return frames.read(video_id, np.array([number]))[0]
 
 
-def heat_over(picture: ImageArray, heat: FloatArray) -> ImageArray:
-    """A map (H, W) of values in [0, 1] laid over a picture (H, W, 3) in grey."""
+def overlay_heat_map(picture: ImageArray, heat: FloatArray) -> ImageArray:
+    """Overlay a heat map (H, W) in [0, 1] on a greyscale copy of an image (H, W, 3)."""
     grey = picture.mean(axis=2, keepdims=True) / 255
     colours = mpl.colormaps[HEAT_COLOURS](np.clip(heat, 0, 1))[..., :3]
     mixed = HEAT_SHARE * colours + (1 - HEAT_SHARE) * grey
@@ -126,7 +126,7 @@ def heat_over(picture: ImageArray, heat: FloatArray) -> ImageArray:
 def draw_grid(
     rows: Sequence[GridRow], columns: Sequence[str], title: str, side: float = PICTURE_INCHES
 ) -> Figure:
-    """All rows, of which there is at least one, below each other; pictures are `side` inches."""
+    """Draw a non-empty grid of captioned images, each `side` inches wide."""
     headings = [row.heading.splitlines() for row in rows]
     letters = max(len(line) for lines in headings for line in lines)
     with house_style():
@@ -134,13 +134,13 @@ def draw_grid(
         height = 0.8 + len(rows) * (max(side, LETTER_INCHES[1] * max(map(len, headings))) + 0.25)
         figure = Figure(figsize=(width, height), layout="constrained")
         grid = figure.subplots(len(rows), len(columns), squeeze=False)
-        for row, places in zip(rows, grid, strict=True):
-            for axes, picture, caption in zip(places, row.pictures, row.captions, strict=True):
+        for row, cells in zip(rows, grid, strict=True):
+            for axes, picture, caption in zip(cells, row.pictures, row.captions, strict=True):
                 axes.set_axis_off()
                 if picture is not None:
-                    show_picture(axes, picture, shortened(caption, LONGEST_CAPTION))
-            places[0].text(
-                -0.08, 0.5, row.heading, transform=places[0].transAxes, ha="right", va="center"
+                    show_image(axes, picture, shortened(caption, LONGEST_CAPTION))
+            cells[0].text(
+                -0.08, 0.5, row.heading, transform=cells[0].transAxes, ha="right", va="center"
             )
         for axes, name in zip(grid[0], columns, strict=True):
             axes.set_title(f"{name}\n{axes.get_title()}", fontsize=8)
@@ -153,7 +153,7 @@ PNG_DPI = 150
 
 
 class FigureTexts(NamedTuple):
-    """A figure; docs/figures.md says which there are.
+    """A figure; docs/figures.md lists them all.
 
     The PNG file has these text chunks. The SVG file holds title and stamp as `dc:title` and
     `dc:description`.
@@ -161,12 +161,12 @@ class FigureTexts(NamedTuple):
 
     artifact: str  # The text "figure", or "motion sheet".
     version: str  # Version of these chunks.
-    title: str  # What is shown. A motion sheet gives the video's id, size, length and frame rate.
+    title: str  # Figure title. A motion sheet's has the video's id, size, length and frame rate.
     stamp: str  # Provenance, as JSON.
 
 
 class FigureArguments(Arguments, kw_only=True):
-    """What a command takes that draws a figure."""
+    """Arguments of commands that draw a figure."""
 
     title: str
     png: Output
@@ -176,12 +176,12 @@ class FigureArguments(Arguments, kw_only=True):
 def write_figure(figure: Figure, args: FigureArguments, title: str = "", **texts: str) -> None:
     """Write a figure as SVG and PNG.
 
-    `title` replaces that of `args` in the files' own texts; `texts` are more of the PNG's.
+    `title` overrides `args.title` in the metadata, and `texts` adds PNG text chunks.
     """
     stamp, title = json.dumps(args.stamp()), title or args.title
     with house_style():
         with atomic_path(args.svg) as partial:
-            # No date: the same figure gives the same bytes.
+            # Omit the date, for reproducible output.
             about = {"Title": title, "Description": stamp, "Date": None}
             figure.savefig(partial, format="svg", metadata=about)
         with atomic_path(args.png) as partial:

@@ -1,1 +1,1 @@
-"""Motion between frames: optical flow and its edges, quantised into HDF5 shards."""
+"""Optical flow and motion maps, quantised and stored in HDF5 shards."""

@@ -1,4 +1,4 @@
-"""Motion maps: what they are, many videos of them in one HDF5 file, and their index."""
+"""Motion maps for MoDist: computation, quantisation, HDF5 shards and their index."""
 
 import math
 from collections import Counter
@@ -18,9 +18,8 @@ from pipelines.io.parquet import Float32, schema_of
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, lagged
 from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, checked_rows
 
-# Motion maps of MoDist (section 3.2 and Table 3b) are ``(C, H, W)`` float32; `EdgeLayout` says
-# what they mean. Flow is from a frame to an earlier one: rightward, downward, px over the gap.
-# Edges are weighed by Sobel's kernel, whose positive half sums to 4 over 2 px: 8 per unit of slope.
+# Motion maps (MoDist, section 3.2 and Table 3b) are ``(C, H, W)`` float32; see `EdgeLayout`. Their
+# flow points backward in time: (rightward, downward) in px over the whole frame gap.
 
 MapArray = NDArray[np.float32]
 CodeArray = NDArray[np.uint8 | np.int16]
@@ -29,12 +28,12 @@ MAX_EDGE = 10.0
 
 
 class MapKind(NamedTuple):
-    """How one kind of map is stored."""
+    """Storage format of one kind of motion map."""
 
     num_channels: int
-    dtype: str  # of a code, "uint8" or "int16"
-    units_per_value: float  # a code is the value times this, rounded
-    limit: float  # largest absolute value that is stored; larger ones are clipped
+    dtype: str  # "uint8" or "int16"
+    units_per_value: float  # code = round(value * units_per_value)
+    limit: float  # absolute values are clipped to this
 
 
 # edges: 0 to 10, see `sobel_edges`. frame-difference: grey levels, 0 to 255. raw-flow: px.
@@ -46,10 +45,10 @@ MAP_KINDS = {
 
 
 def sobel_edges(flow: FlowArray) -> MapArray:
-    """Edges ``(H, W)`` of flow magnitude, clipped to [0, 10].
+    """Return the Sobel edges ``(H, W)`` of the flow magnitude, clipped to [0, 10].
 
-    ``sqrt(gx**2 + gy**2)`` of the 3x3 Sobel responses to the magnitude, not normalised; border
-    pixels are repeated outwards. Inside a ramp of slope s the edge is 8 s.
+    Computes ``sqrt(gx**2 + gy**2)`` with unnormalised 3x3 kernels and replicated borders, so a ramp
+    of slope s gives 8 s.
     """
     if not np.isfinite(flow).all():
         raise ValueError("flow has NaN or infinite components")
@@ -61,35 +60,35 @@ def sobel_edges(flow: FlowArray) -> MapArray:
 
 
 def frame_difference(earlier: FrameArray, current: FrameArray) -> MapArray:
-    """Absolute difference ``(H, W)`` of two RGB frames' luma (ITU-R BT.601), 0 to 255."""
+    """Return the absolute luma difference ``(H, W)`` of two RGB frames (ITU-R BT.601), 0..255."""
     return np.asarray(cv2.absdiff(grey(current), grey(earlier)), dtype=np.float32)
 
 
 def motion_maps(
     frames: Iterable[FrameArray], kind: str, frame_gap: int, flow: FlowStream | None
 ) -> Iterator[MapArray]:
-    """Maps ``(C, H, W)`` of a video from frame `frame_gap` on; none for a shorter video."""
+    """Yield a map ``(C, H, W)`` for each frame from index `frame_gap` on."""
     if kind == "frame-difference":
         for earlier, current in lagged(frames, frame_gap):
             yield frame_difference(earlier, current)[None]
         return
     if flow is None:
-        raise ValueError(f"maps of kind {kind} need flow")
+        raise ValueError(f"{kind} maps require optical flow")
     for field in flow(frames, -frame_gap):
         yield sobel_edges(field)[None] if kind == "edges" else field
 
 
 def strength(values: MapArray) -> float:
-    """Mean over pixels of a map's absolute value or, with two channels, its length.
+    """Return the mean magnitude of a map over its pixels.
 
-    MoDist samples motion clips where this mean exceeds a threshold (section 3.2).
+    MoDist samples motion clips where this exceeds a threshold (section 3.2).
     """
     length = np.abs(values[0]) if len(values) == 1 else cv2.magnitude(values[0], values[1])
     return float(length.mean(dtype=np.float64))
 
 
 def encode(values: MapArray, kind: str) -> CodeArray:
-    """Quantise maps of a kind; off by half a unit at most, halves go to the even code."""
+    """Quantise maps to integer codes, rounding half to even."""
     coding = MAP_KINDS[kind]
     if not np.isfinite(values).all():
         raise ValueError(f"maps of kind {kind} have NaN or infinite values")
@@ -98,7 +97,7 @@ def encode(values: MapArray, kind: str) -> CodeArray:
 
 
 def decode(codes: CodeArray, kind: str) -> MapArray:
-    """Undo `encode`, any shape."""
+    """Convert integer codes of any shape back to map values."""
     unit = np.float32(1 / MAP_KINDS[kind].units_per_value)
     return np.multiply(codes, unit, dtype=np.float32)
 
@@ -106,60 +105,59 @@ def decode(codes: CodeArray, kind: str) -> MapArray:
 ARTIFACT = "edges"
 VERSION = 1
 RULE = "extract_edges"
-# Clips skip maps. In chunks smaller than a map, the skipped ones need not be unpacked.
+# Strided clips skip maps. Chunks smaller than a map avoid decompressing the skipped ones.
 CHUNK_VALUES = 2**14
 
 
 class EdgeLayout(ShardLayout):
-    """Motion maps of MoDist, each of which compares a frame t with frame t - `frame_gap`.
+    """MoDist motion maps, each computed from frame t and frame t - `frame_gap`.
 
-    Map i of a video belongs to frame `frame_gap` + i; earlier frames have none. Frames count as in
-    the frame shards, even if the maps were made from videos decoded at another size.
+    Map i of a video belongs to frame `frame_gap` + i; earlier frames have no map. Frame indices
+    match the frame shards, even if the maps were computed at another resolution.
 
-    - edges: one channel, uint8, 25.5 codes per unit. These are Sobel edges (3x3, not normalised) of
-      the flow's magnitude, in px per px, clipped to 0..10. Flow jumps at the border of a moving
-      thing, so edges grow with the resolution: compare shards of one size only.
-    - frame-difference: one channel, uint8, 1 code per grey level. It is the absolute difference of
-      luma, 0..255.
-    - raw-flow: two channels, int16, 64 codes per px. It is the flow to the earlier frame, rightward
-      and downward, clipped to 511.98 px.
+    - edges: one channel, uint8, 25.5 codes per unit. Sobel edges (3x3, unnormalised) of the flow
+      magnitude, in px per px, clipped to 0..10. Flow is discontinuous at motion boundaries, so
+      values grow with the resolution: only compare shards of the same size.
+    - frame-difference: one channel, uint8, 1 code per grey level. Absolute luma difference, 0..255.
+    - raw-flow: two channels, int16, 64 codes per px. Backward flow (rightward, downward), clipped
+      to 511.98 px.
     """
 
-    map_offsets: Annotated[np.int64, "videos + 1"]  # Where the maps of each video begin.
+    map_offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first map.
     sizes: Annotated[np.int64, "videos, 2"]  # Height and width of each video's maps, in px.
-    # Codes of all maps (channels, height, width), one map after the other.
+    # Quantised maps (channels, height, width), flattened and concatenated.
     values: Annotated[np.uint8 | np.int16, "codes"]
-    # Mean of each map over its pixels, before coding. For raw-flow it is the mean length.
+    # Spatial mean of each map before quantisation; for raw-flow, the mean magnitude.
     means: Annotated[np.float32, "maps"]
     kind: str  # One of `MAP_KINDS`.
-    num_channels: int  # Channels of a map.
-    units_per_value: float  # Codes per unit of the value.
+    num_channels: int  # Number of channels per map.
+    units_per_value: float  # Quantisation scale, in codes per unit.
     frame_gap: int  # Distance between the two compared frames, in frames.
-    flow: str  # Source of the flow, raft or tvl1; empty for frame-difference.
+    flow: str  # Optical flow method, raft or tvl1; empty for frame-difference.
     weights: str  # Name, sha256 and licence of the weights, as JSON; empty if there are none.
 
 
 class IndexedEdges(NamedTuple):
-    """The videos that a dataset's edge shards hold."""
+    """Index of the videos in a dataset's edge shards."""
 
     video_id: str
-    shard: int  # Number of its shard.
+    shard: int  # Shard index.
     num_frames: int  # Number of stored frames, including those without a map.
-    first_frame: int  # The first frame that has a map.
-    mean: Float32  # Mean of its maps' means.
+    first_frame: int  # Index of the first frame with a map.
+    mean: Float32  # Mean magnitude over all maps of the video.
 
 
 EDGE_INDEX_SCHEMA = schema_of(IndexedEdges)
 
 
 class EdgeSettings(NamedTuple):
-    """What all maps of a shard have in common."""
+    """Settings shared by all maps of a shard."""
 
     kind: str  # a key of `MAP_KINDS`
-    frame_gap: int  # frames between the two that a map compares
-    flow: str  # name of the flow source, "" for none
+    frame_gap: int  # distance between the two compared frames
+    flow: str  # optical flow method, "" for none
     weights: str  # JSON record of trained weights, "" for none
-    size: tuple[int, int]  # height and width in px; (0, 0) where every video has its own
+    size: tuple[int, int]  # (height, width) in px; (0, 0) if it varies between videos
 
 
 class EdgeShardWriter(ShardWriter):
@@ -182,10 +180,10 @@ class EdgeShardWriter(ShardWriter):
         self._means: list[float] = []
 
     def add(self, video_id: str, fps: float, maps: Iterable[MapArray]) -> int:
-        """Append one video; if `maps` raises, the shard is as before the call.
+        """Append one video and return its number of maps; roll back if `maps` raises.
 
-        Maps are ``(C, H, W)`` of one size, of frame `frame_gap` and all that follow; at least one.
-        Gives their number.
+        `maps` must yield at least one array ``(C, H, W)``, all of one size, starting at frame
+        `frame_gap`.
         """
         start = len(self._values)
         means: list[float] = []
@@ -221,14 +219,14 @@ class EdgeShardWriter(ShardWriter):
 
 
 class EdgeStore(ShardReader):
-    """Reads motion maps of any video in a set of shards; see `ShardReader`.
+    """Random-access reader of motion map shards; see `ShardReader`.
 
     Attributes:
-        kind: A key of `pipelines.flow.edge_store.MAP_KINDS`, which states units and ranges.
-        flow: Name of the flow source, "" for none.
-        weights: JSON record of the weights behind it, "" for none.
-        first_frame: The first frame of every video that has a map: the frame gap.
-        num_frames: Stored frames per video id, those without a map included.
+        kind: A key of `MAP_KINDS`, which gives units and ranges.
+        flow: Optical flow method, "" for none.
+        weights: JSON record of the flow network's weights, "" for none.
+        first_frame: Index of the first frame with a map, equal to the frame gap.
+        num_frames: Number of stored frames by video id, including those without a map.
     """
 
     artifact, version, rule = ARTIFACT, VERSION, RULE
@@ -238,27 +236,27 @@ class EdgeStore(ShardReader):
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         super().__init__(paths, cache_mb)
-        made_with = [self._settings_of(shard) for shard in range(len(paths))]
-        for path, settings in zip(paths, made_with, strict=True):
-            if settings != made_with[0]:
+        shard_settings = [self._settings_of(shard) for shard in range(len(paths))]
+        for path, settings in zip(paths, shard_settings, strict=True):
+            if settings != shard_settings[0]:
                 raise ContractError(
-                    f"{path}: expected maps made as those of {paths[0]}, {made_with[0]}, found "
+                    f"{path}: expected the settings of {paths[0]}, {shard_settings[0]}, found "
                     f"{settings}; {remedy(RULE)}"
                 )
-        self.kind, self.first_frame, self.flow, self.weights, _ = made_with[0]
+        self.kind, self.first_frame, self.flow, self.weights, _ = shard_settings[0]
         self.num_frames = {
-            key: place.num_rows + self.first_frame for key, place in self.index.items()
+            key: location.num_rows + self.first_frame for key, location in self.index.items()
         }
-        # Where the values of each video begin in its shard.
+        # Offset of each video in its shard's `values`.
         self._first_values: dict[str, int] = {}
         ends = Counter[int]()
-        for key, place in self.index.items():
-            self._first_values[key] = ends[place.shard]
-            ends[place.shard] += place.num_rows * self._num_values(key)
+        for key, location in self.index.items():
+            self._first_values[key] = ends[location.shard]
+            ends[location.shard] += location.num_rows * self._num_values(key)
         self._fits_cache = ends.total() <= self._cache.limit_bytes
 
     def read(self, video_id: str, frame_indices: IntArray) -> MapArray:
-        """Maps ``(T, C, H, W)`` of some frames, in the order asked; units as `MAP_KINDS` says."""
+        """Read the maps ``(T, C, H, W)`` of the given frames, in the units of `MAP_KINDS`."""
         codes = self.rows(video_id, self._map_rows(video_id, frame_indices))
         shape = (len(codes), MAP_KINDS[self.kind].num_channels, *self.sizes[video_id])
         return decode(np.array(codes).reshape(shape), self.kind)
@@ -266,12 +264,12 @@ class EdgeStore(ShardReader):
     def bands(
         self, video_id: str, frame_indices: IntArray, top: int, height: int
     ) -> Iterator[CodeArray]:
-        """Codes ``(C, height, W)`` of some frames' maps from pixel row `top` on; read-only."""
+        """Yield read-only codes ``(C, height, W)`` of each frame's map, from pixel row `top` on."""
         rows = self._map_rows(video_id, frame_indices)
         if self._fits_cache or MAP_KINDS[self.kind].num_channels > 1:
             yield from (codes[:, top : top + height] for codes in self.rows(video_id, rows))
             return
-        # Unpacking takes most of the time, so the rest of each map stays packed.
+        # Decompression dominates the read time, so read only the requested rows.
         shard, width = self.locate(video_id).shard, self.sizes[video_id][1]
         for row in rows:
             start = self._first_values[video_id] + row * self._num_values(video_id) + top * width
@@ -279,7 +277,7 @@ class EdgeStore(ShardReader):
             yield band.reshape(1, height, width)
 
     def _map_rows(self, video_id: str, frame_indices: IntArray) -> list[int]:
-        """Positions of some frames' maps among those of the video."""
+        """Convert frame indices to map indices within the video."""
         self.locate(video_id)
         frames = checked_rows(frame_indices, self.num_frames[video_id], video_id)
         if len(frames) and frames.min() < self.first_frame:
@@ -295,15 +293,12 @@ class EdgeStore(ShardReader):
         return (block[row] for row in run - run[0])
 
     def means(self, video_id: str) -> NDArray[np.float32]:
-        """Mean strength of each map: entry i is of frame ``first_frame + i``.
-
-        On the scale of the values that `read` gives, from before they were quantised.
-        """
+        """Return each map's mean magnitude before quantisation, from `first_frame` on."""
         shard, first, count = self.locate(video_id)
         return np.asarray(self.stored(shard, "means", first, first + count), np.float32)
 
     def _num_values(self, video_id: str) -> int:
-        """Numbers of one map."""
+        """Return the number of values per map."""
         return MAP_KINDS[self.kind].num_channels * math.prod(self.sizes[video_id])
 
     def _settings_of(self, shard: int) -> EdgeSettings:

@@ -1,4 +1,4 @@
-"""Command: write the flow of one shard as 8-bit images for other programs."""
+"""Command: export the optical flow of one shard as 8-bit images for other programs."""
 
 import json
 import zipfile
@@ -18,11 +18,10 @@ from pipelines.io.progress import Progress
 from pipelines.settings.motion import ExportFlowConfig
 from pipelines.video.decoding import FlowArray
 
-# The mapping to codes is the usual ``(flow + bound) * 255 / (2 * bound)`` moved by half a code, so
-# that zero has one: 128. Back it is at most ``bound / 255`` off inside the bound (before JPEG).
+# Codes follow the usual ``(flow + bound) * 255 / (2 * bound)``, shifted by half a step so that zero
+# flow is exactly 128. Within the bound, the error is at most ``bound / 255`` (before JPEG).
 #
-# Members of the archive are stored as they are (images do not compress further), dated 1980, in the
-# order of the shard: the same flow gives the same bytes.
+# The archive is reproducible: members are uncompressed, dated 1980 and in shard order.
 
 ARTIFACT = "flow images"
 VERSION = 2
@@ -32,23 +31,23 @@ NUM_STEPS = 255
 
 
 class Description(TypedDict):
-    """Flow as 8-bit grey images for other programs. Nothing here reads them.
+    """Optical flow as 8-bit greyscale images, for use in other programs.
 
-    Unpacked, the archive looks like the output of denseflow: `{video_id}/flow_x_00001.jpg` is
-    rightward and `flow_y_00001.jpg` downward flow, with T - 1 pairs for T frames. Flow is
-    (code - 128) * 2 * bound / 255 px. The usual (code / 255 - 0.5) * 2 * bound differs by 0.08 px
-    at a bound of 20. The archive's `flow_images.json` has these keys:
+    The archive has the layout of denseflow's output: `{video_id}/flow_x_00001.jpg` is rightward and
+    `flow_y_00001.jpg` downward flow, with T - 1 pairs for T frames. Flow is (code - 128) * 2 *
+    bound / 255 px. The usual (code / 255 - 0.5) * 2 * bound differs by 0.08 px at a bound of 20.
+    The archive's `flow_images.json` has these keys:
     """
 
     artifact: str  # The text "flow images".
     version: int  # Version of this format.
     bound_px: float  # Components are clipped to this, in px.
-    zero_code: int  # The code of no motion.
-    px_per_code: float  # Step between two codes, in px.
-    axes: str  # Directions and unit in words.
-    source: str  # The method that computed the flow.
-    weights: str  # Its weights, as in the flow shard.
-    format: str  # Ending of the images, jpg or png.
+    zero_code: int  # Code for zero flow.
+    px_per_code: float  # Quantisation step, in px.
+    axes: str  # Description of the directions and the unit.
+    source: str  # Optical flow method.
+    weights: str  # Weights of the flow network, as in the flow shard.
+    format: str  # Image format, jpg or png.
     stamp: dict[str, str]  # Provenance.
 
 
@@ -65,10 +64,7 @@ def write_flow_images(
     origin: Mapping[str, str],
     stamp: Mapping[str, str],
 ) -> None:
-    """Write one archive video by video.
-
-    The ids of `videos` are folders in the archive; fields are ``(2, H, W)`` in px.
-    """
+    """Write a zip archive with one folder per video id; fields are ``(2, H, W)`` in px."""
     description: Description = {
         "artifact": ARTIFACT,
         "version": VERSION,
@@ -97,7 +93,7 @@ def write_flow_images(
                     target.writestr(zipfile.ZipInfo(name), encoded.tobytes())
 
 
-# Fields of one video held at a time; a chunk of the store.
+# Number of flow fields read at a time.
 BLOCK_FIELDS = 16
 
 
@@ -109,7 +105,7 @@ class ExportFlow(Arguments):
 
 def main(args: ExportFlow) -> None:
     store = FlowStore([args.flow])
-    marks = args.stamp()
+    stamp = args.stamp()
     origin = read_origin(args.flow)
     num_fields = sum(count - 1 for count in store.num_frames.values())
     with (
@@ -117,7 +113,7 @@ def main(args: ExportFlow) -> None:
         Progress("export flow", num_fields, "fields") as progress,
     ):
         videos = ((key, _fields(store, key, progress)) for key in store.num_frames)
-        write_flow_images(partial, videos, args.export, origin, marks)
+        write_flow_images(partial, videos, args.export, origin, stamp)
     log.info("%s: %d fields of %d videos", args.out, num_fields, len(store.num_frames))
 
 

@@ -1,7 +1,7 @@
-"""Command: motion maps of one shard's videos (MoDist section 3.2): edges and their alternatives.
+"""Command: compute the motion maps of one shard's videos (MoDist, section 3.2).
 
-Maps are made from the stored frames or, where a size is configured, from the original videos,
-thinned exactly as the stored frames are: frame numbers mean the same in both.
+Maps are computed from the stored frames or, if a size is configured, from the original videos.
+These are subsampled exactly like the stored frames, so frame indices match.
 """
 
 import os
@@ -24,7 +24,7 @@ from pipelines.video.frame_store import FrameStore
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import ShardArguments, write_shard
 
-# A context with the frames per second and the frames of one video.
+# Context manager that yields a video's frame rate and frames.
 Source = AbstractContextManager[tuple[float, Iterator[FrameArray]]]
 
 
@@ -34,27 +34,27 @@ class ExtractEdges(ShardArguments, kw_only=True):
     max_frames: int | None
     flow: FlowConfig = FlowConfig()
     raft: RaftParameters = RaftParameters()
-    tvl1: Tvl1Parameters | None = None  # in place of those in `flow`
-    frames: Path | None = None  # for maps of its size
-    videos: Path | None = None  # for maps of another size
+    tvl1: Tvl1Parameters | None = None  # overrides `flow.tvl1`
+    frames: Path | None = None  # frame shard, if `edges.size` is null
+    videos: Path | None = None  # videos to decode, if `edges.size` is set
     root: Path | None = None
 
 
 def main(args: ExtractEdges) -> None:
     torch.set_num_threads(int(os.environ.get("OMP_NUM_THREADS", "1")))
-    chosen = args.edges
+    edges = args.edges
     sources, size = _sources(args)
     flow, weights = None, ""
-    if chosen.kind != "frame-difference":
+    if edges.kind != "frame-difference":
         config = replace(args.flow, tvl1=args.tvl1 or args.flow.tvl1)
-        flow, weights = build_flow(chosen.flow, config, args.raft)
-    name = chosen.flow if flow else ""
-    settings = EdgeSettings(chosen.kind, chosen.frame_gap, name, weights, size)
+        flow, weights = build_flow(edges.flow, config, args.raft)
+    name = edges.flow if flow else ""
+    settings = EdgeSettings(edges.kind, edges.frame_gap, name, weights, size)
 
     def add(writer: EdgeShardWriter, video: tuple[str, Source]) -> None:
         video_id, source = video
         with source as (fps, frames):
-            writer.add(video_id, fps, _maps(frames, chosen, flow))
+            writer.add(video_id, fps, _maps(frames, edges, flow))
 
     videos = {video_id: (video_id, source) for video_id, source in sources.items()}
     open_writer = partial(EdgeShardWriter, settings=settings)
@@ -62,17 +62,17 @@ def main(args: ExtractEdges) -> None:
 
 
 def _sources(args: ExtractEdges) -> tuple[dict[str, Source], tuple[int, int]]:
-    """Each video by id, not yet opened; and the size of all maps, (0, 0) if each has its own."""
+    """Return unopened sources by video id, and the map size ((0, 0) if it varies)."""
     size = args.edges.size
     if size is None:
         if args.frames is None:
-            raise ConfigError("motion.edges.size is null: give --frames, a frame shard")
+            raise ConfigError("motion.edges.size is null: pass a frame shard with --frames")
         store = FrameStore([args.frames])
         return {
             key: nullcontext((fps, stored_frames(store, key))) for key, fps in store.fps.items()
         }, store.size
     if args.videos is None or args.root is None:
-        raise ConfigError(f"motion.edges.size is {size}: give --videos and --root to decode from")
+        raise ConfigError(f"motion.edges.size is {size}: pass --videos and --root")
     by_video: dict[str, Source] = {
         video.video_id: _decoded(args.root / video.path, args, size)
         for video in read_probed(args.videos)
@@ -89,15 +89,15 @@ def _decoded(
 
 
 def _maps(
-    frames: Iterator[FrameArray], chosen: EdgeParameters, flow: FlowStream | None
+    frames: Iterator[FrameArray], edges: EdgeParameters, flow: FlowStream | None
 ) -> Iterator[MapArray]:
     num_maps = 0
-    for values in motion_maps(frames, chosen.kind, chosen.frame_gap, flow):
+    for values in motion_maps(frames, edges.kind, edges.frame_gap, flow):
         yield values
         num_maps += 1
     if not num_maps:
         raise UnreadableVideoError(
-            "short", f"no frame has another {chosen.frame_gap} frames before it"
+            "short", f"expected more than {edges.frame_gap} frames (the frame gap)"
         )
 
 

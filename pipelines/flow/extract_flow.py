@@ -1,7 +1,7 @@
-"""Command: compute the flow of every video in one frame shard.
+"""Command: compute the optical flow of every video in one frame shard.
 
-It is quantised; chunks of a few fields are bit-shuffled and packed by Zstandard inside Blosc, with
-checksums.
+Flow is quantised to int16 and stored in checksummed chunks, compressed with Blosc (bit shuffle and
+Zstandard).
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -28,31 +28,31 @@ VERSION = 3
 RULE = "extract_flow"
 
 AXES = "field, right then down, row, column"
-# Small, since a whole chunk is unpacked even if a clip needs only one of its fields.
+# Keep chunks small: reading one field decompresses its whole chunk.
 CHUNK_FIELDS = 4
 UNITS_PER_PX = 64
 
 
 class FlowLayout(ShardLayout):
-    """Quantised flow. Field i of a video is the motion from its frame i to its frame i + 1.
+    """Quantised optical flow. Field i of a video is the motion from frame i to frame i + 1.
 
     Values are rounded half to even and clipped to the bound. Zero stays exactly zero.
     """
 
-    field_offsets: Annotated[np.int64, "videos + 1"]  # Where the fields of each video begin.
+    field_offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first field.
     # Flow in 1/64 px per stored frame. Channel 0 is rightward and channel 1 downward.
     fields: Annotated[np.int16, "fields, 2, height, width"]
     bound_px: float  # Components are clipped to this, in px.
     units_per_px: int  # Divide `fields` by this to get px.
-    axes: str  # The axes of `fields` in words.
-    source: str  # The method that computed it: tvl1, tvl1-opencv or raft.
+    axes: str  # Description of the axes of `fields`.
+    source: str  # Optical flow method: tvl1, tvl1-opencv or raft.
     weights: str  # Name, sha256 and licence of the weights, as JSON; empty if there are none.
 
 
 def quantise(flow: FlowArray, bound_px: float) -> QuantisedArray:
     """Round flow in px to multiples of 1/64 px, clipped to ``[-bound_px, bound_px]``; any shape.
 
-    Halves go to the even code, which is symmetric in sign and unbiased, and zero stays zero.
+    Rounds half to even, which is symmetric and unbiased.
     """
     if not np.isfinite(flow).all():
         raise ValueError("flow has NaN or infinite components")
@@ -62,12 +62,12 @@ def quantise(flow: FlowArray, bound_px: float) -> QuantisedArray:
 
 
 def dequantise(quantised: QuantisedArray) -> FlowArray:
-    """Turn units of 1/64 px into px; exact in float32."""
+    """Convert units of 1/64 px to px; exact in float32."""
     return np.multiply(quantised, np.float32(1 / UNITS_PER_PX), dtype=np.float32)
 
 
 class FlowShardWriter(ShardWriter):
-    """Writes fields of one size, clipped to `bound_px`; see `read_origin`."""
+    """Writer of flow fields of one size, clipped to `bound_px`."""
 
     def __init__(
         self,
@@ -90,18 +90,18 @@ class FlowShardWriter(ShardWriter):
         self._fields = create_rows(
             self._target, "fields", (2, *size), np.int16, CHUNK_FIELDS, is_packed=True
         )
-        # Whole chunks only go to the file: a chunk written twice is compressed twice.
-        self._waiting: list[QuantisedArray] = []
+        # Buffer whole chunks, since each partial write would compress the chunk again.
+        self._pending: list[QuantisedArray] = []
 
     def add(self, video_id: str, fps: float, fields: Iterable[FlowArray]) -> int:
-        """Append one video's fields ``(2, H, W)`` in px, frame to frame; gives their number."""
+        """Append a video's flow fields ``(2, H, W)``, in px, and return their number."""
         count = 0
         for field in fields:
             if field.shape != (2, *self._size):
                 raise ValueError(f"expected fields of {(2, *self._size)}, found {field.shape}")
-            self._waiting.append(quantise(field, self._bound_px))
+            self._pending.append(quantise(field, self._bound_px))
             count += 1
-            if len(self._waiting) == CHUNK_FIELDS:
+            if len(self._pending) == CHUNK_FIELDS:
                 self._flush()
         self._num_rows[video_id] = count
         self._fps.append(fps)
@@ -112,19 +112,19 @@ class FlowShardWriter(ShardWriter):
         super()._finish()
 
     def _flush(self) -> None:
-        if self._waiting:
-            append_rows(self._fields, np.stack(self._waiting))
-            self._waiting = []
+        if self._pending:
+            append_rows(self._fields, np.stack(self._pending))
+            self._pending = []
 
 
 def read_origin(path: Path) -> dict[str, str]:
-    """What computed a shard's flow: the method's name, and its weights as JSON, "" for none."""
+    """Return a shard's flow method (`source`) and its `weights` as JSON, "" for none."""
     with open_checked(path, ARTIFACT, VERSION, RULE) as shard:
         return {name: str(read_text(shard.attrs[name])) for name in ("source", "weights")}
 
 
 class FlowStore(ShardReader):
-    """Reads flow of any video in a set of shards; see `ShardReader`."""
+    """Random-access reader of flow shards; see `ShardReader`."""
 
     artifact, version, rule = ARTIFACT, VERSION, RULE
     offsets = "field_offsets"
@@ -132,18 +132,18 @@ class FlowStore(ShardReader):
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         super().__init__(paths, cache_mb)
-        self.num_frames = {key: place.num_rows + 1 for key, place in self.index.items()}
+        self.num_frames = {key: location.num_rows + 1 for key, location in self.index.items()}
 
     def read(self, video_id: str, field_indices: IntArray) -> FlowArray:
-        """Read fields ``(T, 2, H, W)`` in px per stored frame, in the order asked.
+        """Read flow fields ``(T, 2, H, W)`` in px per stored frame, in the given order.
 
-        Frame numbers can be passed as they are: the last frame of a video, T - 1, has no
-        successor, and index T - 1 gives the last field, T - 2.
+        Frame indices are valid field indices: the last frame has no successor and gets the last
+        field.
         """
         return dequantise(self.read_quantised(video_id, field_indices))
 
     def read_quantised(self, video_id: str, field_indices: IntArray) -> QuantisedArray:
-        """Like `read`, in units of 1/64 px."""
+        """Read fields like `read`, but in units of 1/64 px."""
         num_fields = self.locate(video_id).num_rows
         frames = checked_rows(field_indices, num_fields + 1, video_id)
         if len(frames) and not num_fields:
@@ -158,12 +158,12 @@ class FlowStore(ShardReader):
         return (block[row] for row in run - run[0])
 
 
-# Stored frames of one video held at a time, so that a long video needs no more memory.
+# Number of frames read at a time, which bounds memory for long videos.
 BLOCK_FRAMES = 64
 
 
 def stored_frames(store: FrameStore, video_id: str) -> Iterator[FrameArray]:
-    """The frames of a video, read `BLOCK_FRAMES` at a time."""
+    """Yield a video's frames, reading `BLOCK_FRAMES` at a time."""
     num_frames = store.num_frames[video_id]
     for start in range(0, num_frames, BLOCK_FRAMES):
         yield from store.read(video_id, np.arange(start, min(start + BLOCK_FRAMES, num_frames)))
@@ -180,11 +180,11 @@ def main(args: ExtractFlow) -> None:
     config = args.flow
     flow, weights = build_flow(config.source, config, args.raft)
     store = FrameStore([args.frames])
-    marks = args.stamp()
+    stamp = args.stamp()
     num_pairs = sum(max(count - 1, 0) for count in store.num_frames.values())
     with (
         FlowShardWriter(
-            args.out, store.size, config.bound_px, config.source, marks, weights
+            args.out, store.size, config.bound_px, config.source, stamp, weights
         ) as writer,
         Progress("extract flow", num_pairs, "pairs") as progress,
     ):

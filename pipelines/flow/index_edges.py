@@ -1,4 +1,4 @@
-"""Command: list the videos that a dataset's edge shards hold, and those left out."""
+"""Command: index the videos in a dataset's edge shards, and list the skipped ones."""
 
 from pipelines.flow.edge_store import EDGE_INDEX_SCHEMA, EdgeStore
 from pipelines.io.command import run

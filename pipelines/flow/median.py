@@ -1,9 +1,9 @@
-"""Median of 5 x 5 px of a float32 image: the values of `cv2.medianBlur`, in less time.
+"""Fast 5 x 5 median filter for float32 images, equal to `cv2.medianBlur`.
 
-The work is shared between windows. Each five neighbours of a row are sorted once. Two rows of
-results have four rows of their windows in common: those are merged once, from pairs of rows which
-the next two results use, too. Merging is Batcher's odd-even merge; what nobody reads of its output
-is not computed. The values are compared as integers, which processors do faster than floats.
+A sorting network shares work between overlapping windows. Each run of five horizontal neighbours is
+sorted once. Two output rows share four input rows, which are merged once, from row pairs that the
+next two output rows reuse. Merging is Batcher's odd-even merge, with unused outputs pruned. Values
+are compared as integers, which is faster than comparing floats.
 """
 
 import numpy as np
@@ -20,7 +20,7 @@ def _sort(a: Value, b: Value) -> tuple[Value, Value]:
 
 
 def _merge_pairs(a: Value, b: Value, c: Value, d: Value) -> tuple[Value, ...]:
-    """Sort four values, of which the first two and the last two are sorted."""
+    """Merge the sorted pairs (a, b) and (c, d)."""
     a, c = _sort(a, c)
     b, d = _sort(b, d)
     b, c = _sort(b, c)
@@ -28,7 +28,7 @@ def _merge_pairs(a: Value, b: Value, c: Value, d: Value) -> tuple[Value, ...]:
 
 
 def _merge(a: Five, b: Five) -> list[Value]:
-    """The ten values of two sorted rows, sorted."""
+    """Merge two sorted lists of five values."""
     v0, v2, v3, v5 = _merge_pairs(a[0], a[4], b[0], b[4])
     v1, v4 = _sort(a[2], b[2])
     v1, v2 = _sort(v1, v2)
@@ -38,7 +38,7 @@ def _merge(a: Five, b: Five) -> list[Value]:
 
 
 def _middle(common: tuple[Value, ...], row: Five) -> Value:
-    """Median of six sorted values and five: the least of what may be the sixth of them."""
+    """Return the median of 11 values, given as sorted lists of six and five."""
     a, b, c, d, e, f = common
     p, q, r, s, t = row
     return f.min(e.max(p)).min(d.max(q).min(c.max(r))).min(b.max(s).min(a.max(t)))
@@ -54,7 +54,7 @@ def _write(lines: Vectors, first: Value, values: Five) -> None:
 
 
 def _reorder(bits: Value) -> Value:
-    """Float32 bits as integers of the same order, and back."""
+    """Map float32 bits to integers with the same order; the map is its own inverse."""
     return bits ^ ((bits >> 31) & 0x7FFFFFFF)
 
 
@@ -74,18 +74,18 @@ def _medians(
     new: Value,
     out: Value,
 ) -> None:
-    """Two rows of results from six rows of sorted fives.
+    """Compute two output rows from six input rows of sorted five-pixel runs.
 
-    Both results need the middle four rows. The upper two of these were merged in the last call:
-    `upper_at` has their even, then their odd values. `new` gets those of the lower two, for the
-    next call. The first and the last row belong to one result each.
+    Both outputs share the middle four rows. The previous call merged the upper two and left their
+    even, then odd, elements at `upper_at`. This call merges the lower two into `new` for the next
+    one. `above` and `below` each contribute to one output only.
     """
     merged = _merge(_read(lines, upper), _read(lines, lower))
     even, odd = merged[::2], merged[1::2]
     _write(lines, new, even)
     _write(lines, new + 5, odd)
     v, w = _merge(_read(lines, upper_at), even), _merge(_read(lines, upper_at + 5), odd)
-    # Of these 20 values, the 7 least and the 7 greatest can't be the median of 25.
+    # Of these 20 values, the 7 smallest and 7 largest can't be the median of 25.
     common = (*_sort(w[3], v[4]), *_sort(w[4], v[5]), *_sort(w[5], v[6]))
     lines[out, 0] = _reorder(_middle(common, _read(lines, above)))
     lines[out + 1, 0] = _reorder(_middle(common, _read(lines, below)))
@@ -93,7 +93,7 @@ def _medians(
 
 @vector_loop
 def _sort_fives(row: Vectors, lines: Vectors, first: Value) -> None:
-    """Sort each five neighbours of a row."""
+    """Sort each run of five neighbouring pixels in a row."""
     a, b = _sort(row[0], row[1])
     c, d = _sort(row[2], row[3])
     a, b, c, d = _merge_pairs(a, b, c, d)
@@ -105,16 +105,16 @@ def _sort_fives(row: Vectors, lines: Vectors, first: Value) -> None:
 
 @compiled_loops
 def median(values: NDArray[np.float32], first: int, pitch: int, size: tuple[int, int]) -> None:
-    """Filter an image in place; beyond the borders, the outermost pixels go on.
+    """Median-filter an image in place, replicating border pixels.
 
-    It begins at number `first` of flat memory, and each row `pitch` numbers after the one above,
-    with room for whole vectors.
+    The image starts at index `first` of the flat array `values`. Rows are `pitch` elements apart
+    and must be padded to whole SIMD vectors.
     """
     height, width = size
     length = (width + 7) // 8 * 8
     bits = values.view(np.int32)
     row = np.empty(length + 4, np.int32)
-    # Six rows of sorted fives, two merged pairs of rows, two rows of results.
+    # `lines` holds six rows of sorted runs, two merged row pairs and two output rows.
     pairs, results = 6 * 5, 6 * 5 + 2 * 10
     lines = np.empty((results + 2, length), np.int32)
     for y in range(-2, height + 3):
@@ -123,7 +123,7 @@ def median(values: NDArray[np.float32], first: int, pitch: int, size: tuple[int,
         row[width + 2] = row[width + 3] = row[width + 1]
         _sort_fives(length, (row, lines, y % 6 * 5))
         if y % 2:
-            # Results for the rows y - 3 and y - 2; the first two rounds only merge pairs.
+            # Compute output rows y - 3 and y - 2; the first two passes only merge pairs.
             above, upper, lower, below = (y - 5) % 6, (y - 2) % 6, (y - 1) % 6, y % 6
             upper_at, new = pairs + y // 2 % 2 * 10, pairs + (y // 2 + 1) % 2 * 10
             rows = (above * 5, upper * 5, lower * 5, below * 5, upper_at, new, results)

@@ -1,8 +1,7 @@
-"""The ways to compute the flow of a video, by name.
+"""Registry of optical flow methods.
 
-Flow is ``(2, H, W)`` float32: rightward, then downward, px of the stored frame. A pixel at
-``(x, y)`` of the first frame of a pair stands at ``(x + flow[0, y, x], y + flow[1, y, x])`` in the
-second.
+Flow is ``(2, H, W)`` float32: (rightward, downward) in px of the stored frame. The pixel ``(x, y)``
+of the first frame moves to ``(x + flow[0, y, x], y + flow[1, y, x])`` in the second.
 """
 
 import functools
@@ -20,12 +19,12 @@ from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, la
 
 
 def build_flow(name: str, config: FlowConfig, raft: RaftParameters) -> tuple[FlowStream, str]:
-    """What computes flow, by its name in `FLOW_METHODS`, and its weights as JSON, "" for none."""
+    """Return the flow function `name` and a JSON record of its weights, "" for none."""
     check_one_of("flow", name, METHODS)
     return METHODS[name](config, raft)
 
 
-# numba and torch take seconds to load: methods import them where they are built.
+# numba and torch take seconds to import, so each builder imports them lazily.
 
 
 def _raft(parameters: RaftParameters) -> tuple[FlowStream, str]:
@@ -48,8 +47,8 @@ def _tvl1(parameters: Tvl1Parameters) -> FlowStream:
     def flow(frames: Iterable[FrameArray], offset: int = 1) -> Iterator[FlowArray]:
         images = map(grey, frames)
         for first in images:
-            whole = itertools.chain([first], images)
-            yield from solver((first.shape[0], first.shape[1])).fields(whole, offset)
+            all_images = itertools.chain([first], images)
+            yield from solver((first.shape[0], first.shape[1])).fields(all_images, offset)
 
     return flow
 
@@ -64,8 +63,8 @@ def _tvl1_opencv(parameters: Tvl1Parameters) -> FlowStream:
 
 
 def opencv_flow(previous: GrayArray, current: GrayArray, parameters: Tvl1Parameters) -> FlowArray:
-    """TV-L1 flow by OpenCV contrib: the oracle of `pipelines.flow.tvl1`."""
-    # Tvl1Parameters has OpenCV's order. Its own type stubs leave the contrib class out.
+    """Compute TV-L1 flow with OpenCV contrib, the reference for `pipelines.flow.tvl1`."""
+    # Tvl1Parameters follows OpenCV's argument order. The type stubs omit contrib classes.
     solver = cv2.optflow.DualTVL1OpticalFlow_create(  # type: ignore[attr-defined]
         *astuple(parameters), False
     )

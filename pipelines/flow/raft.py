@@ -1,14 +1,13 @@
-"""RAFT flow of a video's frames, each frame encoded once (MoDist section 4, methods 3.1).
+"""RAFT optical flow for video, encoding each frame once (MoDist, section 4).
 
-Teed and Deng, "RAFT: Recurrent All-Pairs Field Transforms for Optical Flow", ECCV 2020: a feature
-encoder of each frame, a context encoder of the first frame, an all-pairs correlation pyramid, and
-a recurrent update at an eighth of the resolution. The network is ptlflow's.
+Teed and Deng, "RAFT: Recurrent All-Pairs Field Transforms for Optical Flow", ECCV 2020. The network
+is ptlflow's implementation.
 
-- Frames are ``(H, W, 3)`` uint8 RGB. They are padded by their border pixels, half on each side, to
-  multiples of 8 px and at least 128 px, and the flow is cropped back.
+- Frames are ``(H, W, 3)`` uint8 RGB. They are replicate-padded on both sides to a multiple of 8 px
+  and at least 128 px, and the flow is cropped back.
 - Images are padded frames ``(N, 3, H, W)`` float32, RGB in [-1, 1].
-- Flow is ``(2, H, W)`` float32 in px: channel 0 rightward, 1 downward, from the first frame of a
-  pair to the second.
+- Flow is ``(2, H, W)`` float32: (rightward, downward) in px, from the first frame of a pair to the
+  second.
 """
 
 import itertools
@@ -38,17 +37,17 @@ from pipelines.video.decoding import FlowArray, FrameArray, resized
 # ptlflow's names of the large and the small network.
 MODELS = {"things": "raft", "small": "raft_small"}
 STRIDE_PX = 8
-# The coarsest of four correlation levels is a 64th of the image and needs two cells to interpolate.
+# The coarsest correlation level has stride 64 and needs two cells for interpolation.
 MIN_SIDE_PX = 128
 DOWNLOAD_SECONDS = 30.0
-# Pairs of frames that a GPU takes at a time, and how many correlations of them: 1 GB.
+# Limits per GPU batch: frame pairs, and entries of their correlation volumes (1 GB).
 GPU_PAIRS = 16
 GPU_CORRELATIONS = 2**28
 
 _REMEDY = (
-    "put raft-things.pth or raft-small.pth of the official release (models.zip, linked from the "
-    "GitHub repository princeton-vl/RAFT) or the file that the library could not fetch on this "
-    "machine and name it in motion.raft.weights"
+    "download raft-things.pth or raft-small.pth of the official release (models.zip, linked from "
+    "the GitHub repository princeton-vl/RAFT) or ptlflow's checkpoint, and set "
+    "motion.raft.weights to its path"
 )
 _LICENCES = {
     "local": "none in the file; the official RAFT release states BSD-3-Clause",
@@ -57,10 +56,10 @@ _LICENCES = {
 
 
 class RaftNetwork:
-    """RAFT with random weights, in evaluation mode on the CPU; `module` holds the weights.
+    """Randomly initialised RAFT in evaluation mode on the CPU.
 
-    `module.fnet` turns images into features for matching, `module.cnet` the first image of each
-    pair into context for the updates. Both give ``(N, D, H / 8, W / 8)``.
+    `module.fnet` is the feature encoder and `module.cnet` the context encoder. Both return
+    ``(N, D, H / 8, W / 8)``.
     """
 
     def __init__(self, variant: str) -> None:
@@ -72,16 +71,16 @@ class RaftNetwork:
         self.module: Any = raft.eval().requires_grad_(False)
 
     def flow(self, first: Tensor, second: Tensor, context: Tensor, num_updates: int) -> Tensor:
-        """Flow ``(N, 2, H, W)`` of image pairs, from their features and the first images' context.
+        """Estimate flow ``(N, 2, H, W)`` from both images' features and the first one's context.
 
-        Only the last estimate is brought to full resolution; the library does so after every
-        update, which inference has no use for.
+        Only the final estimate is upsampled. ptlflow upsamples after every update, which only
+        training needs.
         """
         raft, block = self.module, self.module.update_block
         correlation = self._correlate(first, second, raft.corr_levels, raft.corr_radius)
         hidden = torch.tanh(context[:, : raft.hidden_dim])
         rest = functional.relu(context[:, raft.hidden_dim :])
-        # Column and row of every cell of 8 px.
+        # (x, y) coordinates of the 1/8-resolution grid.
         rows, columns = torch.meshgrid(
             *(torch.arange(side, device=first.device) for side in first.shape[2:]), indexing="ij"
         )
@@ -98,11 +97,10 @@ class RaftNetwork:
 
 
 def import_ptlflow() -> ModuleType:
-    """The ptlflow package, imported while faiss looks absent.
+    """Import ptlflow with faiss hidden.
 
-    One of ptlflow 0.4.2's models asks faiss for a GPU class at import and expects nothing but an
-    ImportError; the CPU build of faiss answers with an AttributeError and the whole import fails.
-    Importing ptlflow takes many seconds: only what runs RAFT through it may call this.
+    ptlflow 0.4.2 accesses a GPU class of faiss on import and only catches ImportError, while
+    faiss-cpu raises AttributeError. The import takes many seconds, so call this only to run RAFT.
     """
     # None in sys.modules makes `import faiss` raise ModuleNotFoundError.
     modules = cast("dict[str, Any]", sys.modules)
@@ -112,8 +110,8 @@ def import_ptlflow() -> ModuleType:
         import ptlflow
     except ModuleNotFoundError as error:
         raise ConfigError(
-            f"RAFT needs {error.name}, which `make setup` installs in the project's folder; pip "
-            "would bring a second OpenCV with it. Flow by tvl1 needs neither"
+            f"RAFT requires {error.name}. Install it with `make setup` in the project's folder "
+            "(pip would add a second OpenCV), or use the flow method tvl1"
         ) from error
     finally:
         del modules["faiss"]
@@ -123,25 +121,24 @@ def import_ptlflow() -> ModuleType:
 
 
 def load_weights(module: nn.Module, variant: str, path: str | None) -> str:
-    """Fill a network with trained weights.
+    """Load trained weights and return a JSON record of their file name, SHA-256 and licence.
 
-    `path` is a local file, also one of the original release (princeton-vl/RAFT:
-    ``module.fnet...``); None takes the library's own file, downloaded once into torch's cache.
-    Gives a record of the weights as JSON: file name, SHA-256, licence.
+    `path` is a local checkpoint, which may be from the original release (princeton-vl/RAFT). If it
+    is None, ptlflow's checkpoint is downloaded once into torch's cache.
     """
     file = Path(path) if path else _library_file(variant)
     if not file.is_file():
-        raise ConfigError(f"motion.raft.weights: {file} is not a file; {_REMEDY}, or write null")
-    # Counters of training steps, which inference does not read, may be missing.
+        raise ConfigError(f"motion.raft.weights: {file} is not a file; {_REMEDY} or to null")
+    # Checkpoints may omit BatchNorm's step counters, which inference does not use.
     state = {k: v for k, v in module.state_dict().items() if k.endswith("num_batches_tracked")}
     try:
-        # Data-parallel training puts "module." before every name.
+        # DataParallel prefixes every key with "module.".
         state |= {k.removeprefix("module."): v for k, v in read_checkpoint(file).items()}
         module.load_state_dict(state)
     except (ContractError, RuntimeError) as error:
         raise ConfigError(
-            f"motion.raft.weights: {file} does not fit RAFT {variant}: {error}; choose the variant "
-            f"that the file was trained as, or {_REMEDY}"
+            f"motion.raft.weights: {file} does not match RAFT {variant}: {error}; choose the "
+            f"checkpoint's variant, or {_REMEDY}"
         ) from error
     licence = _LICENCES["local" if path else "ptlflow"]
     digest = digest_of(file.read_bytes())
@@ -149,16 +146,16 @@ def load_weights(module: nn.Module, variant: str, path: str | None) -> str:
 
 
 def _library_file(variant: str) -> Path:
-    """The library's own weights in torch's cache, downloaded if they are not there."""
+    """Return the path of ptlflow's checkpoint in torch's cache, downloading it if needed."""
     model = import_ptlflow().get_model_reference(MODELS[variant])
     # Trained on FlyingChairs and FlyingThings3D.
     url = str(model.pretrained_checkpoints["things"])
     file = Path(torch.hub.get_dir()) / "checkpoints" / url.rsplit("/", 1)[1]
     if file.is_file():
         return file
-    # The library writes the beginning of the file's SHA-256 into its name.
+    # The file name contains a prefix of the file's SHA-256.
     digest = re.search(r"-([0-9a-f]{8,})\.", file.name)
-    waited = socket.getdefaulttimeout()
+    previous_timeout = socket.getdefaulttimeout()
     socket.setdefaulttimeout(DOWNLOAD_SECONDS)
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -166,11 +163,11 @@ def _library_file(variant: str) -> Path:
         torch.hub.download_url_to_file(url, str(file), hash_prefix=prefix, progress=False)
     except (OSError, RuntimeError) as error:
         raise ConfigError(
-            f"RAFT {variant} has no weights: motion.raft.weights is null, {file} is not there and "
-            f"{url} could not be fetched ({error}); {_REMEDY}"
+            f"RAFT {variant} has no weights: motion.raft.weights is null, {file} is missing and "
+            f"{url} could not be downloaded ({error}); {_REMEDY}"
         ) from error
     finally:
-        socket.setdefaulttimeout(waited)
+        socket.setdefaulttimeout(previous_timeout)
     return file
 
 
@@ -180,7 +177,7 @@ class _Encoded(NamedTuple):
 
 
 class RaftFlow:
-    """Computes flow between frames of one video after the other."""
+    """Streaming RAFT inference on the frames of a video."""
 
     def __init__(
         self, network: RaftNetwork, parameters: RaftParameters, device: torch.device
@@ -189,22 +186,22 @@ class RaftFlow:
         network.module.to(device)
 
     def stream(self, frames: Iterable[FrameArray], offset: int = 1) -> Iterator[FlowArray]:
-        """Flow from each frame to the one `offset` frames later, in order.
+        """Yield the flow from each frame t to frame t + `offset`, in order.
 
-        At most ``abs(offset) + batch_pairs`` frames are held. -5 gives flow from frame t to frame
-        t - 5, first for t = 5; +1 gives flow from frame t to frame t + 1, first for t = 0.
+        With a negative offset the first field is that of t = -offset. At most
+        ``abs(offset) + batch_pairs`` frames are in memory.
         """
-        waiting: deque[_Encoded] = deque(maxlen=abs(offset))
+        recent: deque[_Encoded] = deque(maxlen=abs(offset))
         remaining, num_pairs = iter(frames), 1
         while block := list(itertools.islice(remaining, num_pairs)):
-            # One frame says how large all are.
+            # The batch size depends on the frame size, known once the first frame is read.
             num_pairs = pairs_at_a_time(self._parameters, block[0].shape, self._device.type)
             pairs = []
             for current in self._encoded(block):
-                if len(waiting) == abs(offset):
-                    earlier = waiting[0]
+                if len(recent) == abs(offset):
+                    earlier = recent[0]
                     pairs.append((current, earlier) if offset < 0 else (earlier, current))
-                waiting.append(current)
+                recent.append(current)
             if pairs:
                 yield from self._flows(pairs, (block[0].shape[0], block[0].shape[1]))
 
@@ -234,14 +231,14 @@ class RaftFlow:
 
 
 def build_raft(parameters: RaftParameters, device: torch.device) -> tuple[RaftFlow, str]:
-    """RAFT with trained weights, and the record of these; see `load_weights`."""
+    """Return trained RAFT and the JSON record of its weights; see `load_weights`."""
     network = RaftNetwork(parameters.variant)
     record = load_weights(network.module, parameters.variant, parameters.weights)
     return RaftFlow(network, parameters, device), record
 
 
 def pairs_at_a_time(parameters: RaftParameters, shape: tuple[int, ...], device: str) -> int:
-    """Pairs of frames (H, W, 3) in a batch: as asked, or with 1 what a GPU has room for.
+    """Return the batch size for frames (H, W, 3); on a GPU, `batch_pairs` 1 means automatic.
 
     >>> [pairs_at_a_time(RaftParameters(), (side, 2 * side, 3), "cuda") for side in (240, 480, 960)]
     [16, 5, 1]
@@ -254,7 +251,7 @@ def pairs_at_a_time(parameters: RaftParameters, shape: tuple[int, ...], device: 
 
 
 def padding_of(height: int, width: int) -> tuple[int, int, int, int]:
-    """Pixels to add on the left, right, top and bottom of an image.
+    """Return the (left, right, top, bottom) padding of an image, in px.
 
     >>> padding_of(256, 341)
     (1, 2, 0, 0)
@@ -273,7 +270,7 @@ def _input_size(size: tuple[int, int], short_side_px: int | None) -> tuple[int, 
 
 
 def _scaled(flow: FlowArray, size: tuple[int, int]) -> FlowArray:
-    """Flow of a resized frame, brought to the frame's own size and its pixels."""
+    """Resize a flow field to `size` and scale its vectors accordingly."""
     height, width = flow.shape[1:]
     if (height, width) == size:
         return np.ascontiguousarray(flow)

@@ -1,12 +1,10 @@
-"""Dual TV-L1 optical flow, the project's own: whole videos streamed on one core.
+"""Dual TV-L1 optical flow, streamed over a video on one core.
 
-- Flow is ``(2, H, W)`` float32 as `extract_flow` says.
-- Frames are greyscale uint8, 0..255.
+Frames are greyscale uint8; flow is ``(2, H, W)`` float32 as in `pipelines.flow.methods`.
 
-The algorithm and its parameters are those of OpenCV contrib's DualTVL1, which is the oracle of the
-tests. What is different is the work: each frame's pyramid and gradients are made once and serve as
-current, then as previous frame; the frame and its gradients are warped together; one sweep per
-iteration, see `tvl1_kernel`.
+The algorithm and parameters follow OpenCV contrib's DualTVL1, the reference in the tests. This
+version is faster because it builds each frame's pyramid and gradients once for both of its pairs,
+warps the frame and its gradients together, and makes one pass per iteration (see `tvl1_kernel`).
 
 References: Zach, Pock and Bischof, "A Duality Based Approach for Realtime TV-L1 Optical Flow", DAGM
 2007; Sanchez, Meinhardt-Llopis and Facciolo, "TV-L1 Optical Flow Estimation", IPOL 2013.
@@ -26,19 +24,19 @@ from pipelines.io.errors import ConfigError
 from pipelines.settings.motion import Tvl1Parameters
 from pipelines.video.decoding import FlowArray, lagged
 
-# Levels with a side below this are left out, as OpenCV does.
+# Minimum side of a pyramid level, as in OpenCV.
 MIN_LEVEL_PX = 16
 
 
 class PreparedFrame(NamedTuple):
-    """What flow needs of a frame, per level, finest first."""
+    """Image pyramid of a frame, finest level first."""
 
     images: list[FloatArray]  # (H, W), 0..255
-    stacks: list[FloatArray]  # `padded_stack` of each
+    stacks: list[FloatArray]  # `padded_stack` of each image
 
 
 class Tvl1Solver:
-    """Computes flow between frames of one size, ``(height, width)`` px; keeps its buffers."""
+    """TV-L1 solver with reusable buffers for frames of one size, ``(height, width)`` px."""
 
     def __init__(self, size: tuple[int, int], parameters: Tvl1Parameters) -> None:
         self.size, self._parameters = size, parameters
@@ -47,7 +45,7 @@ class Tvl1Solver:
         ]
 
     def fields(self, frames: Iterable[GrayArray], offset: int = 1) -> Iterator[FlowArray]:
-        """Flow ``(2, H, W)`` from each frame to the one `offset` frames later; below 0, earlier."""
+        """Yield the flow ``(2, H, W)`` from each frame t to t + `offset`, which may be negative."""
         for earlier, later in lagged(map(self.prepare, frames), abs(offset)):
             yield self.flow(earlier, later) if offset > 0 else self.flow(later, earlier)
 
@@ -60,7 +58,7 @@ class Tvl1Solver:
         return PreparedFrame(images, [padded_stack(image) for image in images])
 
     def flow(self, previous: PreparedFrame, current: PreparedFrame) -> FlowArray:
-        """Flow between two prepared frames: ``(2, H, W)``, px per frame."""
+        """Compute the flow ``(2, H, W)`` in px between two prepared frames."""
         self._levels[-1].flow[:] = 0
         for number in reversed(range(len(self._levels))):
             level = self._levels[number]
@@ -71,7 +69,7 @@ class Tvl1Solver:
 
 
 class _Level:
-    """One pyramid level: its planes, and the loops over warps and medians."""
+    """Buffers and solver loops of one pyramid level."""
 
     def __init__(self, size: tuple[int, int], parameters: Tvl1Parameters) -> None:
         height, width = self._size = size
@@ -88,12 +86,12 @@ class _Level:
 
     def start_from(self, coarser: "_Level", factor: float) -> None:
         height, width = self._size
-        for mine, other in zip(self.flow, coarser.flow, strict=True):
-            mine[:] = cv2.resize(other, (width, height), interpolation=cv2.INTER_LINEAR)
+        for component, coarse in zip(self.flow, coarser.flow, strict=True):
+            component[:] = cv2.resize(coarse, (width, height), interpolation=cv2.INTER_LINEAR)
         self._planes[:2] *= np.float32(factor)
 
     def solve(self, image: FloatArray, stack: FloatArray) -> None:
-        """Improve the flow from a frame's image to the next one's stack."""
+        """Refine the flow from `image` to the next frame, given as its `padded_stack`."""
         self._planes[6:] = 0
         for _ in range(self._parameters.num_warps):
             warp(stack, image, self._planes, self._pitch)
@@ -124,10 +122,10 @@ class _Level:
 
 
 def level_sizes(size: tuple[int, int], parameters: Tvl1Parameters) -> list[tuple[int, int]]:
-    """Height and width of each pyramid level, finest first.
+    """Return the (height, width) of each pyramid level, finest first.
 
-    Each side is the one before times `scale_step`, rounded half to even; a level with a side
-    below 16 px ends the pyramid, but the first is always there.
+    Sides shrink by `scale_step`, rounded half to even, while both are at least 16 px. The first
+    level is always included.
     """
     sizes = [size]
     while len(sizes) < parameters.num_scales:
@@ -139,20 +137,20 @@ def level_sizes(size: tuple[int, int], parameters: Tvl1Parameters) -> list[tuple
 
 
 def check_supported(parameters: Tvl1Parameters) -> None:
-    """Refuse the illumination term, which only OpenCV's implementation has."""
+    """Reject a non-zero illumination term, which only OpenCV's implementation supports."""
     if parameters.gamma != 0:
         raise ConfigError(
             f"motion.flow.tvl1.gamma: tvl1 has no illumination term, expected 0, found "
-            f"{parameters.gamma}; set it to 0, or write tvl1-opencv where tvl1 is chosen "
+            f"{parameters.gamma}; set it to 0, or replace tvl1 with tvl1-opencv "
             "(motion.flow.source, motion.edges.flow)"
         )
 
 
 def _allocate(length: int) -> FloatArray:
-    """Zeroed planes that begin on a vector, at different places of a memory page.
+    """Allocate zeroed, SIMD-aligned planes that start at different offsets within a memory page.
 
-    Planes that all began at one place of a page would share the same few lines of the first
-    cache: 320 x 240 px, where a plane is a whole number of pages, ran three times slower.
+    Equal offsets cause L1 cache conflicts: 320 x 240 px, where a plane is a whole number of pages,
+    ran three times slower.
     """
     num_planes, page = kernel.NUM_PLANES, 1024  # float32 values
     stride = -(-length // page) * page + 10 * kernel.VECTOR

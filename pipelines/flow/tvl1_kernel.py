@@ -1,12 +1,12 @@
-"""Inner loops of TV-L1 flow, compiled by numba.
+"""Numba kernels for the inner iterations of TV-L1 flow.
 
-A plane of H rows and W columns is a flat float32 array of ``(H + 2) * pitch`` values, where
-``pitch > W`` is a multiple of 8: pixel ``(x, y)`` stands at ``(y + 1) * pitch + x`` and
-everything else is 0. So every row is a whole number of vectors, the neighbours beyond each
-border exist, and no loop has a branch. The padding stays 0 because every term of its update is.
+An H x W plane is a flat float32 array of ``(H + 2) * pitch`` values, where ``pitch > W`` is a
+multiple of 8. Pixel ``(x, y)`` is at index ``(y + 1) * pitch + x``, and the padding is 0. Rows are
+thus whole SIMD vectors and borders need no branches. The padding stays 0 because all terms of its
+update are 0.
 
-Warping and the median filter work on the same planes, in files of their own: compiled functions
-call none of another file, because numba's cache notices edits of the own file only.
+The warp and median kernels use the same planes but are called from Python: numba's cache does not
+notice changes to callees in other files.
 """
 
 import numpy as np
@@ -16,12 +16,12 @@ from pipelines.io.compiling import compiled_loops
 from pipelines.io.vectors import Value, Vectors, vector_loop
 
 Plane = NDArray[np.float32]
-# Of one pyramid level. u1, u2: flow to the right and downward, px. ix, iy: gradient of the warped
-# frame. rho: residual at u = 0. inverse: -1 / the squared gradient. p11, p12 and p21,
-# p22: dual variables of u1 and of u2, horizontal and vertical.
+# Planes of one pyramid level. u1, u2: rightward and downward flow in px. ix, iy: gradient of the
+# warped frame. rho: residual at u = 0. inverse: -1 / squared gradient norm. p11, p12 and p21, p22:
+# horizontal and vertical dual variables of u1 and u2.
 NUM_PLANES = 10
 
-VECTOR = 8  # float32 values that the loops take at a time
+VECTOR = 8  # float32 lanes per SIMD vector
 
 
 @vector_loop
@@ -33,10 +33,10 @@ def _update_flow(
     theta: Value,
     changes: Vectors | None = None,
 ) -> None:
-    """One row of u: thresholding and divergence of p; may add the squared change of each column.
+    """Update one row of u, optionally accumulating the squared change per column in `changes`.
 
-    The three cases of the thresholding step (Zach et al. 2007, Eq. 15) are one clamp: its
-    middle case, -rho / |g|^2, leaves [-bound, bound] exactly where the other two begin.
+    The three cases of the thresholding step (Zach et al. 2007, Eq. 15) reduce to clamping -rho /
+    |g|^2 to [-bound, bound].
     """
     u1, u2, ix, iy, rho, inverse, p11, p12, p21, p22 = range(NUM_PLANES)
     p = planes
@@ -54,7 +54,7 @@ def _update_flow(
 
 @vector_loop
 def _update_dual(planes: Vectors, steps: Vectors, start: Value, below: Value, step: Value) -> None:
-    """One row of p (IPOL 2013, Eq. 14), forward differences; none beyond the last column."""
+    """Update one row of the dual variables p, with forward differences (IPOL 2013, Eq. 14)."""
     u1, u2, _, _, _, _, p11, p12, p21, p22 = range(NUM_PLANES)
     p = planes
     a, b = p[u1, start], p[u2, start]
@@ -79,14 +79,14 @@ def iterate(
     limit: float,
     max_iterations: int,
 ) -> bool:
-    """Inner iterations on u and p, each one sweep over the planes.
+    """Run the inner iterations on u and p, and return whether they converged.
 
-    The dual row y - 1 is updated as soon as the flow rows y - 1 and y are, while they are in
-    the first cache: 10 planes are read and 6 written once per iteration.
+    Each iteration is one pass that reads 10 planes and writes 6: dual row y - 1 is updated right
+    after flow row y, while both are in the L1 cache.
 
-    `steps` ``(pitch,)`` is tau / theta where a pixel has a right neighbour, else 0; `step` is tau /
-    theta, `bound` lambda times theta. Ends, and gives True, when the summed squared change is at
-    most `limit`. It is added up only until it is known to be more.
+    `step` is tau / theta and `bound` is lambda * theta. `steps` ``(pitch,)`` is `step` for pixels
+    with a right neighbour, else 0. Convergence means a summed squared change of at most `limit`;
+    the summation stops once it exceeds `limit`.
     """
     pitch = steps.shape[0]
     changes = np.empty(pitch, np.float32)

@@ -1,8 +1,8 @@
-"""Warping of TV-L1 flow: the next frame at the present flow, and the data term from it.
+"""Warping step of TV-L1: resample the next frame along the flow and linearise the data term.
 
-The interpolation is bicubic and has the bits of `cv2.remap` with INTER_CUBIC (OpenCV 5, processors
-with fused multiply-add). What is faster here: a pixel's image and gradients are one vector, zeros
-around the image stand for the border, and the result goes to the planes of `tvl1_kernel` at once.
+The bicubic interpolation is bit-identical to `cv2.remap` with INTER_CUBIC (OpenCV 5, CPUs with
+FMA). It is faster because a pixel's value and gradients share one SIMD vector, zero padding
+replaces border checks, and results go directly into the planes of `tvl1_kernel`.
 """
 
 from collections.abc import Sequence
@@ -18,14 +18,15 @@ Array = NDArray[np.float32]
 
 _FLOAT = np.float32
 _INDEX = np.uint64
-_MARGIN = 4  # Zeros before each row and column: a pixel far out has all its 4 x 4 neighbours there.
-_TINY = np.float32(1.1920929e-07)  # FLT_EPSILON; gradients below it are none
+_MARGIN = 4  # Zero padding in px, wide enough for a whole 4 x 4 neighbourhood outside the image.
+_TINY = np.float32(1.1920929e-07)  # FLT_EPSILON; floor of the squared gradient norm
 
 
 def padded_stack(image: Array) -> Array:
-    """A frame ``(H, W)``, its horizontal and its vertical gradient, amid zeros.
+    """Stack a frame ``(H, W)`` with its x and y gradients, padded with zeros.
 
-    Pixel ``(x, y)`` stands at ``[y + 4, x + 4]``. The 4 zeros before a row also end the row above.
+    Pixel ``(x, y)`` is at ``[y + 4, x + 4]``. A row's left padding doubles as the right padding of
+    the row above.
     """
     height, width = image.shape
     stack = np.zeros((height + 2 * _MARGIN + 1, width + _MARGIN, 4), np.float32)
@@ -35,7 +36,7 @@ def padded_stack(image: Array) -> Array:
 
 @compiled_loops
 def _fill(image: Array, stack: Array) -> None:
-    """Central differences; at the borders half of a one-sided one."""
+    """Fill `stack` with the image and its central differences, replicating borders."""
     height, width = image.shape
     half = _FLOAT(0.5)
     for y in range(height):
@@ -49,7 +50,7 @@ def _fill(image: Array, stack: Array) -> None:
 
 
 def _weigh(t: Value, weights: Vectors, first: int) -> None:
-    """Weights of the pixels at -1, 0, 1 and 2 for a place `t` in 0..1 (Keys 1981, a = -0.75)."""
+    """Write the cubic weights of pixels -1, 0, 1, 2 at `t` in 0..1 (Keys 1981, a = -0.75)."""
     rest = 1 - t
     before, after = t * (rest * rest) * -0.75, t * t * rest * -0.75
     at = t.call("fma", 1.25, -2.25).call("fma", t * t, 1)
@@ -58,7 +59,7 @@ def _weigh(t: Value, weights: Vectors, first: int) -> None:
 
 
 @vector_loop
-def _place(
+def _locate(
     u1: Vectors,
     u2: Vectors,
     columns: Vectors,
@@ -69,13 +70,13 @@ def _place(
     weights: Vectors,
     corners: Vectors,
 ) -> None:
-    """For each pixel of a row, the 4 x 4 pixels of the next frame to interpolate from.
+    """Locate the 4 x 4 interpolation neighbourhood of each pixel in a row.
 
-    Fills `corners` with the number of the first of them, and `weights` ``(8, W)`` with the four
-    weights across, then the four down.
+    Writes the flat index of its top left pixel to `corners`, and four horizontal and four vertical
+    weights to `weights` ``(8, W)``.
     """
     first = right.like(1 - _MARGIN)
-    # NaN, too, becomes a place in the margin.
+    # Clamping also moves NaN into the margin.
     across = (u1[0] + columns[0]).max(first).min(right)
     down = (u2[0] + row).max(first).min(bottom)
     left, above = across.call("floor"), down.call("floor")
@@ -101,13 +102,13 @@ def _sample(
     ix: Vectors,
     iy: Vectors,
 ) -> None:
-    """One row of the next frame, into rho, and of its gradients: sums of 4 x 4 weighted pixels.
+    """Interpolate one row of the next frame into `rho`, and of its gradients into `ix` and `iy`.
 
-    While it sums, a vector holds the channels of one pixel.
+    During the summation, each SIMD vector holds the channels of one pixel.
     """
-    shares, first, sums = [weights[number, 0] for number in range(8)], corners[0], []
+    coefficients, first, sums = [weights[number, 0] for number in range(8)], corners[0], []
     for x in range(4):
-        picked = [share.pick(share, x, x, x, x) for share in shares]
+        picked = [share.pick(share, x, x, x, x) for share in coefficients]
         starts = [first.number(x) + next_row * row for row in range(4)]
         rows = [
             _sum(picked[:4], [stack.at((start + i) * 4, 4) for i in range(4)]) for start in starts
@@ -123,7 +124,7 @@ def _sample(
 def _linearise(
     image: Array, u1: Array, u2: Array, ix: Array, iy: Array, rho: Array, inverse: Array
 ) -> None:
-    """One row of the data term: I1(x + u0) + (u - u0) . grad I1(x + u0) - I0."""
+    """Compute one row of the data term, I1(x + u0) + (u - u0) . grad I1(x + u0) - I0."""
     for x in range(_INDEX(image.shape[0])):
         gx, gy = ix[x], iy[x]
         rho[x] = rho[x] - gx * u1[x] - gy * u2[x] - image[x]
@@ -132,7 +133,7 @@ def _linearise(
 
 @compiled_loops
 def warp(stack: Array, image: Array, planes: Array, pitch: int) -> None:
-    """Fill the planes ix, iy, rho and inverse of `tvl1_kernel` at the present flow.
+    """Fill the planes ix, iy, rho and inverse of `tvl1_kernel` for the current flow.
 
     `stack` is the next frame's `padded_stack`, `image` ``(H, W)`` the previous frame.
     """
@@ -149,6 +150,6 @@ def warp(stack: Array, image: Array, planes: Array, pitch: int) -> None:
         u1, u2 = planes[0, start : start + pitch], planes[1, start : start + pitch]
         ix, iy = planes[2, start : start + pitch], planes[3, start : start + pitch]
         rho, inverse = planes[4, start : start + pitch], planes[5, start : start + pitch]
-        _place(pitch, (u1, u2, columns, _FLOAT(y), right, bottom, next_row, weights, corners))
+        _locate(pitch, (u1, u2, columns, _FLOAT(y), right, bottom, next_row, weights, corners))
         _sample(width, (stack, stack.shape[1], weights, corners, rho, ix, iy))
         _linearise(image[y], u1, u2, ix, iy, rho, inverse)

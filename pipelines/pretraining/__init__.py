@@ -1,1 +1,1 @@
-"""Self-supervised recipes: each learns a backbone from unlabelled videos by one objective."""
+"""Self-supervised pretraining of backbones on unlabelled videos, one module per objective."""

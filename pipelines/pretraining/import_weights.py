@@ -1,7 +1,7 @@
-"""Command: take weights that others published as the result of a pretraining.
+"""Command: import published weights as a pretrained backbone.
 
-What it writes is a backbone as every pretraining command leaves it: recipes, teachers and rows
-of the leaderboard start from it alike. Skipped keys are logged and kept in the model's notes.
+The output has the format of any pretraining command's, so recipes, teachers and leaderboard rows
+can start from it. Skipped keys are logged and recorded in the model's notes.
 """
 
 import hashlib
@@ -22,58 +22,55 @@ from pipelines.models.published_encoder import encoder_backbone, load_encoder
 from pipelines.models.transformers import MVIT_DEPTHS
 from pipelines.models.weights import ModelMeta, read_checkpoint, save_model
 
-# A key map names, for each module of the published network, the module here that it fills; the
-# tensors of a module (`weight`, `running_mean`, ...) have the same names everywhere. What belongs
-# to the published backbone must land, and every parameter of the backbone must be filled, or the
-# weights are refused; what lies outside of it (classifiers, projection heads) is skipped and
-# reported.
+# A key map translates module names of a published checkpoint to ours; tensor names (`weight`,
+# `running_mean`, ...) are the same everywhere. Missing or unexpected backbone keys are an error.
+# Keys outside the backbone (classifiers, projection heads) are skipped and reported.
 #
-# Layouts, and the code whose files they are
-#     torchvision: torchvision.models.video, flat state dicts.
-#     vcop: xudejing/video-clip-order-prediction; `base_network.` where pretrained.
-#     mosi: alibaba-mmai-research/TAdaConv, {"model_state": ...}, `backbone.`.
-#     hara: kenshohara/3D-ResNets-PyTorch, {"state_dict": ...}, and pvtokmakov/video_cluster,
-#         {"model_state_dict": ...}; `module.` where trained on several GPUs.
-#     slowfast: facebookresearch/SlowFast, projects/contrastive_ssl: MoCo, BYOL, SimCLR and SwAV on
-#         Slow-R50, {"model_state": ...}, `backbone.`.
-#     severe: R(2+1)D-18 as fmthoker/SEVERE-BENCHMARK reads it: GDT, SeLaVi, RSPNet,
-#         Pretext-Contrast, MoCo, VideoMoCo, CtP and Tubelet-Contrast. (TCLR's and AVID-CMA's are
-#         other networks.)
-#     imagenet: 2D ResNets of torchvision.models, inflated: a kernel is repeated over time and
-#         divided by its length, so that a clip without motion gives the image's activations.
-#     ours: the `model.pt` of this project, of any backbone; whatever read RGB there.
+# Layouts and their sources:
+# - torchvision: torchvision.models.video, flat state dicts.
+# - vcop: xudejing/video-clip-order-prediction; prefix `base_network.` if pretrained.
+# - mosi: alibaba-mmai-research/TAdaConv, {"model_state": ...}, prefix `backbone.`.
+# - hara: kenshohara/3D-ResNets-PyTorch, {"state_dict": ...}, and pvtokmakov/video_cluster,
+#   {"model_state_dict": ...}; prefix `module.` if trained on several GPUs.
+# - slowfast: facebookresearch/SlowFast, projects/contrastive_ssl: MoCo, BYOL, SimCLR and SwAV on
+#   Slow-R50, {"model_state": ...}, prefix `backbone.`.
+# - severe: R(2+1)D-18 as read by fmthoker/SEVERE-BENCHMARK: GDT, SeLaVi, RSPNet, Pretext-Contrast,
+#   MoCo, VideoMoCo, CtP and Tubelet-Contrast. (TCLR and AVID-CMA use other architectures.)
+# - imagenet: 2D ResNets of torchvision.models, inflated: kernels are repeated over time and divided
+#   by their length, so that a static clip gives the image's activations.
+# - ours: this project's `model.pt`, for any RGB backbone.
 
 STAGES = ("layer1", "layer2", "layer3", "layer4")
 PROBLEMS_SHOWN = 8
 OURS = "ours"
-# Not in files older than PyTorch 0.4.1, and no part of what a network computes.
+# Missing from checkpoints older than PyTorch 0.4.1, and irrelevant to the output.
 OPTIONAL = "num_batches_tracked"
 
 
 @dataclass(frozen=True)
 class KeyMap:
-    """How one published layout fills one architecture."""
+    """Mapping from a published checkpoint layout to one architecture."""
 
-    # Published module -> module of the backbone; the longest match counts.
+    # Published module -> module of the backbone; the longest match wins.
     modules: Mapping[str, str]
     # Prefixes that the published keys may have, outermost first.
     wrappers: tuple[str, ...] = ("module.",)
-    # Makes a published tensor as large as ours.
+    # Adapts a published tensor to the shape of ours.
     fit: Callable[[torch.Tensor, torch.Tensor], torch.Tensor] = lambda published, _: published
 
     @property
     def roots(self) -> frozenset[str]:
-        """First names of the published backbone's keys; all other keys are heads."""
+        """Top-level module names of the published backbone; all other keys belong to heads."""
         return frozenset(module.split(".")[0] for module in self.modules)
 
     def bare(self, key: str) -> str:
-        """The key without the wrappers."""
+        """Strip the wrapper prefixes from a key."""
         for wrapper in self.wrappers:
             key = key.removeprefix(wrapper)
         return key
 
     def target(self, key: str) -> str | None:
-        """Name in the backbone of a bare key, None where no module is mapped."""
+        """Translate a stripped key to the backbone's, or return None if it is not mapped."""
         parts = key.split(".")
         for length in range(len(parts) - 1, 0, -1):
             module = self.modules.get(".".join(parts[:length]))
@@ -85,10 +82,10 @@ class KeyMap:
 def load_weights(
     backbone: Backbone, name: str, state: Mapping[str, torch.Tensor], layout: str
 ) -> tuple[str, ...]:
-    """Fill a backbone with published weights; nothing is changed if they do not fit.
+    """Load published weights into a backbone and return the skipped keys.
 
-    `name` is that of the backbone, `layout` a key of `KEY_MAPS[name]`, or "ours". Returns the keys
-    that were skipped.
+    `name` is the backbone's name, and `layout` a key of `KEY_MAPS[name]` or "ours". On a mismatch
+    the backbone is left unchanged.
     """
     maps = {**KEY_MAPS.get(name, {}), OURS: KeyMap(_same(backbone.stage_names), ("backbone.",))}
     if layout not in maps:
@@ -106,7 +103,7 @@ def load_weights(
         more = len(problems) - PROBLEMS_SHOWN
         shown = problems[:PROBLEMS_SHOWN] + ([f"and {more} more"] if more > 0 else [])
         raise ContractError(
-            f"weights of another architecture than {name} (layout {layout}): {'; '.join(shown)}"
+            f"weights do not match the architecture {name} (layout {layout}): {'; '.join(shown)}"
         )
     backbone.load_state_dict(filled, strict=False)
     log.info("%s: %d tensors loaded, skipped: %s", name, len(filled), skipped)
@@ -116,7 +113,7 @@ def load_weights(
 def _mapped(
     key_map: KeyMap, state: Mapping[str, torch.Tensor], expected_state: Mapping[str, torch.Tensor]
 ) -> tuple[dict[str, torch.Tensor], list[str], list[str]]:
-    """Tensors by our names, published keys that are skipped, and those that do not fit."""
+    """Return the tensors under our names, the skipped keys and a list of mismatches."""
     filled: dict[str, torch.Tensor] = {}
     skipped, problems = [], []
     for key, published in state.items():
@@ -126,19 +123,19 @@ def _mapped(
             continue
         target = key_map.target(bare)
         if target is None or target not in expected_state:
-            problems.append(f"{key} {tuple(published.shape)} has no place")
+            problems.append(f"{key} {tuple(published.shape)} is unexpected")
             continue
         value = key_map.fit(published, expected_state[target])
         if value.shape != expected_state[target].shape:
             expected = tuple(expected_state[target].shape)
-            problems.append(f"{key} {tuple(published.shape)} does not fit {target} {expected}")
+            problems.append(f"{key} {tuple(published.shape)} does not match {target} {expected}")
             continue
         filled[target] = value
     return filled, skipped, problems
 
 
 def _inflated(image: torch.Tensor, video: torch.Tensor) -> torch.Tensor:
-    """A 2D kernel (D, C, H, W) repeated over the T frames of the 3D one and divided by T."""
+    """Inflate a 2D kernel (D, C, H, W) by repeating it over T frames and dividing by T."""
     if image.dim() != 4 or video.dim() != 5:
         return image
     num_frames = video.shape[2]
@@ -146,7 +143,7 @@ def _inflated(image: torch.Tensor, video: torch.Tensor) -> torch.Tensor:
 
 
 def _centred(published: torch.Tensor, expected: torch.Tensor) -> torch.Tensor:
-    """A kernel (D, C, T, H, W) in the middle of one that is longer in time: no output changes."""
+    """Zero-pad a kernel (D, C, T, H, W) symmetrically in time, which preserves its output."""
     missing = (
         expected.shape[2] - published.shape[2] if published.dim() == expected.dim() == 5 else 0
     )
@@ -160,7 +157,7 @@ def _same(names: tuple[str, ...]) -> dict[str, str]:
 
 
 def _vcop() -> dict[str, str]:
-    """R2Plus1DNet of models/r21d.py; each stage is one `block1` and an empty `blocks`."""
+    """Map R2Plus1DNet of models/r21d.py, whose stages have one `block1` and empty `blocks`."""
     modules = {"bn1": "stem.4", **_factorised("conv1", "stem")}
     for index, stage in enumerate(STAGES, start=2):
         theirs, ours = f"conv{index}.block1", f"{stage}.0"
@@ -179,7 +176,7 @@ def _factorised(theirs: str, ours: str) -> dict[str, str]:
 
 
 def _mosi_stages(num_blocks: int, branch: Mapping[str, str]) -> dict[str, str]:
-    """ResNet3D of TAdaConv after its stem: conv2 to conv5 of res_1, res_2, ..."""
+    """Map the stages of TAdaConv's ResNet3D: conv2 to conv5, with blocks res_1, res_2, ..."""
     modules: dict[str, str] = {}
     for index, stage in enumerate(STAGES, start=2):
         for block in range(num_blocks):
@@ -191,13 +188,13 @@ def _mosi_stages(num_blocks: int, branch: Mapping[str, str]) -> dict[str, str]:
 
 
 def _mosi_r2d3d() -> dict[str, str]:
-    """R2D3DBranch with DownSampleStem."""
+    """Map R2D3DBranch with DownSampleStem."""
     branch = {"a": "conv1", "a_bn": "bn1", "b": "conv2", "b_bn": "bn2"}
     return {"conv1.a": "stem.0", "conv1.a_bn": "stem.1", **_mosi_stages(2, branch)}
 
 
 def _mosi_r2plus1d() -> dict[str, str]:
-    """R2Plus1DBranch with R2Plus1DStem."""
+    """Map R2Plus1DBranch with R2Plus1DStem."""
     stem = {"a1": "stem.0", "a1_bn": "stem.1", "a2": "stem.3", "a2_bn": "stem.4"}
     branch: dict[str, str] = {}
     for letter, ours in (("a", "conv1"), ("b", "conv2")):
@@ -207,7 +204,7 @@ def _mosi_r2plus1d() -> dict[str, str]:
 
 
 def _slowfast() -> dict[str, str]:
-    """ResNet of video_model_builder.py with one pathway: s1 to s5."""
+    """Map the single-pathway ResNet of video_model_builder.py, stages s1 to s5."""
     modules = {"s1.pathway0_stem.conv": "stem.0", "s1.pathway0_stem.bn": "stem.1"}
     for index, stage in enumerate(STAGES):
         for block in range(SLOW_R50_DEPTHS[index]):
@@ -221,7 +218,7 @@ def _slowfast() -> dict[str, str]:
 
 
 def _severe() -> dict[str, str]:
-    """Torchvision's names, numbers for the stages, or CtP's names of convolutions."""
+    """Map torchvision's names, numbered stages and CtP's convolution names."""
     parts = {"conv_s": "0", "bn_s": "1", "conv_t": "3"}
     modules = _same(("stem", *STAGES)) | {"stem.bn_t": "stem.4"}
     modules |= {str(number): stage for number, stage in enumerate(("stem", *STAGES))}
@@ -237,12 +234,12 @@ def _severe() -> dict[str, str]:
 
 
 def _resnet() -> dict[str, str]:
-    """2D ResNets of torchvision and 3D-ResNets name everything but the stem as we do."""
+    """Map torchvision's 2D ResNets and 3D-ResNets, whose names differ only in the stem."""
     return {"conv1": "stem.0", "bn1": "stem.1", **_same(STAGES)}
 
 
 def _s3d() -> dict[str, str]:
-    """S3D.features by its position; the pools between have no tensors."""
+    """Map S3D.features by index; pooling layers have no tensors."""
     return {
         f"features.{position}": f"{stage}.{position - span.start}"
         for stage, span in S3D_STAGES.items()
@@ -260,7 +257,7 @@ def _mvit() -> dict[str, str]:
 
 
 def _swin() -> dict[str, str]:
-    """Features alternate stages and patch mergings; a merging begins our next stage."""
+    """Map Swin's alternating stages and patch mergings; each merging starts one of our stages."""
     modules = {"patch_embed": "stem.patch_embed", "features.0": "layer1.0"}
     for index, stage in enumerate(STAGES[1:], start=1):
         modules[f"features.{2 * index - 1}"] = f"{stage}.0"
@@ -269,7 +266,7 @@ def _swin() -> dict[str, str]:
 
 
 SLOW_R50_DEPTHS = (3, 4, 6, 3)
-# What the methods put before the network's names, outermost first.
+# Key prefixes used by these methods, outermost first.
 SEVERE_WRAPPERS = (
     "module.",
     "encoder_q.",
@@ -297,7 +294,7 @@ KEY_MAPS: dict[str, dict[str, KeyMap]] = {
     "slow-r18": {"imagenet": _IMAGENET},
     "slow-r50": {
         "imagenet": _IMAGENET,
-        # Our first kernel sees five frames, theirs one.
+        # Our stem kernel spans five frames, theirs one.
         "slowfast": KeyMap(_slowfast(), ("module.", "backbone."), fit=_centred),
     },
     "s3d": {"torchvision": _S3D},
@@ -308,11 +305,11 @@ KEY_MAPS: dict[str, dict[str, KeyMap]] = {
 
 
 class ImportWeights(Arguments, kw_only=True):
-    weights: Path | None = None  # the file, unless they are of an encoder
-    # Where the layout is "transformers": the encoder's folder, or its name on huggingface.co.
+    weights: Path | None = None  # checkpoint file, unless `encoder` is given
+    # For the layout "transformers": the encoder's folder, or its name on huggingface.co.
     encoder: str = ""
-    backbone: str  # name of the network that they are for
-    layout: str  # how the file names them, see `pipelines.pretraining.import_weights`
+    backbone: str  # network architecture
+    layout: str  # key naming of the checkpoint, see `pipelines.pretraining.import_weights`
     out: Output  # backbone to write, .pt
 
 
@@ -329,7 +326,7 @@ def main(args: ImportWeights) -> None:
 
 
 def _load_file(backbone: Backbone, args: ImportWeights, path: Path) -> dict[str, str]:
-    """Load a file into a backbone; its checksum and what was skipped."""
+    """Load a checkpoint into a backbone; return its checksum and the skipped keys."""
     state = read_checkpoint(path)
     try:
         skipped = load_weights(backbone, args.backbone, state, args.layout)

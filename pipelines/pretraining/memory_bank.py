@@ -1,13 +1,11 @@
-"""Methods with a memory bank: embed clips, compare them with the bank's rows, then remember them.
+"""Memory bank shared by instance recognition and local aggregation (Video LA, section 3.1).
 
-B videos in a batch, R clips of each; D entries of an embedding, N videos in the bank, each of which
-has one embedding there (Video LA, section 3.1).
+Shapes: B videos per batch, R clips per video, D embedding dimensions, N videos in the bank.
 
-Local aggregation starts from instance recognition: the authors load its weights and its bank
-(pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/agents/agents.py). Here a model file is
-a network and nothing else, and the bank is made by that network in one pass over the videos. All
-rows then come from the same weights, they fit any other set of videos, and any other recipe can
-be started from; the authors' rows are averages over the last steps instead.
+Local aggregation is initialised from instance recognition. The authors load both weights and bank
+(pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/agents/agents.py), whose rows are moving
+averages. Here a model file holds only the network, and the bank is rebuilt in one pass over the
+videos, so training can start from any recipe and on any set of videos.
 """
 
 from collections.abc import Callable, Sequence
@@ -26,18 +24,18 @@ from pipelines.training.distributed import gather_rows
 from pipelines.training.tasks import Batch, Task, clip_streams
 from pipelines.training.trainer import Training
 
-# Embeds all videos of the bank with the network as it is: (N, D).
+# Embeds all videos of the bank with the current network, (N, D).
 EmbedVideos = Callable[[Classifier], Tensor]
-# What is drawn at random beside the backbone.
+# Argument of `part_seed`.
 EMBEDDING_LAYER = 1
 
 
 class MemoryBank(nn.Module):
-    """Unit rows by video; all that a resumed run needs is in the state dict.
+    """One L2-normalised embedding per video, stored as a buffer.
 
-    Video n of the sorted list of training videos has row n. Update and start are those of the
-    authors' code (LocalAggregation/src/objectives/localagg.py), except for videos that stand twice
-    in a step: it leaves open which of their clips counts.
+    Row n belongs to video n of the sorted training list. Initialisation and update follow the
+    authors' code (LocalAggregation/src/objectives/localagg.py), which is undefined for a video that
+    occurs twice in a step.
     """
 
     rows: Tensor
@@ -45,17 +43,17 @@ class MemoryBank(nn.Module):
     def __init__(
         self, video_ids: Sequence[str], num_entries: int, momentum: float, seed: int
     ) -> None:
-        """Draw random rows: uniform in a cube around 0, then scaled to length 1."""
+        """Initialise the rows uniformly in a cube around 0, then L2-normalise them."""
         super().__init__()
         self.video_ids = tuple(video_ids)
         self.momentum = momentum
         generator = torch.Generator().manual_seed(seed)
-        # The official code scales the cube to 1 / sqrt(D / 3), which the length undoes.
-        drawn = 2 * torch.rand(len(video_ids), num_entries, generator=generator) - 1
-        self.register_buffer("rows", functional.normalize(drawn, dim=1))
+        # The official code scales the cube by 1 / sqrt(D / 3), which normalisation cancels.
+        uniform = 2 * torch.rand(len(video_ids), num_entries, generator=generator) - 1
+        self.register_buffer("rows", functional.normalize(uniform, dim=1))
 
     def fill(self, embeddings: Tensor) -> None:
-        """Replace all rows by embeddings (N, D), scaled to length 1."""
+        """Replace all rows with the L2-normalised embeddings (N, D)."""
         length = embeddings.norm(dim=1, keepdim=True)
         if not bool(((length > 0) & length.isfinite()).all()):
             raise ValueError("an embedding for the memory bank is zero or not finite")
@@ -63,27 +61,26 @@ class MemoryBank(nn.Module):
 
     @torch.no_grad()
     def update(self, index: Tensor, embeddings: Tensor) -> None:
-        """Move the rows of a step's videos: m * row + (1 - m) * embedding, scaled to length 1.
+        """Update rows to m * row + (1 - m) * embedding, L2-normalised.
 
-        The clips of all processes have rows (B,) and embeddings (B, D) of length 1. Where a video
-        has several clips in the step, their mean counts as its embedding, whatever their order. A
-        row whose new value has no direction stays.
+        `index` (B,) and the unit `embeddings` (B, D) cover all processes. Several clips of one
+        video are averaged. A row whose update has a norm near zero is left unchanged.
         """
-        chosen = torch.as_tensor(torch.unique(index))
-        # A product sums in a fixed order on every device, which scattered additions do not.
-        belongs = (chosen[:, None] == index[None]).to(self.rows)
-        mean = belongs @ embeddings.to(self.rows) / belongs.sum(dim=1, keepdim=True)
-        old = self.rows[chosen]
-        moved = self.momentum * old + (1 - self.momentum) * mean
-        length = moved.norm(dim=1, keepdim=True)
-        self.rows[chosen] = torch.where(length > 1e-6, moved / length.clamp(min=1e-6), old)
+        unique_index = torch.as_tensor(torch.unique(index))
+        # A matrix product is deterministic on every device, unlike a scatter-add.
+        membership = (unique_index[:, None] == index[None]).to(self.rows)
+        mean = membership @ embeddings.to(self.rows) / membership.sum(dim=1, keepdim=True)
+        old = self.rows[unique_index]
+        updated = self.momentum * old + (1 - self.momentum) * mean
+        length = updated.norm(dim=1, keepdim=True)
+        self.rows[unique_index] = torch.where(length > 1e-6, updated / length.clamp(min=1e-6), old)
 
 
 class BankTask(Task):
-    """A network whose D outputs, scaled to length 1, are embeddings, and a bank of them.
+    """Base class of tasks that compare L2-normalised network outputs with a memory bank.
 
-    `batch["index"]` counts in the bank. `embed_videos` fills it before the first step; without,
-    its rows begin at random.
+    `batch["index"]` indexes the bank. `embed_videos`, if given, fills the bank before the first
+    step; otherwise its rows start at random.
     """
 
     def __init__(
@@ -97,53 +94,53 @@ class BankTask(Task):
         super().__init__()
         self.options, self.model, self.bank = options, model, bank
         self._colours, self._embed_videos = colours, embed_videos
-        # Clips since the last step, for the bank.
-        self._seen: list[tuple[Tensor, Tensor]] = []
+        # (index, embeddings) of the batches since the last bank update.
+        self._pending: list[tuple[Tensor, Tensor]] = []
 
     def before_step(self, step: int) -> None:
         if step == 0 and self._embed_videos is not None:
             self.bank.fill(self._embed_videos(self.model))
 
     def after_step(self) -> None:
-        """Move the rows of the step's videos towards what the network said of them."""
-        index = torch.cat([index for index, _ in self._seen])
-        embeddings = torch.cat([seen_embeddings for _, seen_embeddings in self._seen])
-        self._seen.clear()
+        """Update the bank with the embeddings of this step."""
+        index = torch.cat([index for index, _ in self._pending])
+        embeddings = torch.cat([batch_embeddings for _, batch_embeddings in self._pending])
+        self._pending.clear()
         self.bank.update(gather_rows(index), gather_rows(embeddings))
 
     def embed(self, batch: Batch) -> tuple[Tensor, Tensor, Tensor]:
-        """Unit embeddings (B R, D) of a batch's clips, their videos' rows and seeds, both (B R,).
+        """Return a batch's unit embeddings (B * R, D), bank indices (B * R,) and seeds (B * R,).
 
-        They are kept for `after_step`.
+        The embeddings are also stored for `after_step`.
         """
         clips = batch["rgb"]
         index, seeds = clip_streams(batch, clips.shape[1])
-        shown = clips.flatten(0, 1)
+        inputs = clips.flatten(0, 1)
         if self._colours is not None:
-            shown = self._colours(shown, torch.stack([seeds, index], dim=1).tolist())
-        embeddings = functional.normalize(self.model(shown), dim=1)
-        self._seen.append((index, embeddings.detach()))
+            inputs = self._colours(inputs, torch.stack([seeds, index], dim=1).tolist())
+        embeddings = functional.normalize(self.model(inputs), dim=1)
+        self._pending.append((index, embeddings.detach()))
         return embeddings, index, seeds
 
     def health(self, embeddings: Tensor, index: Tensor) -> dict[str, Tensor]:
-        """Whether training goes well.
+        """Return monitors of collapse.
 
-        own_similarity is the mean similarity to the video's own row. spread is 1 minus the
-        squared length of the mean embedding of all processes: 0 where all are equal, (n - 1) / n
-        for n orthogonal ones.
+        own_similarity is the mean similarity to the video's own row. spread is 1 minus the squared
+        norm of the mean embedding over all processes: 0 for identical embeddings, (n - 1) / n for n
+        orthogonal ones.
         """
         detached = embeddings.detach()
         to_bank = (detached * self.bank.rows[index]).sum(dim=1).mean()
-        middle = gather_rows(detached).mean(dim=0)
-        return {"own_similarity": to_bank, "spread": 1 - middle.square().sum()}
+        centroid = gather_rows(detached).mean(dim=0)
+        return {"own_similarity": to_bank, "spread": 1 - centroid.square().sum()}
 
 
 def all_videos(context: Context) -> list[str]:
-    """Every video, sorted: those that others hold out as well, as no score needs them."""
+    """Return all video ids, sorted, including held-out ones: bank methods have no validation."""
     if context.recipe.checkpoint == "best":
         raise ConfigError(
-            "checkpoint is best, but held-out videos have no row in the memory bank and all "
-            "videos are trained on; set it to last"
+            "checkpoint is best, but memory bank methods train on all videos and have no "
+            "validation score; set it to last"
         )
     return sorted([*context.videos, *context.held])
 
@@ -151,7 +148,7 @@ def all_videos(context: Context) -> list[str]:
 def bank_parts(
     context: Context, options: BankOptions, videos: Sequence[str]
 ) -> tuple[Classifier, MemoryBank, ClipColours | None, EmbedVideos | None]:
-    """What the `BankTask` of some videos is made of."""
+    """Build the model, bank, colour jitter and bank initialiser of a `BankTask`."""
     bank = MemoryBank(videos, options.embedding_dim, options.bank_momentum, context.seed)
     colours, clips = None, context.clips
     if options.colour is not None:
@@ -161,7 +158,7 @@ def bank_parts(
 
 
 def bank_training(context: Context, task: BankTask) -> Training:
-    """The training of a task on random clips of its bank's videos."""
+    """Set up training on random clips of the bank's videos."""
     videos = task.bank.video_ids
     batches = training_batches(
         context.source, videos, context.clips, None, context.recipe, context.seed
@@ -170,11 +167,11 @@ def bank_training(context: Context, task: BankTask) -> Training:
 
 
 def embedding_model(context: Context, num_entries: int) -> Classifier:
-    """The network to train; its embedding layer, too, is the initial model's where that fits.
+    """Build the network, reusing the initial model's embedding layer if its shape matches.
 
-    A new layer is Xavier uniform, as in the authors' code (models/resnet3d.py). Embeddings are
-    scaled to unit length, so that each step turns a smaller layer further; one drawn for logits,
-    with deviation 0.01, would be six times smaller.
+    A new layer is Xavier uniform, as in the authors' code (models/resnet3d.py). Because embeddings
+    are normalised, smaller weights mean a larger effective learning rate, and the classifier
+    initialisation (standard deviation 0.01) would be six times smaller.
     """
     model = build_model(context, num_entries)
     head = None if context.init_from is None else context.init_from.fc
@@ -187,7 +184,7 @@ def embedding_model(context: Context, num_entries: int) -> Classifier:
 
 
 def embed_videos(context: Context, videos: Sequence[str]) -> EmbedVideos | None:
-    """A function that embeds the middle clip of every video; None without an initial model."""
+    """Return a function that embeds each video's centre clip; None without an initial model."""
     if context.init_from is None:
         return None
 

@@ -1,7 +1,6 @@
-"""The common frame of every pretraining command: open, hold out, build, train, publish.
+"""Shared driver of the pretraining commands: load data, split, build, train and save.
 
-A command brings `build`, which turns a `Context` into a `Training`; what it must know is in the
-context, and nothing else of the command line.
+Each command supplies a `build` function that turns a `Context` into a `Training`.
 """
 
 import dataclasses
@@ -28,51 +27,50 @@ from pipelines.models.weights import load_classifier
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import PretrainingRecipe
 from pipelines.training import clip_sources
-from pipelines.training.distributed import gather_rows, own_part
+from pipelines.training.distributed import gather_rows, local_slice
 from pipelines.training.engine import Measure, on_device
 from pipelines.training.tasks import Task
 from pipelines.training.trainer import Training, TrainingArguments, prepare, train_and_publish
 
 log = logging.getLogger(__name__)
 
-# A watch over a pretraining: how well its features tell the classes of labelled videos.
+# k-NN monitor: nearest-neighbour accuracy of the features on labelled videos during pretraining.
 #
-# Nothing is learned from the labels and no checkpoint is chosen by the score. The videos are
-# training videos of the split, so that no test label is looked at while methods are developed; a
-# quarter of them, whole recording groups where these are known, asks the others.
+# The labels affect neither training nor checkpoint selection. Only the split's training videos are
+# used, so test labels stay unseen. A quarter of them are queries, split by recording group where
+# groups are known, and the rest are the gallery.
 
-# Share of the videos whose class is asked for, and the seed of their choice: one for all runs, so
-# that the scores of two runs compare.
-ASKED_SHARE = 0.25
+# Fraction of query videos. The seed is fixed, so that scores are comparable between runs.
+QUERY_FRACTION = 0.25
 SEED = 0
 NUM_NEIGHBOURS = 20
 # Wu et al., "Unsupervised Feature Learning via Non-Parametric Instance Discrimination", CVPR 2018.
 VOTE_TEMPERATURE = 0.07
 
 
-def neighbour_watch(args: "PretrainArguments") -> Mapping[str, Measure]:
-    """Measures for `engine.train`: `neighbour_top1`, or none where none is asked for.
+def knn_monitor(args: "PretrainArguments") -> Mapping[str, Measure]:
+    """Return the measure `neighbour_top1` for `engine.train`, or {} if it is not configured.
 
-    A video is the mean of the features of `VALIDATION_CLIPS` evenly spaced clips.
+    Each video is represented by the mean feature of `VALIDATION_CLIPS` evenly spaced clips.
     """
     config, manifest = args.recipe.neighbour_score, args.watched_manifest
     if (config is None) != (manifest is None):
         raise ConfigError(
-            "neighbour_score and --watched-manifest, --watched-index, --watched-frames belong "
-            "together: give all of them or none"
+            "neighbour_score and --watched-manifest, --watched-index, --watched-frames must be "
+            "given together or not at all"
         )
     if config is None or manifest is None:
         return {}
     source = clip_sources.open_clip_source(args.watched_index, args.watched_frames)
-    videos = read_labelled_videos(manifest, config.split, source.num_frames, ASKED_SHARE, SEED)
+    videos = read_labelled_videos(manifest, config.split, source.num_frames, QUERY_FRACTION, SEED)
     if not videos.validation:
         raise DatasetError(
-            f"nearest neighbours need videos that vote and others to ask for, found "
-            f"{len(videos.train)} and none in {manifest}"
+            f"the k-NN monitor needs gallery and query videos, found "
+            f"{len(videos.train)} gallery videos and no query in {manifest}"
         )
 
     def features(task: Task, video_ids: Sequence[str]) -> tuple[Tensor, Tensor]:
-        local_ids = video_ids[own_part(len(video_ids))]
+        local_ids = video_ids[local_slice(len(video_ids))]
         views = ViewDataset(
             local_ids,
             source.frames,
@@ -91,72 +89,71 @@ def neighbour_watch(args: "PretrainArguments") -> Mapping[str, Measure]:
     @torch.inference_mode()
     def score(task: Task) -> float:
         task.eval()
-        gallery, asked = features(task, videos.train), features(task, videos.validation)
-        return neighbour_top1(*gallery, *asked)
+        gallery, queries = features(task, videos.train), features(task, videos.validation)
+        return neighbour_top1(*gallery, *queries)
 
     return {"neighbour_top1": score}
 
 
 def neighbour_top1(features: Tensor, labels: Tensor, queries: Tensor, truth: Tensor) -> float:
-    """Share of queries (M, D) whose class their nearest neighbours tell; nothing is trained.
+    """Return the weighted k-NN accuracy of `queries` (M, D) against labelled `features` (N, D).
 
-    The neighbours by cosine, labelled samples (N, D), vote with weight `exp(cosine / temperature)`
-    (Wu et al., section 3.4).
+    Neighbours vote with weight `exp(cosine / temperature)` (Wu et al., section 3.4).
     """
     # Slow to import.
     from sklearn.neighbors import KNeighborsClassifier
 
-    voters = KNeighborsClassifier(
+    classifier = KNeighborsClassifier(
         min(NUM_NEIGHBOURS, len(features)),
         metric="cosine",
         weights=lambda distance: np.exp(-distance / VOTE_TEMPERATURE),
     )
-    voters.fit(features.double().numpy(), labels.numpy())
-    return float(voters.score(queries.double().numpy(), truth.numpy()))
+    classifier.fit(features.double().numpy(), labels.numpy())
+    return float(classifier.score(queries.double().numpy(), truth.numpy()))
 
 
 RULE = "pretrain"
 
 
 class PretrainArguments(TrainingArguments, kw_only=True):
-    """What pretraining takes. It does not read the videos' labels."""
+    """Arguments of the pretraining commands, which ignore the source's labels."""
 
     source: Path  # table of the source's videos
     edges: Files = ()  # shards of motion maps
     init_from: Path | None = None  # trained network to start from
-    assignments: Path | None = None  # clusters of the videos' trajectories
-    vectors: Files = ()  # shards of their vectors
-    watched_manifest: Path | None = None  # labelled videos to watch, see `NeighbourConfig`
-    watched_index: Files = ()  # tables of those whose frames are stored
-    watched_frames: Files = ()  # shards of their frames
+    assignments: Path | None = None  # cluster assignments of the videos' Fisher vectors
+    vectors: Files = ()  # shards of Fisher vectors
+    watched_manifest: Path | None = None  # labelled videos for the k-NN monitor
+    watched_index: Files = ()  # frame index tables for the k-NN monitor
+    watched_frames: Files = ()  # frame shards for the k-NN monitor
     recipe: PretrainingRecipe
 
 
 @dataclass(frozen=True)
 class Context:
-    """What an objective builds on."""
+    """Inputs from which a pretraining method builds its `Training`."""
 
     backbone: str
     clips: ClipConfig
     recipe: PretrainingRecipe
     source: clip_sources.ClipSource
     videos: list[str]  # ids to train on, sorted
-    held: list[str]  # ids held out for validation, sorted, maybe none
+    held: list[str]  # ids held out for validation, sorted; may be empty
     seed: int
     device: torch.device
     init_from: Classifier | None  # trained network that the recipe starts from, or None
-    # Clusters of the videos' trajectories, see `pipelines.clustering.cluster_vectors`; None without
-    # a prior.
+    # Cluster assignments of the Fisher vectors (`pipelines.clustering.cluster_vectors`); None
+    # without a prior.
     assignments: Path | None = None
-    # Shards of the trajectories' vectors, see `pipelines.trajectories.encode_fisher`.
+    # Shards of Fisher vectors, see `pipelines.trajectories.encode_fisher`.
     vectors: Files = ()
     edges: EdgeStore | None = None  # store of motion maps, or None
 
 
 def build_model(context: Context, num_outputs: int) -> Classifier:
-    """The network to train: random weights of the seed, or the backbone of the initial model.
+    """Build the network, with the initial model's backbone if there is one.
 
-    Its `fc` always begins at random; it is none for 0 outputs.
+    `fc` is always randomly initialised, and absent if `num_outputs` is 0.
     """
     model = build_classifier(
         context.backbone, NUM_CHANNELS["rgb"], num_outputs, context.recipe.dropout, context.seed
@@ -167,30 +164,30 @@ def build_model(context: Context, num_outputs: int) -> Classifier:
 
 
 def part_seed(context: Context, part: int) -> int:
-    """A seed of its own for a part beside the backbone, whose weights follow from the seed."""
+    """Derive an independent seed for initialising a module other than the backbone."""
     return int(np.random.SeedSequence([context.seed, part]).generate_state(1)[0])
 
 
 def check_at_most(option: str, value: int, num_videos: int) -> None:
-    """Refuse an option that counts videos and exceeds the number of those to train on."""
+    """Raise ConfigError if an option exceeds the number of training videos."""
     if value > num_videos:
         raise ConfigError(
-            f"options.{option} is {value}, which the source's videos to train on allow up to "
+            f"options.{option} is {value}, but the number of training videos limits it to "
             f"{num_videos}; lower it or add source videos"
         )
 
 
 def at_most(option: str, value: int, num_videos: int) -> int:
-    """An option that counts other videos; where there are fewer, their number."""
+    """Cap an option at `num_videos`, with a warning."""
     if value > num_videos:
-        log.warning("options.%s: %d for want of more videos, not %d", option, num_videos, value)
+        log.warning("options.%s: too few videos, using %d instead of %d", option, num_videos, value)
     return min(value, num_videos)
 
 
 def pretrain(args: PretrainArguments, build: Callable[[Context, Any], Training]) -> None:
-    """Train one recipe and publish its model and history.
+    """Train one recipe and save its model and history.
 
-    `build` makes the training of a recipe; wrong use must raise there, before anything is trained.
+    `build` must reject invalid settings, so that errors occur before training starts.
     """
     recipe, device = args.recipe, prepare(args.seed)
     source = clip_sources.open_clip_source(args.index, args.frames, args.flow)
@@ -210,5 +207,5 @@ def pretrain(args: PretrainArguments, build: Callable[[Context, Any], Training])
         vectors=args.vectors,
         edges=EdgeStore(args.edges, clip_sources.MAP_CACHE_MB) if args.edges else None,
     )
-    watch = neighbour_watch(args)
-    train_and_publish(args, dataclasses.replace(build(context, recipe), measures=watch))
+    measures = knn_monitor(args)
+    train_and_publish(args, dataclasses.replace(build(context, recipe), measures=measures))

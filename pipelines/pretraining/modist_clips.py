@@ -1,16 +1,15 @@
-"""What MoDist shows its networks: motion clips, and RGB clips beside them.
+"""Sampling and augmentation of MoDist's motion clips and RGB clips.
 
-Motion clips come from edge shards: edges, frame difference or raw flow.
+Motion clips are read from edge shards (flow edges, frame difference or raw flow). Shapes: T maps
+per clip, C channels, S x S px. Maps are cropped without resizing, so their size and S may differ
+from those of the RGB clips. The random crop is their only augmentation (MoDist, section 4.1: "skip
+other augmentations").
 
-T maps per clip, C channels, S x S px. Maps may be of another size than the stored frames, and so
-may S be another than that of RGB clips: it is cut from the maps as they are. Nothing but the crop
-is random (MoDist, section 4.1: "skip other augmentations").
-
-- Clips start only where enough moves (section 3.1, "we only sample frames with
-  sum P_i / K > gamma"), and apart from or together with RGB clips (Table 3c).
-- Frames are a video's stored frames. Maps exist from `first_frame` on, one per frame.
-- A motion clip takes the maps of its frames; in a video with too few maps it starts at the
-  first and goes on as RGB clips do over frames (`pipelines.clips.sampling`).
+- Motion clips are sampled only where there is enough motion (section 3.1, "we only sample frames
+  with sum P_i / K > gamma"), either independently of the RGB clips or in sync (Table 3c).
+- Frame indices refer to stored frames. There is one map per frame from `first_frame` on.
+- In a video with too few maps, the clip starts at the first map and is extended like an RGB clip
+  (`pipelines.clips.sampling`).
 """
 
 import math
@@ -35,30 +34,30 @@ from pipelines.video.decoding import resized
 from pipelines.video.frame_store import FrameStore
 from pipelines.video.ragged_store import RowCache
 
-# Of possible starts, kept per process: those of thousands of videos.
+# Per-process cache of candidate start frames, enough for thousands of videos.
 CANDIDATES_MB = 16
 
 
 class MapScale(NamedTuple):
-    """Turns stored codes of motion maps into network input, on the training device.
+    """Conversion of quantised motion maps to network input, on the training device.
 
-    Loaders hand over the codes, which take a quarter of the memory of float32.
+    Loaders pass the integer codes, which take a quarter of the memory of float32.
     """
 
     units_per_value: float = 1.0  # as in `MapKind`
-    full_value: float = 1.0  # the value that becomes 1
+    full_value: float = 1.0  # the value that is mapped to 1
 
     def __call__(self, codes: torch.Tensor) -> torch.Tensor:
-        """Float32 of the same shape, in [0, 1], or in [-1, 1] for raw flow."""
+        """Return float32 values in [0, 1], or in [-1, 1] for raw flow."""
         values = codes.float() * (1 / self.units_per_value)
         return values.mul_(1 / self.full_value).clamp_(-1, 1)
 
 
 class MotionReader:
-    """Reads motion clips of one shape.
+    """Reader of motion clips of a fixed shape.
 
-    Raw flow of `flow_scale_px` becomes 1; the other kinds of maps have a range of their own.
-    `sampling` is that of the RGB clips, so that a stride means the same in both.
+    Raw flow is divided by `flow_scale_px`, other maps by the limit of their kind. `sampling` must
+    match that of the RGB clips, so that strides mean the same.
     """
 
     def __init__(
@@ -71,7 +70,6 @@ class MotionReader:
         self.store, self.config, self._sampling = store, config, sampling
         self._candidates = RowCache(CANDIDATES_MB)
         kind, is_flow = MAP_KINDS[store.kind], store.kind == "raw-flow"
-        # Edges reach 10 and grey levels 255: both become 0 to 1.
         self.scale = MapScale(kind.units_per_value, flow_scale_px if is_flow else kind.limit)
 
     @property
@@ -79,12 +77,12 @@ class MotionReader:
         return MAP_KINDS[self.store.kind].num_channels
 
     def check(self, num_frames: Iterable[tuple[str, int]]) -> None:
-        """Check that videos have maps for so many stored frames, and that the crop fits."""
+        """Check that each video's maps match its frame count and are large enough to crop."""
         for video_id, frames in num_frames:
             if (mapped_frames := self.store.num_frames[video_id]) != frames:
                 raise ContractError(
                     f"{video_id} has {frames} stored frames, but motion maps for {mapped_frames}; "
-                    "remake the older of both"
+                    "recompute whichever is older"
                 )
             if min(size := self.store.sizes[video_id]) < self.config.crop_px:
                 raise ConfigError(
@@ -94,7 +92,7 @@ class MotionReader:
                 )
 
     def candidates(self, video_id: str) -> IntArray:
-        """First frames of a video's clips that move enough."""
+        """Return the start frames of a video's clips with enough motion."""
         starts = self._candidates.get(video_id)
         if starts is None:
             means, first = self.store.means(video_id), self.store.first_frame
@@ -103,10 +101,7 @@ class MotionReader:
         return starts
 
     def read(self, video_id: str, starts: IntArray, crops: Sequence[Crop]) -> CodeArray:
-        """Codes ``(R, C, T, S, S)`` of R clips that begin at `starts`, one crop each.
-
-        `scale` turns them into network input.
-        """
+        """Read R clips as integer codes ``(R, C, T, S, S)``; `scale` converts them to input."""
         first, video_frames = self.store.first_frame, self.store.num_frames[video_id]
         frames, side = self._frames(video_id), self.config.crop_px
         shape = len(crops), self.num_channels, self.config.num_frames, side, side
@@ -118,17 +113,17 @@ class MotionReader:
         return clips
 
     def _frames(self, video_id: str) -> ClipFrames:
-        """The frames of a clip of a video, of those that have a map."""
+        """Return the frame offsets of a motion clip in this video."""
         num_maps = self.store.num_frames[video_id] - self.store.first_frame
         shape = self._sampling, self.config.num_frames, self.config.stride
         return clip_frames(*shape, num_maps, self.store.fps[video_id])
 
 
 def clip_means(means: NDArray[np.float32], frames: ClipFrames) -> NDArray[np.float64]:
-    """Mean motion of every possible clip, by its first map; `means` has that of each map."""
+    """Return the mean motion of the clip at every possible start, given per-map `means`."""
     num_starts = last_start(frames.length, len(means)) + 1
     first = frames.indices(0, len(means))
-    # Only a clip that starts at 0 can reach the end, so the others are that one moved on.
+    # Only a clip that starts at 0 can wrap or be clamped, so all others are shifted copies.
     indices = first + np.arange(num_starts, dtype=np.int64)[:, None]
     return means.astype(np.float64)[indices].mean(axis=1)
 
@@ -136,15 +131,14 @@ def clip_means(means: NDArray[np.float32], frames: ClipFrames) -> NDArray[np.flo
 def moving_starts(
     means: NDArray[np.float32], frames: ClipFrames, first_frame: int, threshold: float
 ) -> IntArray:
-    """First frames of the motion clips with enough motion.
+    """Return the start frames of the motion clips with enough motion.
 
-    The paper asks for more than gamma of "frames" and does not say of which frames of a clip;
-    here the mean over the clip's frames must exceed it. Where no clip does, the one that moves
-    most stays, so that no video drops out. 0 switches the threshold off: every clip stays, as in
-    the paper's ablation.
+    The paper does not say which frames of a clip must exceed the threshold gamma; here it is their
+    mean. If no clip qualifies, the one with the most motion is used, so no video is dropped. A
+    threshold of 0 keeps every clip, as in the paper's ablation.
 
-    `means`, the strength of each map, and the threshold gamma have the unit of the maps. The
-    paper's 0.02 is read on the scale of edges from 0 to 10, the range that it clamps them to.
+    `means` and `threshold` are in the unit of the maps. The paper's 0.02 is interpreted on its
+    clamped edge scale of 0 to 10.
     """
     strengths = clip_means(means, frames)
     starts = np.flatnonzero(strengths > threshold) if threshold else np.arange(len(strengths))
@@ -156,10 +150,9 @@ def moving_starts(
 def synchronous_starts(
     rng: np.random.Generator, visual_length: int, video_frames: int, candidates: IntArray
 ) -> tuple[IntArray, IntArray]:
-    """Clips without temporal jitter: v^q with m^k, and v^k with m^q, begin at the same frame.
+    """Sample RGB and motion starts without temporal jitter: v^q with m^k, and v^k with m^q.
 
-    An RGB clip too long to begin there begins as late as it can, at frame 0 in a video that is
-    shorter than it.
+    An RGB clip that would overrun the video starts as late as possible instead.
     """
     motion = _pick(rng, candidates)
     latest = last_start(visual_length, video_frames)
@@ -167,43 +160,40 @@ def synchronous_starts(
 
 
 def motion_indices(start: int, frames: ClipFrames, first_frame: int, video_frames: int) -> IntArray:
-    """Frames of a motion clip, each with a map."""
+    """Return the frame indices of a motion clip, all at least `first_frame`."""
     return frames.indices(start - first_frame, video_frames - first_frame) + first_frame
 
 
 def _pick(rng: np.random.Generator, candidates: IntArray) -> IntArray:
-    """Two candidates, drawn independently and uniformly, ``(2,)``."""
-    places = np.floor(rng.random(2) * len(candidates)).astype(np.int64)
-    return candidates[places]
+    """Sample two candidates uniformly with replacement."""
+    indices = np.floor(rng.random(2) * len(candidates)).astype(np.int64)
+    return candidates[indices]
 
 
-# Two RGB clips and two motion clips of each video, for contrastive pretraining (MoDist).
+# Query and key clips for contrastive pretraining (MoDist).
 #
-# T frames of an RGB clip, S x S px; U maps of a motion clip, S' x S' px, C channels.
+# Shapes: RGB clips have T frames of S x S px, motion clips U maps of S' x S' px and C channels.
 #
-# An item is a dict with ``video_id`` (text), ``index`` and ``seed`` (of its `SampleKey`), ``rgb``
-# ``(2, 3, T, S, S)`` uint8, query then key, cut, blurred and mirrored but not normalised, and their
-# ``first_frame`` ``(2,)``; with motion also ``motion`` ``(2, C, U, S', S')`` as stored codes and
-# ``motion_first_frame`` ``(2,)``.
+# An item is a dict with ``video_id``, ``index``, ``seed``, ``rgb`` ``(2, 3, T, S, S)`` uint8
+# (query, then key; augmented but not normalised) and ``first_frame`` ``(2,)``. With motion it also
+# has ``motion`` ``(2, C, U, S', S')`` as integer codes and ``motion_first_frame`` ``(2,)``.
 #
-# The RGB clips of a sample are the same with and without motion while the pairing is jittered, so
-# that the RGB-only control differs in its loss alone.
+# With jittered pairing, a sample's RGB clips are the same with and without motion, so the RGB-only
+# control differs only in its loss.
 #
-# RGB clips are cut by the random resized crop of Szegedy et al., as in torchvision's
-# `RandomResizedCrop`, and blurred as SimCLR's (Chen et al. 2020, appendix A): one window and one
-# deviation for all frames of a clip.
+# RGB clips get torchvision's `RandomResizedCrop` (Szegedy et al.) and SimCLR's Gaussian blur (Chen
+# et al. 2020, appendix A), with the same parameters for all frames of a clip.
 
 NUM_CLIPS = 2  # query and key
-# What is drawn for a sample, each from a stream of its own.
+# Ids of each sample's independent RNG streams.
 STARTS, WINDOWS, MOTION_CROPS, BLURS = range(4)
 
 
 class QueryKeyDataset(Dataset[Item]):
-    """A query and a key of each modality, drawn anew for every `SampleKey`.
+    """Dataset of one query and one key clip per modality, sampled for each `SampleKey`.
 
-    Without a reader of motion clips there is RGB alone. `area` is the least and largest share of a
-    frame that a window covers, `ratio` the least and largest width / height of one. Normalising is
-    left to the training device.
+    If `motion` is None, items have only RGB. `area` and `ratio` are the ranges of the crop's
+    relative area and aspect ratio (width / height). Clips are normalised later, on the device.
     """
 
     def __init__(
@@ -226,7 +216,7 @@ class QueryKeyDataset(Dataset[Item]):
         return len(self._videos)
 
     def __getitem__(self, key: SampleKey) -> Item:
-        """The clips of one video; the same key gives the same clips, bit by bit."""
+        """Return the clips of one video, deterministically for a given key."""
         video_id, motion = self._videos[key.index], self._motion
         visual_starts, motion_starts = self._starts(video_id, _stream(key, STARTS))
         item: Item = {
@@ -242,7 +232,7 @@ class QueryKeyDataset(Dataset[Item]):
         return item | key.entries()
 
     def _starts(self, video_id: str, rng: np.random.Generator) -> tuple[IntArray, IntArray]:
-        """First frames of the RGB and the motion clips; the latter empty without motion."""
+        """Sample the start frames of the RGB and motion clips; the latter may be empty."""
         video_frames = self._frames.num_frames[video_id]
         length, motion = self._clip_frames(video_id).length, self._motion
         if motion is None:
@@ -254,7 +244,7 @@ class QueryKeyDataset(Dataset[Item]):
         return random_starts(rng, NUM_CLIPS, length, video_frames), _pick(rng, moving)
 
     def _rgb(self, video_id: str, starts: IntArray, key: SampleKey) -> NDArray[np.uint8]:
-        """Clips ``(2, 3, T, S, S)``; one read for both."""
+        """Read and augment both RGB clips, ``(2, 3, T, S, S)``."""
         config, video_frames = self._config, self._frames.num_frames[video_id]
         spacing, size = self._clip_frames(video_id), self._frames.sizes[video_id]
         indices = [spacing.indices(start, video_frames) for start in starts.tolist()]
@@ -272,14 +262,14 @@ def _stream(key: SampleKey, number: int) -> np.random.Generator:
     return np.random.default_rng([key.seed, key.index, number])
 
 
-# Windows that are drawn before the middle of the frame is taken, as torchvision's.
+# Crop attempts before falling back to a centre crop, as in torchvision.
 MAX_TRIES = 10
-# Of a blur's kernel, in deviations: what lies beyond weighs 0.3 %.
-KERNEL_REACH = 3.0
+# Blur kernel radius in standard deviations; the truncated tails hold 0.3 % of the weight.
+KERNEL_RADIUS_SIGMAS = 3.0
 
 
 class Window(NamedTuple):
-    """A rectangle of a frame, px, and whether its content is mirrored left to right."""
+    """Rectangular crop in px, with a horizontal flip flag."""
 
     top: int
     left: int
@@ -295,34 +285,31 @@ def random_window(
     ratio: tuple[float, float],
     is_flipping: bool,
 ) -> Window:
-    """A window of random area, shape and place, mirrored half of the time if `is_flipping`.
+    """Sample a random resized crop, flipped with probability 0.5 if `is_flipping`.
 
-    Area is uniform, width to height log-uniform. Where ten such windows do not fit, it is the
-    largest one in the middle whose shape is allowed. The generator is always asked for the same
-    numbers.
-
-    `area` is the least and largest share of the frame's, `ratio` the least and largest
-    width / height.
+    The relative area is uniform in `area`, and width / height log-uniform in `ratio`. After
+    `MAX_TRIES` failures, the largest centre crop with a valid ratio is used. The same random
+    numbers are always consumed.
     """
-    shares, places = rng.random((2, MAX_TRIES))
+    area_uniforms, ratio_uniforms = rng.random((2, MAX_TRIES))
     down, right, coin = rng.random(3).tolist()
     low, high = math.log(ratio[0]), math.log(ratio[1])
-    ratios = np.exp(low + (high - low) * places)
+    ratios = np.exp(low + (high - low) * ratio_uniforms)
     is_flipped = is_flipping and coin < 0.5
-    for share, shape in zip(shares.tolist(), ratios.tolist(), strict=True):
-        covered = (area[0] + (area[1] - area[0]) * share) * size[0] * size[1]
-        height, width = round(math.sqrt(covered / shape)), round(math.sqrt(covered * shape))
+    for uniform, aspect in zip(area_uniforms.tolist(), ratios.tolist(), strict=True):
+        covered = (area[0] + (area[1] - area[0]) * uniform) * size[0] * size[1]
+        height, width = round(math.sqrt(covered / aspect)), round(math.sqrt(covered * aspect))
         if 1 <= height <= size[0] and 1 <= width <= size[1]:
             top, left = int(down * (size[0] - height + 1)), int(right * (size[1] - width + 1))
             return Window(top, left, height, width, is_flipped)
-    return _middle(size, ratio)._replace(is_flipped=is_flipped)
+    return _centre_window(size, ratio)._replace(is_flipped=is_flipped)
 
 
 def random_deviation(rng: np.random.Generator, config: BlurConfig) -> float:
-    """Deviation of a clip's blur, px; 0 for none."""
-    coin, place = rng.random(2).tolist()
-    least, largest = config.px
-    return least + (largest - least) * place if coin < config.probability else 0.0
+    """Sample the sigma of a clip's Gaussian blur in px, 0 for no blur."""
+    coin, uniform = rng.random(2).tolist()
+    smallest, largest = config.px
+    return smallest + (largest - smallest) * uniform if coin < config.probability else 0.0
 
 
 def resized_crop(
@@ -332,33 +319,30 @@ def resized_crop(
     deviation: float = 0.0,
     out: NDArray[np.uint8] | None = None,
 ) -> NDArray[np.uint8]:
-    """Cut a window, resize it to a square, blur it, and mirror it if it says so.
+    """Crop, resize, blur and flip T frames ``(H, W, 3)`` into ``(3, T, side, side)``.
 
-    Bilinear; areas are averaged where the window shrinks in both directions. The blur's kernel
-    reaches three deviations, px of the result; beyond the border a frame is mirrored without
-    repeating the border pixel.
-
-    T frames ``(H, W, 3)`` become ``(3, T, side, side)``, written into `out` if it is given.
+    Resizing is bilinear, or area-averaging if both sides shrink. `deviation` is the blur's sigma in
+    output px, with reflect-101 borders. The result is written to `out` if given.
     """
     down, right = window.top + window.height, window.left + window.width
     clip = np.empty((3, len(frames), side, side), np.uint8) if out is None else out
-    kernel = 2 * math.ceil(KERNEL_REACH * deviation) + 1
-    # One frame at a time, so that it stays in the processor's cache.
+    kernel = 2 * math.ceil(KERNEL_RADIUS_SIGMAS * deviation) + 1
+    # Process one frame at a time, so that it stays in the CPU cache.
     for time, frame in enumerate(frames):
-        picture = resized(frame[window.top : down, window.left : right], side, side)
+        image = resized(frame[window.top : down, window.left : right], side, side)
         if deviation:
             cv2.GaussianBlur(
-                picture, (kernel, kernel), deviation, picture, borderType=cv2.BORDER_REFLECT_101
+                image, (kernel, kernel), deviation, image, borderType=cv2.BORDER_REFLECT_101
             )
-        # NumPy separates and mirrors channels far more slowly.
-        planes = cv2.split(picture, list(clip[:, time]))
+        # OpenCV splits and flips channels much faster than NumPy.
+        planes = cv2.split(image, list(clip[:, time]))
         for plane in planes if window.is_flipped else ():
             cv2.flip(plane, 1, plane)
     return clip
 
 
-def _middle(size: tuple[int, int], ratio: tuple[float, float]) -> Window:
-    """The largest centred window with an allowed aspect ratio."""
+def _centre_window(size: tuple[int, int], ratio: tuple[float, float]) -> Window:
+    """Return the largest centred window with an allowed aspect ratio."""
     shape = min(max(size[1] / size[0], ratio[0]), ratio[1])
     height = min(size[0], max(1, round(size[1] / shape)))
     width = min(size[1], max(1, round(size[0] * shape)))

@@ -1,9 +1,9 @@
-"""Momentum contrast (MoCo, He et al., CVPR 2020) and the loss that MoDist makes of it.
+"""Momentum contrast (MoCo, He et al., CVPR 2020) and MoDist's loss.
 
-Clips become points on the unit sphere. A slow copy of the network embeds the keys, which a queue
-remembers as negatives, and batch norm works in groups.
+Clips are embedded on the unit sphere. A momentum encoder computes the keys, a queue stores them as
+negatives, and batch norm can be shuffled across groups.
 
-N clips, C channels, F features of the backbone, D columns of an embedding.
+Shapes: N clips, C channels, F backbone features, D embedding dimensions.
 
 Source: Xiao et al., "MoDist: Motion Distillation for Self-supervised Video Representation
 Learning", section 3.1.
@@ -20,25 +20,24 @@ from torch.nn import functional
 from pipelines.models.backbones import Backbone
 from pipelines.settings.pretraining import NegativesName, TermName
 
-# Rows of all processes in one order; those of this process alone where there is but one.
+# Concatenates a tensor from all processes, in rank order.
 Gather = Callable[[Tensor], Tensor]
 EMPTY = -1
 
 
 class Embedder(nn.Module):
-    """A backbone whose pooled features go through an MLP and are scaled to unit length.
+    """Backbone with an MLP projection head and L2 normalisation.
 
-    MoDist's "projection" (Table 1, D = 128); its depth is not given, and the MLP F-F-D without
-    normalisation is MoCo v2's (Chen et al. 2020). It is dropped after pretraining.
+    MoDist gives D = 128 (Table 1) but not the head's depth, so this is MoCo v2's F-F-D MLP without
+    batch norm (Chen et al. 2020). The head is discarded after pretraining.
     """
 
     def __init__(self, backbone: Backbone, embedding_dim: int, seed: int) -> None:
-        """Put a projection on a backbone, whose weights stay as they are.
+        """Add a He-initialised projection head to a backbone.
 
-        The projection's are He normal, its biases zero. `initialise_weights` draws linear layers
-        with deviation 0.01, for logits. Two such layers would shrink features by orders of
-        magnitude before they are scaled back to unit length, and the gradients of these layers
-        would grow by as much.
+        `initialise_weights` would use a standard deviation of 0.01, meant for logits. Two such
+        layers shrink the features by orders of magnitude, and normalisation would inflate their
+        gradients by the same factor.
         """
         super().__init__()
         self.backbone, self.embedding_dim = backbone, embedding_dim
@@ -54,36 +53,35 @@ class Embedder(nn.Module):
                 nn.init.zeros_(layer.bias)
 
     def forward(self, clips: Tensor) -> Tensor:
-        """Embeddings of unit length in float32, (N, C, T, H, W) -> (N, D)."""
+        """Return float32 unit embeddings, (N, C, T, H, W) -> (N, D)."""
         projected: Tensor = self.projection(self.backbone(clips))
         return functional.normalize(projected.float(), dim=1)
 
 
 @torch.no_grad()
 def follow(slow: nn.Module, online: nn.Module, momentum: float) -> None:
-    """Move a momentum copy: ``slow <- momentum * slow + (1 - momentum) * online``.
+    """Update the momentum encoder: ``slow <- momentum * slow + (1 - momentum) * online``.
 
-    Buffers, the running statistics of BatchNorm, are copied.
+    Buffers (batch norm's running statistics) are copied.
     """
-    behind: list[Tensor] = list(slow.parameters())
-    ahead: list[Tensor] = list(online.parameters())
-    torch._foreach_mul_(behind, momentum)
-    torch._foreach_add_(behind, ahead, alpha=1 - momentum)
-    if kept := list(slow.buffers()):
-        torch._foreach_copy_(kept, list(online.buffers()))
+    slow_parameters: list[Tensor] = list(slow.parameters())
+    online_parameters: list[Tensor] = list(online.parameters())
+    torch._foreach_mul_(slow_parameters, momentum)
+    torch._foreach_add_(slow_parameters, online_parameters, alpha=1 - momentum)
+    if buffers := list(slow.buffers()):
+        torch._foreach_copy_(buffers, list(online.buffers()))
 
 
 class MemoryQueue(nn.Module):
-    """Rows of unit length, each with the video that it came from; the oldest give way.
+    """FIFO queue of unit-norm keys, each tagged with its video index.
 
-    MoDist keeps one per modality (section 3.1) and pushes the video's index along with the
-    embedding, so that no clip of a query's own video is among its negatives. SlowFast's, CoCLR's
-    and MoCo's queues do not. The state is in buffers: a resumed run continues with the same rows.
+    MoDist has one per modality (section 3.1) and uses the index to exclude a query's own video from
+    its negatives, unlike SlowFast, CoCLR and MoCo. The state is in buffers, so it is checkpointed.
     """
 
     rows: Tensor  # ``(R, D)`` float32, of unit length once filled
-    video_index: Tensor  # ``(R,)`` int64, whose row it is; `EMPTY` where none is yet
-    next_row: Tensor  # where the next row goes, a scalar int64
+    video_index: Tensor  # ``(R,)`` int64, `EMPTY` for unfilled rows
+    next_row: Tensor  # write position, a scalar int64
 
     def __init__(self, num_rows: int, embedding_dim: int) -> None:
         super().__init__()
@@ -92,36 +90,32 @@ class MemoryQueue(nn.Module):
         self.register_buffer("next_row", torch.zeros((), dtype=torch.int64))
 
     def is_excluded(self, video_index: Tensor) -> Tensor:
-        """Which rows are no negatives of which query: empty ones and those of its own video.
-
-        The queries' videos are ``(B,)`` integers; the result is ``(B, R)`` bool.
-        """
+        """Return a mask ``(B, R)`` of the rows that are empty or from each query's own video."""
         return (video_index[:, None] == self.video_index) | (self.video_index == EMPTY)
 
     @torch.no_grad()
     def enqueue(self, embeddings: Tensor, video_index: Tensor) -> None:
-        """Put rows ``(B, D)`` of videos ``(B,)`` in place of the oldest; the last R stay.
+        """Replace the oldest rows with `embeddings` ``(B, D)`` from the videos ``(B,)``.
 
-        They are scaled to unit length, which half precision does not keep. Those of all processes,
-        gathered in one order, give every process the same queue.
+        Rows are renormalised, since half precision does not preserve unit length. Pass the gathered
+        rows of all processes to keep their queues identical.
         """
         num_new, num_rows = len(embeddings), len(self.rows)
-        place = (self.next_row + torch.arange(num_new, device=self.rows.device)) % num_rows
-        kept = slice(max(0, num_new - num_rows), num_new)
-        unit = functional.normalize(embeddings[kept].to(self.rows.dtype), dim=1)
-        self.rows.index_copy_(0, place[kept], unit)
-        self.video_index.index_copy_(0, place[kept], video_index[kept].to(torch.int64))
+        positions = (self.next_row + torch.arange(num_new, device=self.rows.device)) % num_rows
+        newest = slice(max(0, num_new - num_rows), num_new)
+        unit = functional.normalize(embeddings[newest].to(self.rows.dtype), dim=1)
+        self.rows.index_copy_(0, positions[newest], unit)
+        self.video_index.index_copy_(0, positions[newest], video_index[newest].to(torch.int64))
         self.next_row.copy_((self.next_row + num_new) % num_rows)
 
 
 def forward_in_groups(network: nn.Module, clips: Tensor, num_groups: int) -> Tensor:
-    """Pass equal, consecutive groups of a batch through a network, each with its own statistics.
+    """Run a network on equal, consecutive groups of a batch, with separate batch norm statistics.
 
-    Batch normalisation lets a query and its key, normalised with the same clips, recognise each
-    other by their common statistics. MoCo (section 3.3) normalises in groups, one per GPU, and
-    shuffles the keys first, so that a key's group holds other videos than its query's. Here a group
-    need not be a process: G groups on one process and on two give equal embeddings. MoDist does not
-    say what it does; one group, without shuffling, is the plain way.
+    Shared statistics leak which key belongs to a query. MoCo's shuffling BN (section 3.3) prevents
+    this by normalising per GPU and shuffling the keys first. Here groups are independent of
+    processes: G groups give the same embeddings on one process as on two. MoDist does not state its
+    choice; one group means ordinary batch norm.
     """
     if num_groups == 1:
         return network(clips)
@@ -131,10 +125,10 @@ def forward_in_groups(network: nn.Module, clips: Tensor, num_groups: int) -> Ten
 def forward_shuffled(
     network: nn.Module, clips: Tensor, num_groups: int, order: Tensor, local: slice, gather: Gather
 ) -> Tensor:
-    """`forward_in_groups` of groups that are drawn from the clips of all processes.
+    """Run `forward_in_groups` on clips shuffled across all processes, then unshuffle.
 
-    `order` is a permutation of all clips, the same on all processes; `local` are the places of this
-    process's among them, whose rows are returned in their own order.
+    `order` is a permutation of all clips, identical on all processes. `local` is this process's
+    slice, whose rows are returned.
     """
     shuffled = gather(forward_in_groups(network, gather(clips)[order[local]], num_groups))
     restored = torch.empty_like(shuffled)
@@ -142,38 +136,35 @@ def forward_shuffled(
     return restored[local]
 
 
-# InfoNCE with excluded negatives, and MoDist's loss of four such terms (its Equations 1 to 3).
+# InfoNCE with masked negatives, and MoDist's loss of four such terms (Equations 1 to 3).
 #
-# B queries in a batch, N negatives in a memory. v is the visual pathway, m the motion pathway; q a
-# query of the online network, k a key of the momentum network, which no gradient reaches. A loss is
-# a mean over the queries, in natural logarithms, computed in float32 or wider.
+# Shapes: B queries, N negatives. v is the visual pathway and m the motion pathway; q is a query
+# from the online encoder and k a key from the momentum encoder, without gradient. Losses are means
+# over queries, in nats, computed in at least float32.
 
 
 class Embeddings(NamedTuple):
-    """One modality of a batch, and the memory that its negatives come from."""
+    """Queries, keys and negatives of one modality."""
 
-    query: Tensor  # ``(B, D)``, of the online network
-    key: Tensor  # ``(B, D)``, of the momentum network, from the same videos in the same order
-    negatives: Tensor  # ``(N, D)``, rows of the memory
-    # ``(B, N)`` bool: whether a negative comes from the query's own video. Those are left out.
+    query: Tensor  # ``(B, D)``, from the online encoder
+    key: Tensor  # ``(B, D)``, from the momentum encoder, same videos in the same order
+    negatives: Tensor  # ``(N, D)``, rows of the queue
+    # ``(B, N)`` bool: negatives to mask out, see `MemoryQueue.is_excluded`.
     is_excluded: Tensor
 
 
 def info_nce(embeddings: Embeddings, temperature: float) -> Tensor:
-    """IN(q, k, {n}) of Equation 1: the negative log-likelihood of the key among all candidates.
+    """Return the InfoNCE loss IN(q, k, {n}) of Equation 1.
 
-    A query whose negatives are all excluded costs nothing and has no gradient.
+    A query whose negatives are all masked has zero loss and zero gradient.
     """
     logits = contrast_logits(embeddings, temperature)
     return functional.cross_entropy(logits, logits.new_zeros(len(logits), dtype=torch.int64))
 
 
 def contrast_logits(embeddings: Embeddings, temperature: float) -> Tensor:
-    """Logits ``(B, 1 + N)`` of the candidates of each query, the key first.
-
-    Excluded negatives have minus infinity.
-    """
-    # In half precision a similarity near 1 over a temperature of 0.1 is off by 0.04.
+    """Return logits ``(B, 1 + N)`` with the key first and -inf for masked negatives."""
+    # In half precision, a similarity near 1 divided by a temperature of 0.1 is off by 0.04.
     wide = torch.promote_types(embeddings.query.dtype, torch.float32)
     with torch.autocast(embeddings.query.device.type, enabled=False):
         query = embeddings.query.to(wide)
@@ -190,18 +181,16 @@ def modist_terms(
     terms: Collection[TermName],
     negatives: NegativesName,
 ) -> dict[str, Tensor]:
-    """The chosen terms of Equation 3; their sum is MoDist's loss.
+    """Compute the selected terms of Equation 3, whose sum is MoDist's loss.
 
-    The term "visual" is L_v, "motion" L_m, and "distillation" L_mv, whose parts are
-    visual_to_motion, with a visual query, and motion_to_visual. The paper's loss has all three, its
-    RGB-only baseline "visual" alone, which needs no motion embeddings.
+    "visual" is L_v, "motion" L_m, and "distillation" L_mv, returned as visual_to_motion (visual
+    query) and motion_to_visual. The paper uses all three; its RGB-only baseline uses only "visual"
+    and needs no motion embeddings.
 
-    Equation 2 pairs a query with a key of the other modality and, read literally, with negatives of
-    the query's own: IN(v^q, m^k, v^n) + IN(m^q, v^k, m^n). That is `query_modality`; `key_modality`
-    takes the negatives from the key's side, as cross-modal losses usually do.
-
-    Read literally, a part can fall without telling videos apart: all queries of a modality may come
-    to lie nearer to the other's keys than to the memory of their own.
+    As printed, Equation 2 takes negatives from the query's modality: IN(v^q, m^k, v^n) + IN(m^q,
+    v^k, m^n). That is `query_modality`. It has a shortcut: the loss falls if all queries move
+    closer to the other modality's keys than to their own queue, without discriminating videos.
+    `key_modality` takes negatives from the key's modality, as is usual in cross-modal losses.
     """
     by_name: dict[str, Tensor] = {}
     if "visual" in terms:
@@ -214,19 +203,19 @@ def modist_terms(
         by_name["motion"] = info_nce(motion, temperature)
     if "distillation" in terms:
         pairs = {"visual_to_motion": (visual, motion), "motion_to_visual": (motion, visual)}
-        for name, (asking, asked) in pairs.items():
-            memory = asking if negatives == "query_modality" else asked
+        for name, (query_side, key_side) in pairs.items():
+            negative_side = query_side if negatives == "query_modality" else key_side
             by_name[name] = info_nce(
-                memory._replace(query=asking.query, key=asked.key), temperature
+                negative_side._replace(query=query_side.query, key=key_side.key), temperature
             )
     return by_name
 
 
 def spread(embeddings_BD: Tensor) -> Tensor:
-    """How far unit vectors spread: the mean deviation of a column times the root of D.
+    """Return the mean per-dimension standard deviation of unit embeddings, times sqrt(D).
 
-    Near 1 for directions of all kinds, 0 where all are the same (the monitor of SimSiam, Chen and
-    He 2021, section 4.1).
+    It is near 1 for isotropic embeddings and 0 after a collapse (SimSiam, Chen and He 2021, section
+    4.1).
     """
     wide = embeddings_BD.detach().float()
     return wide.std(dim=0, correction=0).mean() * math.sqrt(wide.shape[1])

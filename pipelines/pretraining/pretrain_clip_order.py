@@ -1,6 +1,6 @@
-"""Command: learn the order of shuffled clips (VCOP, Xu et al. 2019).
+"""Command: pretrain by clip order prediction (VCOP, Xu et al. 2019).
 
-MotionFit's clip-order term without labels: its lambda = 0 on RGB is exactly this (section 4.3).
+This equals MotionFit's loss with lambda = 0 on RGB (section 4.3).
 """
 
 import functools
@@ -23,28 +23,28 @@ class ClipOrder(Task):
     """Cross-entropy over the R! orders of a video's clips (VCOP)."""
 
     def __init__(self, model: Classifier, num_clips: int, seed: int) -> None:
-        """Wrap a backbone; the head's weights depend on `seed` alone."""
+        """Wrap a backbone; `seed` initialises the order head."""
         super().__init__()
         self.model = model
         self.head = OrderHead(model.backbone.num_features, num_clips, seed)
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         logits, orders = self._predict(batch)
-        right = (logits.argmax(-1) == orders).float().mean()
-        return {"loss": cross_entropy(logits, orders), "top1": right}
+        accuracy = (logits.argmax(-1) == orders).float().mean()
+        return {"loss": cross_entropy(logits, orders), "top1": accuracy}
 
     def score(self, batch: Batch) -> Tensor:
-        """1 for a video whose order is told, else 0; shape (B,)."""
+        """Return 1 for each correctly predicted order, else 0; shape (B,)."""
         logits, orders = self._predict(batch)
-        right: Tensor = logits.argmax(-1) == orders
-        return right.float()
+        is_correct: Tensor = logits.argmax(-1) == orders
+        return is_correct.float()
 
     def _predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
         clips = batch["rgb"]
         orders = orders_of(batch["seed"], clips.shape[1])
-        shown = shuffled(clips, orders)
-        features = self.model.features(shown.flatten(0, 1))
-        return self.head(features.reshape(*shown.shape[:2], -1)), orders
+        permuted = shuffled(clips, orders)
+        features = self.model.features(permuted.flatten(0, 1))
+        return self.head(features.reshape(*permuted.shape[:2], -1)), orders
 
 
 class PretrainClipOrder(PretrainArguments, kw_only=True):
@@ -52,7 +52,7 @@ class PretrainClipOrder(PretrainArguments, kw_only=True):
 
 
 def build(context: Context, recipe: ClipOrderRecipe) -> Training:
-    """Tuples of consecutive clips of every video that is long enough, shown in a random order."""
+    """Set up training on shuffled tuples of consecutive clips, skipping short videos."""
     source, clips, seed = context.source, context.clips, context.seed
     num_clips, gap = recipe.clips_per_video, recipe.options.gap
     train, held = (

@@ -1,9 +1,7 @@
-"""Command: learn to tell every video from all others (Video IR, Video LA, section 3.1).
+"""Command: pretrain by instance recognition (Video IR; Video LA, section 3.1).
 
-After Wu et al., "Unsupervised Feature Learning via Non-Parametric Instance Discrimination",
-CVPR 2018.
-
-Shapes: B clips of a step, K negatives, D entries of an embedding.
+Follows Wu et al., "Unsupervised Feature Learning via Non-Parametric Instance Discrimination", CVPR
+2018. Shapes: B clips per step, K negatives, D embedding dimensions, N videos.
 """
 
 import numpy as np
@@ -19,29 +17,27 @@ from pipelines.settings.pretraining import InstanceRecognitionOptions, InstanceR
 from pipelines.training.tasks import Batch
 from pipelines.training.trainer import Training
 
-# A similarity is the dot product of a clip's embedding and a row of the bank, both of unit length,
-# so it lies in [-1, 1].
+# Similarities are cosines between a clip's embedding and rows of the memory bank.
 #
-# Paper and code disagree. The paper takes the negative log-likelihood of Equation 2, its sum over
-# all N rows replaced by the video's own row and 4096 others: `softmax`. The authors' code
-# (pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/objectives/instance.py) estimates the
-# noise-contrastive loss of Wu et al., CVPR 2018, with a constant in place of the sum: `nce`.
+# Paper and code differ. The paper (`softmax`) uses the negative log-likelihood of Equation 2, with
+# the sum over all N rows approximated by the video's own row and 4096 others. The authors' code
+# (`nce`; pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/objectives/instance.py) uses the
+# noise-contrastive estimation of Wu et al., with a constant in place of the sum.
 
-# Z of the official code, whatever the number of videos: what Wu et al. found for the 1,281,167
-# images of ImageNet.
+# The official code's Z for any dataset: Wu et al.'s estimate for ImageNet's 1,281,167 images.
 IMAGENET_NORMALISER = 2876934.2
 EPSILON = 1e-7
 
-# Part of a sample's random stream, so that its crop and its negatives are independent.
+# Id of the RNG stream for negatives, which keeps them independent of the sample's crop.
 _STREAM = 4096
 
 
 def softmax_loss(
     positive_B: torch.Tensor, negative_BK: torch.Tensor, temperature: float, num_videos: int
 ) -> torch.Tensor:
-    """Negative log-likelihood of a clip's own row among it and the others (Equation 2).
+    """Return the mean cross-entropy of the positive against the sampled negatives.
 
-    A mean over B. With all N - 1 other rows it is Equation 2 exactly.
+    With all N - 1 other rows as negatives, this is exactly Equation 2.
     """
     logits = torch.cat([positive_B[:, None], negative_BK], dim=1) / temperature
     return functional.cross_entropy(logits, logits.new_zeros(len(logits), dtype=torch.int64))
@@ -54,16 +50,16 @@ def nce_loss(
     num_videos: int,
     normaliser: float = IMAGENET_NORMALISER,
 ) -> torch.Tensor:
-    """Noise-contrastive estimation as the official code computes it.
+    """Return the noise-contrastive estimation loss, as in the official code.
 
-    With P(s) = exp(s / tau) / Z and noise K/N: -ln(P(own) / (P(own) + K/N)) minus the sum over the
-    K rows of ln((K/N) / (P(row) + K/N)), mean over B. The rows are drawn uniformly from all N, the
-    own one among them.
+    With P(s) = exp(s / tau) / Z, it is the batch mean of -ln(P(pos) / (P(pos) + K/N)) minus the sum
+    over negatives of ln((K/N) / (P(neg) + K/N)). Negatives are sampled uniformly from all N rows,
+    including the positive.
     """
     log_normaliser = float(np.log(normaliser))
     noise = negative_BK.shape[1] / num_videos
-    log_own = positive_B / temperature - log_normaliser
-    data = log_own - torch.log(log_own.exp() + (noise + EPSILON))
+    log_positive = positive_B / temperature - log_normaliser
+    data = log_positive - torch.log(log_positive.exp() + (noise + EPSILON))
     other = torch.exp(negative_BK / temperature - log_normaliser)
     rejected = float(np.log(noise)) - torch.log(other + (noise + EPSILON))
     return -(data + rejected.sum(dim=1)).mean()
@@ -72,9 +68,9 @@ def nce_loss(
 def draw_negatives(
     form: str, seeds: torch.Tensor, index: torch.Tensor, num_videos: int, num_negatives: int
 ) -> torch.Tensor:
-    """Rows of other videos, none twice, (B, K), by each sample's seed and own row.
+    """Sample bank indices (B, K) of negatives without replacement, excluding each own video.
 
-    For the form `nce` they are rows of any videos, as the official code draws them.
+    The form `nce` samples with replacement from all videos, as the official code does.
     """
     negatives = np.empty((len(index), num_negatives), np.int64)
     for row, (seed, anchor) in enumerate(zip(seeds.tolist(), index.tolist(), strict=True)):
@@ -83,26 +79,25 @@ def draw_negatives(
         if form == "nce":
             negatives[row] = rng.integers(num_videos, size=num_negatives)
         else:
-            drawn = rng.choice(num_videos - 1, num_negatives, replace=False)
-            negatives[row] = drawn + (drawn >= anchor)
+            sampled = rng.choice(num_videos - 1, num_negatives, replace=False)
+            negatives[row] = sampled + (sampled >= anchor)
     return torch.from_numpy(negatives)
 
 
-# By name of the form.
 LOSSES = {"softmax": softmax_loss, "nce": nce_loss}
 
 
 class InstanceRecognition(BankTask):
-    """A clip's embedding against its video's row of the bank and K sampled ones."""
+    """Contrast each clip with its video's bank row and K sampled negatives."""
 
     options: InstanceRecognitionOptions
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        """Loss and the bank's health."""
+        """Return the loss and the collapse monitors."""
         embeddings, index, seeds = self.embed(batch)
         num_videos, rows, options = len(self.bank.video_ids), self.bank.rows, self.options
         negatives = draw_negatives(options.form, seeds, index, num_videos, options.num_negatives)
-        # (B, K, D) rows against (B, D, 1) embeddings; indexing copies them at a third of the speed
+        # Gather the rows (B, K, D); `embedding` is three times faster than indexing.
         negative_rows = functional.embedding(negatives.to(rows.device), rows)
         # In full precision, as `contrast_logits` does.
         with torch.autocast(rows.device.type, enabled=False):
@@ -118,7 +113,7 @@ class PretrainInstanceRecognition(PretrainArguments, kw_only=True):
 
 
 def build(context: Context, recipe: InstanceRecognitionRecipe) -> Training:
-    """A bank of all videos and a network that recognises each by its row."""
+    """Set up instance recognition with a memory bank of all videos."""
     options, videos = recipe.options, all_videos(context)
     if options.form == "softmax":
         num_negatives = at_most("num_negatives", options.num_negatives, len(videos) - 1)

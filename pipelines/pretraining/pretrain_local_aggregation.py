@@ -1,19 +1,19 @@
-"""Command: learn to be near one's clusters (Video LA, with or without trajectories).
+"""Command: pretrain by local aggregation (Video LA, optionally with the IDT prior).
 
-Video LA clusters the memory bank at every epoch's start. With the IDT prior it is three recipes:
-instance recognition, then fixed clusters of the trajectories' vectors, then clusters of bank rows
-and vectors side by side; neighbours are always those in the bank (section 3.3).
+Video LA clusters the memory bank at the start of every epoch. With the IDT prior there are three
+stages: instance recognition, fixed clusters of the Fisher vectors, then clusters of the
+concatenated bank rows and Fisher vectors. Neighbours always come from the bank (section 3.3).
 
-B clips of a step, N videos, M clusterings, D entries of an embedding, S of a trajectories' vector.
+Shapes: B clips per step, N videos, M clusterings, K background neighbours, D embedding dimensions.
 
-The authors' code (pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/agents/agents.py)
-takes its first step with every video alone in its cluster, clusters after that step and then at
-the last partial batch of an epoch, hence never again where batches divide the videos evenly.
-Here videos are clustered at every epoch's start, the first included. The authors also count
-positions, which shift when a video has no vector; here such videos are left out by name.
+The authors' code (pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/agents/agents.py) takes
+its first step with singleton clusters, clusters once, and then only at an epoch's last partial
+batch, so never again if the batch size divides N. Here clustering starts every epoch. The authors
+also match videos by position, which shifts if one has no Fisher vector; here such videos are
+dropped by id.
 
-Clusters whose entropy falls, and whose largest one grows, are a collapse. Their agreement with
-those before rises as the features settle; 1 from the start means that nothing is learned any more.
+Falling cluster entropy and a growing largest cluster indicate collapse. The agreement between
+successive clusterings rises as features converge; 1 from the start means that nothing is learned.
 """
 
 import functools
@@ -43,33 +43,26 @@ from pipelines.training.tasks import Batch
 from pipelines.training.trainer import Training
 from pipelines.trajectories.encode_fisher import read_all_vectors
 
-# Local aggregation: near videos of a clip's clusters against all near videos (Video LA, 3.2).
-#
-# B clips in a batch, N rows of the memory bank, K background neighbours of a clip, M clusterings.
-#
-# Source: Equation 3 and Zhuang et al., "Local Aggregation for Unsupervised Learning of Visual
-# Embeddings", ICCV 2019. Details that both leave open are the authors' code's
-# (pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/objectives/localagg.py): the neighbours
-# are found anew at every step, the clip's own row is neither forced in nor left out, and 1e-7 keeps
-# the logarithm finite where no close neighbour is near.
+# The loss follows Video LA (section 3.2, Equation 3) and Zhuang et al., "Local Aggregation for
+# Unsupervised Learning of Visual Embeddings", ICCV 2019. Unspecified details follow the authors'
+# code (pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/objectives/localagg.py):
+# neighbours are recomputed at every step, the clip's own row gets no special treatment, and 1e-7
+# keeps the logarithm finite if there is no close neighbour.
 
 EPSILON = 1e-7
 
 
 def background_neighbours(similarity_BN: torch.Tensor, num_neighbours: int) -> torch.Tensor:
-    """B_i: the K nearest rows of the bank, (B, K), in no order and without gradient.
-
-    Rows and embeddings have unit length, so nearest means most similar.
-    """
+    """Return B_i, the indices (B, K) of the K most similar bank rows, unsorted."""
     return similarity_BN.detach().topk(num_neighbours, dim=1, sorted=False).indices
 
 
 def close_neighbours(
     clusters_MN: torch.Tensor, index_B: torch.Tensor, neighbours_BK: torch.Tensor
 ) -> torch.Tensor:
-    """Which background neighbours are in C_i, (B, K): they share a cluster in any clustering.
+    """Return a mask (B, K) of the background neighbours in C_i, the close neighbours.
 
-    `index_B` are the rows of the clips' own videos, for which it is true.
+    A neighbour is close if it shares a cluster with the clip's video, `index_B`, in any clustering.
     """
     own_MB1 = clusters_MN[:, index_B, None]
     return (clusters_MN[:, neighbours_BK] == own_MB1).any(dim=0)
@@ -78,28 +71,28 @@ def close_neighbours(
 def local_aggregation_loss(
     similarity_BK: torch.Tensor, is_close_BK: torch.Tensor, temperature: float
 ) -> torch.Tensor:
-    """-ln(P(C_i and B_i | d) / P(B_i | d) + 1e-7), mean over B (Equations 3 and 4).
+    """Return the batch mean of -ln(P(C_i and B_i | d) / P(B_i | d) + 1e-7) (Equations 3 and 4).
 
-    The sum over all videos in Equation 2 stands in both probabilities and cancels. A clip without a
-    close neighbour costs -ln 1e-7 and gives no gradient.
+    The normaliser of Equation 2 cancels. A clip without close neighbours has a loss of -ln 1e-7 and
+    no gradient.
     """
-    share_BK = torch.softmax(similarity_BK / temperature, dim=1)
-    close_B = torch.where(is_close_BK, share_BK, torch.zeros_like(share_BK)).sum(dim=1)
+    probability_BK = torch.softmax(similarity_BK / temperature, dim=1)
+    close_B = torch.where(is_close_BK, probability_BK, torch.zeros_like(probability_BK)).sum(dim=1)
     return -torch.log(close_B + EPSILON).mean()
 
 
 # Rows of the bank (N, D) -> clusters (M, N).
 Cluster = Callable[[FloatArray], IntArray]
-# Stands in `clusters` before the first clustering.
+# Value of `clusters` before the first clustering.
 UNKNOWN = -1
 
 
 class LocalAggregation(memory_bank.BankTask):
-    """A clip's embedding against the rows near it: those of its clusters and all others."""
+    """Pull each clip towards its close neighbours, relative to its background neighbours."""
 
     options: LocalAggregationOptions
     clusters: Tensor  # (M, N) int64 buffer
-    entropy: Tensor  # of a video's cluster in bits, a scalar buffer
+    entropy: Tensor  # entropy of the cluster sizes in bits, a scalar buffer
     largest: Tensor
     # Agreement of the last two clusterings, a scalar buffer; 0 before there are two.
     continuity: Tensor
@@ -115,7 +108,7 @@ class LocalAggregation(memory_bank.BankTask):
         colours: ClipColours | None = None,
         embed_videos: memory_bank.EmbedVideos | None = None,
     ) -> None:
-        """Keep the clusters (M, N), or make new ones at every epoch's start by `cluster`."""
+        """Use fixed `clusters` (M, N), or call `cluster` at the start of every epoch."""
         super().__init__(options, model, bank, colours, embed_videos)
         if clusters is None:
             shape = (options.kmeans.num_clusterings, len(bank.video_ids))
@@ -141,9 +134,9 @@ class LocalAggregation(memory_bank.BankTask):
         log.info(f"step {step}: clustered {after.shape[1]} videos {len(after)} times, {summary}")
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        """Loss, share of close neighbours, and the health of bank and clusters."""
+        """Return the loss, the fraction of close neighbours, and bank and cluster monitors."""
         embeddings, index, _ = self.embed(batch)
-        # As `InstanceRecognition` does.
+        # In full precision, as `contrast_logits` does.
         with torch.autocast(self.bank.rows.device.type, enabled=False):
             similarity = embeddings.to(self.bank.rows.dtype) @ self.bank.rows.T
         neighbours = background_neighbours(similarity, self.options.num_neighbours)
@@ -160,10 +153,7 @@ class LocalAggregation(memory_bank.BankTask):
 
 
 def cluster_rows(rows: FloatArray, options: ReclusteringConfig) -> IntArray:
-    """Cluster of every row in every clustering, (N, D) -> (M, N).
-
-    Processes that train together share the clusterings out.
-    """
+    """Run M K-means clusterings, divided among the processes: (N, D) -> (M, N)."""
     assignments = np.zeros((options.num_clusterings, len(rows)), np.int64)
     for number in range(rank(), options.num_clusterings, num_processes()):
         clustering = fit_kmeans(rows, options.num_clusters, options, options.first_seed + number)
@@ -172,30 +162,30 @@ def cluster_rows(rows: FloatArray, options: ReclusteringConfig) -> IntArray:
 
 
 def entropy_bits(clusters: IntArray) -> float:
-    """Entropy of the cluster of a video, mean over clusterings (M, N); log2 K if balanced."""
+    """Return the mean entropy of cluster sizes over clusterings (M, N); log2 K if balanced."""
     sizes = [np.unique(labels, return_counts=True)[1] for labels in clusters]
     return float(np.mean([entropy(cluster_sizes, base=2) for cluster_sizes in sizes]))
 
 
 def largest_share(clusters: IntArray) -> float:
-    """Share of videos in the largest cluster, mean over clusterings (M, N); 1 / K if balanced."""
+    """Return the mean fraction of videos in the largest cluster, over clusterings (M, N)."""
     sizes = [np.unique(labels, return_counts=True)[1].max() for labels in clusters]
     return float(np.mean(sizes) / clusters.shape[1])
 
 
 def agreement(before: IntArray, after: IntArray) -> float:
-    """Normalised mutual information of successive clusterings (M, N), mean over M; 1 if equal."""
+    """Return the mean normalised mutual information of successive clusterings (M, N)."""
     pairs = zip(before, after, strict=True)
     return float(np.mean([normalized_mutual_info_score(old, new) for old, new in pairs]))
 
 
-def _places(
+def _available_videos(
     what: str, available: Sequence[str], videos: Sequence[str]
 ) -> tuple[list[str], list[int]]:
-    """Videos that are among known ones, in the given order, and their places there."""
-    place = {video_id: number for number, video_id in enumerate(available)}
-    kept = videos_with(f"{what} of trajectories", place, videos)
-    return kept, [place[video_id] for video_id in kept]
+    """Return the videos that are in `available`, in order, and their indices there."""
+    position = {video_id: number for number, video_id in enumerate(available)}
+    present = videos_with(f"trajectory {what}", position, videos)
+    return present, [position[video_id] for video_id in present]
 
 
 class PretrainLocalAggregation(method.PretrainArguments, kw_only=True):
@@ -203,11 +193,11 @@ class PretrainLocalAggregation(method.PretrainArguments, kw_only=True):
 
 
 def build(context: method.Context, recipe: LocalAggregationRecipe) -> Training:
-    """A bank of all videos, their clusters and a network that respects both."""
+    """Set up local aggregation with a memory bank of all videos."""
     options = recipe.options
     videos, clusters, cluster = _clusters(context, options)
-    near = method.at_most("num_neighbours", options.num_neighbours, len(videos))
-    options = replace(options, num_neighbours=near)
+    num_neighbours = method.at_most("num_neighbours", options.num_neighbours, len(videos))
+    options = replace(options, num_neighbours=num_neighbours)
     if cluster is not None:
         method.check_at_most("kmeans.num_clusters", options.kmeans.num_clusters, len(videos))
     steps_per_epoch = math.ceil(len(videos) / recipe.videos_per_step)
@@ -219,7 +209,7 @@ def build(context: method.Context, recipe: LocalAggregationRecipe) -> Training:
 def _clusters(
     context: method.Context, options: LocalAggregationOptions
 ) -> tuple[list[str], IntArray | None, Cluster | None]:
-    """Who is trained on, fixed clusters (M, N) or None, and how new ones are made, or None."""
+    """Return the training videos, and either fixed clusters (M, N) or a clustering function."""
     videos, kmeans = memory_bank.all_videos(context), options.kmeans
     if options.space == "bank":
         if context.assignments is not None:
@@ -232,17 +222,17 @@ def _clusters(
         )
     if options.space == "trajectories":
         assigned, clusters = read_assignments(context.assignments)
-        kept, places = _places("cluster", assigned, videos)
-        return kept, clusters[:, places], None
+        present, indices = _available_videos("cluster", assigned, videos)
+        return present, clusters[:, indices], None
     stored = read_all_vectors(context.vectors)
-    kept, places = _places("vector", stored.video_ids, videos)
-    vectors = stored.vectors[places]
+    present, indices = _available_videos("vector", stored.video_ids, videos)
+    vectors = stored.vectors[indices]
 
     def cluster(rows: FloatArray) -> IntArray:
-        # Side by side; both are about as long, neither is scaled.
+        # Concatenate without scaling: both parts have about unit norm.
         return cluster_rows(np.concatenate([rows, vectors], axis=1), kmeans)
 
-    return kept, None, cluster
+    return present, None, cluster
 
 
 def main(args: PretrainLocalAggregation) -> None:

@@ -1,8 +1,8 @@
-"""Command: contrast RGB clips with each other and with motion clips (MoDist, Xiao et al. 2021).
+"""Command: pretrain by contrasting RGB and motion clips (MoDist, Xiao et al. 2021).
 
-With the visual term alone it is the paper's RGB-only baseline, which reads no motion maps.
+With only the visual term, this is the paper's RGB-only baseline and needs no motion maps.
 
-B videos in a batch, 2 clips of each (query, key), C channels, T frames, S pixels.
+Shapes: B videos per batch, 2 clips each (query, key), C channels, T frames, S x S px.
 """
 
 import copy
@@ -38,20 +38,20 @@ from pipelines.pretraining.momentum_contrast import (
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import ModistOptions, ModistRecipe, SourceSubset
 from pipelines.training.clip_sources import sampled_batches, sampled_score, videos_with
-from pipelines.training.distributed import gather_rows, num_processes, own_part
+from pipelines.training.distributed import gather_rows, local_slice, num_processes
 from pipelines.training.tasks import Batch, Task
 from pipelines.training.trainer import Training
 from pipelines.video.frame_store import FrameStore
 
-# Index of a video that is in no memory.
+# Video index that matches no row of a queue.
 NO_VIDEO = -2
 UNSCALED = MapScale()
-# What is drawn at random beside the visual backbone.
+# Arguments of `part_seed`.
 VISUAL_PROJECTION, MOTION_BACKBONE, MOTION_PROJECTION = range(1, 4)
 
 
 class Pathway(nn.Module):
-    """One modality: its network, the slow copy, and the memory of the slow copy's keys."""
+    """Online encoder, momentum encoder (`slow`) and key queue (`memory`) of one modality."""
 
     def __init__(self, online: Embedder, queue_size: int) -> None:
         super().__init__()
@@ -61,17 +61,17 @@ class Pathway(nn.Module):
     def embed(
         self, clips: Tensor, video_index: Tensor, num_groups: int, order: Tensor | None
     ) -> Embeddings:
-        """Queries through the network, keys through its copy; clips are ``(B, 2, C, T, S, S)``.
+        """Embed the queries and keys of clips ``(B, 2, C, T, S, S)``.
 
-        Batch norm works in `num_groups` on this process; `order` is that of the keys of all
-        processes where they are shuffled.
+        `num_groups` is the number of batch norm groups on this process. `order`, if given, shuffles
+        the keys across all processes.
         """
         query = forward_in_groups(self.online, clips[:, 0], num_groups)
         with torch.no_grad():
             if order is None:
                 key = forward_in_groups(self.slow, clips[:, 1], num_groups)
             else:
-                local = own_part(len(order))
+                local = local_slice(len(order))
                 key = forward_shuffled(
                     self.slow, clips[:, 1], num_groups, order, local, gather_rows
                 )
@@ -79,9 +79,9 @@ class Pathway(nn.Module):
 
 
 class MotionDistillation(Task):
-    """The sum of MoDist's terms (Equation 3); with the visual term alone its RGB-only baseline.
+    """MoDist's loss (Equation 3), or its RGB-only baseline with only the visual term.
 
-    Keys wait until the optimiser's step is done: a step that is not taken leaves no trace.
+    Keys are enqueued after the optimiser step, so a failed step leaves the queues unchanged.
     """
 
     def __init__(
@@ -93,17 +93,17 @@ class MotionDistillation(Task):
         clips: ClipConfig,
         map_scale: MapScale = UNSCALED,
     ) -> None:
-        """Wrap the pathways; the visual one is on the backbone of the published model."""
+        """Wrap the encoders; `visual` must share its backbone with `model`."""
         super().__init__()
         self.model = model
         self.visual = Pathway(visual, options.queue_size)
         self.motion = None if motion is None else Pathway(motion, options.queue_size)
         self.options, self.clips, self._map_scale = options, clips, map_scale
-        self.has_own_norm_groups = options.num_groups > 1
-        self._waiting: list[tuple[Pathway, Tensor, Tensor]] = []
+        self.has_norm_groups = options.num_groups > 1
+        self._pending_keys: list[tuple[Pathway, Tensor, Tensor]] = []
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        """Loss, its terms, the share of keys nearer than every negative, and the spread."""
+        """Return the loss, its terms, the contrastive top-1 accuracy and the embedding spread."""
         visual = self._embed(self.visual, self._rgb(batch), batch)
         motion = None
         if self.motion is not None:
@@ -119,22 +119,22 @@ class MotionDistillation(Task):
         }
 
     def score(self, batch: Batch) -> Tensor:
-        """1 for a video whose visual key is nearer than every row of the memory, else 0."""
-        nowhere = torch.full_like(batch["index"], NO_VIDEO)
-        embeddings = self.visual.embed(self._rgb(batch), nowhere, 1, None)
+        """Return 1 for each video whose visual key outranks all negatives, else 0."""
+        no_video = torch.full_like(batch["index"], NO_VIDEO)
+        embeddings = self.visual.embed(self._rgb(batch), no_video, 1, None)
         logits = contrast_logits(embeddings, self.options.temperature)
         return (logits.argmax(dim=1) == 0).float()
 
     def after_step(self) -> None:
-        """Put the keys of all processes into the memories, and move the slow networks."""
-        for pathway, keys, index in self._waiting:
+        """Enqueue the keys of all processes and update the momentum encoders."""
+        for pathway, keys, index in self._pending_keys:
             pathway.memory.enqueue(gather_rows(keys), gather_rows(index))
-        self._waiting.clear()
-        for moved in filter(None, (self.visual, self.motion)):
-            follow(moved.slow, moved.online, self.options.momentum)
+        self._pending_keys.clear()
+        for modality in filter(None, (self.visual, self.motion)):
+            follow(modality.slow, modality.online, self.options.momentum)
 
     def _embed(self, pathway: Pathway, clips: Tensor, batch: Batch) -> Embeddings:
-        """Embed a batch to train on; its keys wait for the memory."""
+        """Embed a training batch and store its keys for `after_step`."""
         num_groups, order = 1, None
         if self.options.num_groups > 1:
             num_groups = self.options.num_groups // num_processes()
@@ -142,17 +142,17 @@ class MotionDistillation(Task):
             generator = torch.Generator().manual_seed(int(seeds[0]))
             order = torch.randperm(len(seeds), generator=generator).to(clips.device)
         embeddings = pathway.embed(clips, batch["index"], num_groups, order)
-        self._waiting.append((pathway, embeddings.key, batch["index"]))
+        self._pending_keys.append((pathway, embeddings.key, batch["index"]))
         return embeddings
 
     def _rgb(self, batch: Batch) -> Tensor:
-        """Network input ``(B, 2, 3, T, S, S)``, varied while training."""
+        """Return normalised clips ``(B, 2, 3, T, S, S)``, colour-jittered in training."""
         jitter = self.options.colour if self.training else None
         mean, std = self.clips.rgb_mean, self.clips.rgb_std
         return network_input(batch["rgb"], mean, std, jitter, batch["seed"].tolist())
 
     def _maps(self, batch: Batch) -> Tensor:
-        """Network input ``(B, 2, C, T, S, S)``."""
+        """Return normalised motion clips ``(B, 2, C, T, S, S)``."""
         clips = self._map_scale(batch["motion"])
         copies = self.options.motion.copies if self.options.motion else 1
         return clips if copies == 1 else clips.expand(-1, -1, copies, -1, -1, -1)
@@ -163,7 +163,7 @@ class PretrainModist(PretrainArguments, kw_only=True):
 
 
 def build(context: Context, recipe: ModistRecipe) -> Training:
-    """Two RGB clips, and two motion clips where a term needs them, of every usable video."""
+    """Set up training on two RGB clips per video, and two motion clips if a term needs them."""
     options = recipe.options
     frames = _checked_frames(context, options)
     reader = _motion_reader(context, options)
@@ -173,9 +173,9 @@ def build(context: Context, recipe: ModistRecipe) -> Training:
     videos = take_subset(usable, options.source_subset)
     if options.queue_size > len(videos):
         log.warning(
-            f"a memory of {options.queue_size} negatives is longer than the source: each of "
-            f"{len(videos)} videos stands in it {options.queue_size / len(videos):.1f} times; "
-            "those of a query's own video are left out"
+            f"the queue of {options.queue_size} negatives is larger than the source: each of "
+            f"{len(videos)} videos occurs in it {options.queue_size / len(videos):.1f} times; "
+            "keys from a query's own video are masked"
         )
     samples = (context.clips, options.crop_area, options.crop_ratio)
     dataset = QueryKeyDataset(videos, frames, reader, *samples, options.blur)
@@ -190,10 +190,10 @@ def build(context: Context, recipe: ModistRecipe) -> Training:
 
 
 def _checked_frames(context: Context, options: ModistOptions) -> FrameStore:
-    """The store of frames, once recipe and options fit together."""
+    """Validate the recipe against the options and return the frame store."""
     recipe = context.recipe
     if context.source.frames is None:
-        raise ConfigError("modist: reads lacks rgb, which every term needs")
+        raise ConfigError("modist: every term needs RGB frames; add rgb to reads")
     if recipe.clips_per_video != NUM_CLIPS:
         raise ConfigError(
             f"modist: clips_per_video must be {NUM_CLIPS}, a query and a key, found "
@@ -208,7 +208,7 @@ def _checked_frames(context: Context, options: ModistOptions) -> FrameStore:
     if options.num_groups > 1 and options.num_groups % num_processes():
         raise ConfigError(
             f"modist: {num_processes()} processes cannot share num_groups {options.num_groups} "
-            "equally; choose a multiple of the processes, or 1"
+            "equally; choose a multiple of the number of processes, or 1"
         )
     return context.source.frames
 
@@ -225,8 +225,8 @@ def _motion_reader(context: Context, options: ModistOptions) -> MotionReader | N
     reader = MotionReader(edges, motion.clips, clips.flow_scale_px, clips.sampling)
     if motion.copies > 1 and reader.num_channels > 1:
         raise ConfigError(
-            f"modist: options.motion.copies {motion.copies} repeats maps of one channel, and "
-            f"those of kind {edges.kind} have {reader.num_channels}; set copies: 1"
+            f"modist: options.motion.copies {motion.copies} needs single-channel maps, but "
+            f"{edges.kind} maps have {reader.num_channels} channels; set copies: 1"
         )
     return reader
 
@@ -234,7 +234,7 @@ def _motion_reader(context: Context, options: ModistOptions) -> MotionReader | N
 def _task(
     context: Context, options: ModistOptions, reader: MotionReader | None
 ) -> MotionDistillation:
-    """Both pathways, random but for the visual backbone where the recipe starts from another."""
+    """Build both pathways; only the visual backbone can start from pretrained weights."""
     model = build_model(context, num_outputs=0)
     visual = Embedder(model.backbone, options.embedding_dim, part_seed(context, VISUAL_PROJECTION))
     motion = None
@@ -250,9 +250,9 @@ def _task(
 
 
 def take_subset(videos: Sequence[str], subset: SourceSubset | None) -> list[str]:
-    """Videos chosen at random, sorted; all of them where there is no subset.
+    """Return a sorted random subset of the videos, or all if `subset` is None.
 
-    A larger subset of the same videos and seed holds the smaller one.
+    Subsets with the same seed are nested.
     """
     ordered = sorted(videos)
     if subset is None:
@@ -265,11 +265,11 @@ def take_subset(videos: Sequence[str], subset: SourceSubset | None) -> list[str]
     count = subset.num_videos or max(1, round((subset.fraction or 0.0) * len(ordered)))
     if count > len(ordered):
         raise ConfigError(
-            f"source_subset asks for {count} videos, and the source has "
-            f"{len(ordered)} to train on; ask for fewer, or for null to take all"
+            f"source_subset asks for {count} videos, but the source has "
+            f"{len(ordered)} training videos; lower it, or set it to null to use all"
         )
-    places = np.random.default_rng(subset.seed).permutation(len(ordered))
-    return sorted(ordered[place] for place in places[:count].tolist())
+    permutation = np.random.default_rng(subset.seed).permutation(len(ordered))
+    return sorted(ordered[index] for index in permutation[:count].tolist())
 
 
 def main(args: PretrainModist) -> None:

@@ -1,10 +1,8 @@
-"""Command: MotionFit's self-training on other pseudo-labels than those of a motion network.
+"""Command: MotionFit's self-training with pseudo-labels from other features.
 
-Every clip of a video learns the cluster that the whole video lies in: of its trajectories' Fisher
-vectors (the prior of Video LA + IDT), or of its centre clip's features under another recipe's
-network. Combinations that none of the papers tried.
-
-V labelled videos, D features.
+Every clip is labelled with its video's cluster, computed either from the Fisher vectors (the prior
+of Video LA + IDT) or from another recipe's features of the centre clip. None of the papers tries
+these combinations.
 """
 
 import dataclasses
@@ -33,7 +31,7 @@ from pipelines.training.trainer import Training
 
 
 def trajectory_labels(assignments: Path, clustering: int) -> tuple[dict[str, int], int]:
-    """Clusters of the videos' trajectories in one of several clusterings, and how many are used."""
+    """Return each video's label in one Fisher vector clustering, and the number of labels."""
     video_ids, clusters = read_assignments(assignments)
     if not 0 <= clustering < len(clusters):
         raise ConfigError(
@@ -45,10 +43,10 @@ def trajectory_labels(assignments: Path, clustering: int) -> tuple[dict[str, int
 
 
 class VideoClassification(Classification):
-    """Cross-entropy of every clip to the pseudo-label of its video.
+    """Cross-entropy between every clip and its video's pseudo-label.
 
-    The labels are part of the task's state: a resumed run goes on with those that it began with,
-    also on another machine, where clustering anew may number the clusters otherwise.
+    The labels are checkpointed, because reclustering on resume could number the clusters
+    differently on another machine.
     """
 
     labels: Tensor
@@ -74,7 +72,7 @@ class PretrainPseudoLabels(method.PretrainArguments, kw_only=True):
 
 
 def build(context: method.Context, recipe: PseudoLabelRecipe) -> Training:
-    """Find a label for every video, then learn them."""
+    """Compute the pseudo-labels and set up training on them."""
     options, clips, source = recipe.options, context.clips, context.source
     label, num_clusters = _labels(context, options)
     train = videos_with("pseudo-label", label, context.videos)
@@ -83,7 +81,7 @@ def build(context: method.Context, recipe: PseudoLabelRecipe) -> Training:
     if options.start == "random":
         start = dataclasses.replace(context, init_from=None)
     elif context.init_from is None:
-        raise ConfigError("start is init_from, which is null: name another recipe there")
+        raise ConfigError("options.start is init_from, but init_from is null; set it to a recipe")
     return Training(
         clips=clips,
         num_videos=len(train),
@@ -94,19 +92,19 @@ def build(context: method.Context, recipe: PseudoLabelRecipe) -> Training:
 
 
 def _labels(context: method.Context, options: PseudoLabelOptions) -> tuple[dict[str, int], int]:
-    """Cluster of every video that has one, and the number of clusters."""
+    """Return the cluster of each video that has one, and the number of clusters."""
     if options.labels_from == "trajectories":
         if context.assignments is None:
             raise ConfigError("labels_from: trajectories needs the recipe's prior: trajectories")
         return trajectory_labels(context.assignments, options.clustering)
     if context.init_from is None or context.source.frames is None:
         raise ConfigError(
-            "labels_from: features needs the recipe's init_from, another recipe whose features are "
-            "clustered, and rgb in its reads"
+            "labels_from: features needs init_from (the recipe whose features are clustered) "
+            "and rgb in reads"
         )
     videos, kmeans = sorted([*context.videos, *context.held]), options.kmeans
     method.check_at_most("kmeans.num_clusters", kmeans.num_clusters, len(videos))
-    log.info("features of the centre clips of %d videos", len(videos))
+    log.info("computing features of the centre clips of %d videos", len(videos))
     model = context.init_from.eval().to(context.device)
     features = centre_features(model.features, videos, context.source.frames, context.clips).numpy()
     clustering = fit_kmeans(

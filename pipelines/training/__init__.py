@@ -1,1 +1,1 @@
-"""The training loop, and what learns from labels, pseudo-labels or a teacher."""
+"""The training loop, and training from labels, pseudo-labels or a teacher network."""

@@ -1,4 +1,4 @@
-"""From stores to clips: which videos, with which labels, in which batches."""
+"""Data loading for training commands: stores, video selection, batches and validation."""
 
 import logging
 import os
@@ -30,58 +30,58 @@ from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.models.device import device
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import RecipeConfig
-from pipelines.training.distributed import own_part
+from pipelines.training.distributed import local_slice
 from pipelines.training.engine import Batches, in_groups, mean_score
 from pipelines.training.tasks import Batch, Task
 from pipelines.video.frame_store import FrameStore, read_frame_index
 
-# Cache of decoded frames and flow, shared out among a training's loader processes. Decoding costs
-# a small network as much as its training step.
+# Cache size for decoded frames and flow, divided among the loader workers. For a small network,
+# decoding takes as long as the training step.
 CACHE_MB = 1024
-# And so of motion maps: one byte for a frame's three.
+# Cache size for motion maps, which need one byte per pixel instead of three.
 MAP_CACHE_MB = 128
 
-# Clips per held-out video when a checkpoint is chosen.
+# Clips per validation video.
 VALIDATION_CLIPS = 4
-# Middle clips per forward pass.
+# Batch size of `centre_features`.
 CENTRE_CLIPS = 32
 
 log = logging.getLogger(__name__)
 
 
 class ClipArguments(Arguments, kw_only=True):
-    """What a command takes that reads clips."""
+    """Arguments of commands that read clips."""
 
-    index: Files  # tables of the videos whose frames are stored
-    frames: Files = ()  # shards of frames; none for clips without RGB
-    flow: Files = ()  # shards of flow; none for clips without it
+    index: Files  # index tables of the frame shards
+    frames: Files = ()  # frame shards, if RGB is needed
+    flow: Files = ()  # flow shards, if flow is needed
 
 
 class SplitArguments(ClipArguments, kw_only=True):
-    """What a command takes that shows the videos of a split to a network."""
+    """Arguments of commands that run a network on the videos of a split."""
 
-    manifest: Path  # videos of the split
+    manifest: Path  # manifest of the split
     split: str
-    clips: ClipConfig  # how they are cut
-    seed: int  # of everything random
+    clips: ClipConfig  # clip sampling and preprocessing
+    seed: int  # random seed
     out: Output
 
 
 @dataclass(frozen=True)
 class ClipSource:
-    """Where clips are read, and the stored frames of every usable video."""
+    """Frame and flow stores, and the frame count of every usable video."""
 
     num_frames: Mapping[str, int]
     frames: FrameStore | None
     flow: FlowStore | None
 
     def usable(self, video_ids: Iterable[str]) -> list[str]:
-        """Ids that were decoded, in order; skipped videos are on record in skipped.parquet."""
+        """Keep the ids that were decoded; the others are listed in skipped.parquet."""
         return [video_id for video_id in video_ids if video_id in self.num_frames]
 
 
 def open_clip_source(index: Files, frames: Files = (), flow: Files = ()) -> ClipSource:
-    """Open the stores of some datasets; arguments as of `ClipArguments`."""
+    """Open the frame and flow stores; see `ClipArguments` for the arguments."""
     cache_mb = CACHE_MB / max(1, bool(frames) + bool(flow)) / max(1, num_workers())
     return ClipSource(
         num_frames={
@@ -95,17 +95,17 @@ def open_clip_source(index: Files, frames: Files = (), flow: Files = ()) -> Clip
 def hold_out_at_random(
     video_ids: Sequence[str], fraction: float, seed: int
 ) -> tuple[list[str], list[str]]:
-    """Ids to train on and a share of them held out (MotionFit 4.2: about 10 %), both sorted."""
+    """Split ids randomly into sorted training and validation lists (MotionFit 4.2: about 10 %)."""
     ids = sorted(video_ids)
     if not ids:
         raise DatasetError(
-            "no video to train on: none of the source's videos has frames; skipped.parquet beside "
-            "the frame shards says why"
+            "no video to train on: no source video could be decoded; see skipped.parquet next to "
+            "the frame shards for the reasons"
         )
     count = min(round(fraction * len(ids)), len(ids) - 1)
-    drawn = np.random.default_rng([seed, len(ids)]).permutation(len(ids))[:count]
-    held = {ids[position] for position in drawn.tolist()}
-    return [key for key in ids if key not in held], sorted(held)
+    positions = np.random.default_rng([seed, len(ids)]).permutation(len(ids))[:count]
+    held_out = {ids[position] for position in positions.tolist()}
+    return [key for key in ids if key not in held_out], sorted(held_out)
 
 
 def training_batches(
@@ -117,14 +117,14 @@ def training_batches(
     seed: int,
     draw_starts: DrawStarts = random_starts,
 ) -> Batches:
-    """Batches of randomly placed clips as a pure function of the step.
+    """Return a function that yields batches of random clips, deterministically for each step.
 
     See `pipelines.clips.clip_dataset.ClipDataset` for the arguments.
     """
     if all(source.num_frames[video_id] == 1 for video_id in videos):
         raise DatasetError(
-            "the videos to train on have one frame each, and clips of them no motion; of the "
-            "pretraining recipes, those with objective mosi learn from single images"
+            "every training video has only one frame, so its clips have no motion; to train on "
+            "single images, use a pretraining recipe with objective mosi"
         )
     stores, num_clips = (source.frames, source.flow), recipe.clips_per_video
     jitter = clips.colour_jitter if source.frames else None
@@ -132,23 +132,23 @@ def training_batches(
     batches = sampled_batches(dataset, len(videos), recipe.batch_size, seed)
 
     def jittered(batch: Batch) -> Batch:
-        moments, seeds = (clips.rgb_mean, clips.rgb_std), batch["seed"].tolist()
-        return {**batch, "rgb": network_input(batch["rgb"], *moments, jitter, seeds)}
+        mean_std, seeds = (clips.rgb_mean, clips.rgb_std), batch["seed"].tolist()
+        return {**batch, "rgb": network_input(batch["rgb"], *mean_std, jitter, seeds)}
 
     return (lambda *steps: map(jittered, batches(*steps))) if jitter else batches
 
 
 def sampled_batches(dataset: Dataset[Item], num_videos: int, batch_size: int, seed: int) -> Batches:
-    """Batches of random samples as a pure function of the step.
+    """Return a function that yields batches of `dataset`, deterministically for each step.
 
-    The dataset gives an item for a `SampleKey`; the seed is that of the order and the samples.
+    `dataset` is indexed by `SampleKey`. `seed` determines both the order and the augmentation.
     """
 
     def batches(first_step: int, num_steps: int) -> Iterable[Batch]:
-        part = own_part(batch_size)
+        part = local_slice(batch_size)
         keys = step_batches(num_videos, batch_size, seed, first_step, num_steps, part)
-        is_fetched = device().type == "cuda"
-        return build_loader(dataset, keys, num_workers(), seed, pin_memory=is_fetched)
+        is_cuda = device().type == "cuda"
+        return build_loader(dataset, keys, num_workers(), seed, pin_memory=is_cuda)
 
     return batches
 
@@ -156,10 +156,10 @@ def sampled_batches(dataset: Dataset[Item], num_videos: int, batch_size: int, se
 def validation_score(
     source: ClipSource, videos: Sequence[str], clips: ClipConfig, label: LabelFunction | None
 ) -> Callable[[Task], float] | None:
-    """A function that scores a task on held-out videos; None without any."""
+    """Return a function that scores a task on the validation videos, or None if there are none."""
     if not videos:
         return None
-    local_videos = videos[own_part(len(videos))]
+    local_videos = videos[local_slice(len(videos))]
     dataset = ViewDataset(
         local_videos, source.frames, source.flow, clips, num_clips=VALIDATION_CLIPS, label=label
     )
@@ -173,17 +173,17 @@ def validation_score(
 def sampled_score(
     dataset: Dataset[Item], num_videos: int, seed: int
 ) -> Callable[[Task], float] | None:
-    """A function that scores a task on one random sample of each held-out video; None without any.
+    """Return a function that scores a task on one fixed random sample per validation video.
 
-    Every call uses the same samples. Each video has its own seed.
+    Returns None if there are no videos.
     """
     if not num_videos:
         return None
     seeds = np.random.SeedSequence([seed, num_videos]).generate_state(num_videos)
 
     def score(task: Task) -> float:
-        local_places = range(num_videos)[own_part(num_videos)]
-        items = (dataset[SampleKey(index, int(seeds[index]))] for index in local_places)
+        local_indices = range(num_videos)[local_slice(num_videos)]
+        items = (dataset[SampleKey(index, int(seeds[index]))] for index in local_indices)
         return mean_score(task, items, device())
 
     return score
@@ -196,7 +196,7 @@ def centre_features(
     frames: FrameStore | None,
     clips: ClipConfig,
 ) -> torch.Tensor:
-    """What a network says of the middle clip of every video, in order, (N, D) on the CPU."""
+    """Return the network's output for each video's centre clip, (N, D) on the CPU."""
     views, batches = ViewDataset(videos, frames, None, clips, num_clips=1), []
     for items in in_groups(build_view_loader(views, num_workers()), CENTRE_CLIPS):
         batch = torch.cat([item["rgb"] for item in items])
@@ -205,24 +205,24 @@ def centre_features(
 
 
 def num_workers() -> int:
-    """PIPELINE_NUM_WORKERS (config key compute.num_workers)."""
+    """Return the number of loader workers (config key compute.num_workers)."""
     return int(os.environ.get("PIPELINE_NUM_WORKERS", "0"))
 
 
 def videos_with(what: str, available: Container[str], videos: Sequence[str]) -> list[str]:
-    """Videos of which something is known, in order; the others are left out with a warning."""
-    kept = [video_id for video_id in videos if video_id in available]
-    if not kept:
+    """Keep the videos that are in `available`, in order, and warn about the rest."""
+    present = [video_id for video_id in videos if video_id in available]
+    if not present:
         raise DatasetError(
-            f"no {what} for any of {len(videos)} videos; expected those of the same source, whose "
-            "skipped tables say why a video has none"
+            f"no {what} for any of {len(videos)} videos; expected them from the same source. Its "
+            "tables of skipped videos give the reasons"
         )
-    if len(kept) < len(videos):
+    if len(present) < len(videos):
         missing = [video_id for video_id in videos if video_id not in available]
         names = textwrap.shorten(", ".join(missing), 300, placeholder=" ...")
-        text = "%d of %d videos have no %s and are left out: %s"
+        text = "%d of %d videos have no %s and are skipped: %s"
         log.warning(text, len(missing), len(videos), what, names)
-    return kept
+    return present
 
 
 def long_enough(
@@ -234,26 +234,26 @@ def long_enough(
     gap_key: str,
     may_be_none: bool = False,
 ) -> list[str]:
-    """Videos that hold a whole tuple of clips, `gap` frames between two.
+    """Keep the videos long enough for `clips_per_video` consecutive clips, `gap` frames apart.
 
-    A looping clip would have no order. `gap_key` is the gap's name in the recipe, for messages.
-    Without `may_be_none` it is an error where no video does.
+    Shorter videos would loop, which leaves the clip order undefined. `gap_key` names the gap in
+    messages. Raises DatasetError if no video is left, unless `may_be_none`.
     """
     if clips.sampling != "stride":
         raise ConfigError(
-            f"clips.sampling is {clips.sampling}, and clips in a row are taken with stride only"
+            f"clips.sampling is {clips.sampling}, but consecutive clips require stride sampling"
         )
     needed = tuple_span(clips_per_video, span(clips.num_frames, clips.stride), gap)
-    kept = [key for key in videos if num_frames[key] >= needed]
-    if len(kept) < len(videos):
+    usable = [key for key in videos if num_frames[key] >= needed]
+    if len(usable) < len(videos):
         log.warning(
-            f"{len(videos) - len(kept)} of {len(videos)} videos have fewer than the {needed} "
-            f"frames that {clips_per_video} clips in a row need"
+            f"{len(videos) - len(usable)} of {len(videos)} videos have fewer than the {needed} "
+            f"frames needed for {clips_per_video} consecutive clips"
         )
-    if videos and not kept and not may_be_none:
+    if videos and not usable and not may_be_none:
         raise DatasetError(
-            f"none of {len(videos)} videos has the {needed} frames that {clips_per_video} clips "
-            f"of {clips.num_frames} frames in a row need; lower clips.num_frames, or the recipe's "
-            f"clips_per_video or {gap_key}"
+            f"none of {len(videos)} videos has the {needed} frames needed for {clips_per_video} "
+            f"consecutive clips of {clips.num_frames} frames; lower clips.num_frames, or the "
+            f"recipe's clips_per_video or {gap_key}"
         )
-    return kept
+    return usable

@@ -1,4 +1,4 @@
-"""Command: MERS, the source's RGB features learn to follow the motion teacher's flow features.
+"""Command: distil the motion teacher's flow features into an RGB network (MERS).
 
 Baseline of MotionFit Table 5 (Crasto et al., MARS, 2019): mean squared error between the pooled
 features of the RGB student and of the frozen flow teacher. No labels are read.
@@ -30,7 +30,7 @@ def main(args: DistillMotion) -> None:
         source.usable(read_source(args.source)), recipe.held_fraction(args.validation), args.seed
     )
     teacher, _ = load_classifier(args.teacher, "train_teacher")
-    # The classifier's one output is never used: only the backbone is published for fine-tuning.
+    # The single output is a placeholder: fine-tuning uses only the backbone.
     student = build_classifier(args.backbone, NUM_CHANNELS["rgb"], 1, recipe.dropout, args.seed)
     student.fc.requires_grad_(requires_grad=False)
     task = FeatureDistillation(student, teacher.backbone, recipe.distillation_weight)

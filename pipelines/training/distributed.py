@@ -1,15 +1,13 @@
-"""Several processes that train one network: who they are, and each other's rows and numbers.
+"""Data-parallel training: process group setup and collective operations.
 
-Without a process group there is one process, and nothing is sent. torchrun starts the processes,
-one per GPU; gloo joins those on CPU, NCCL those on GPUs.
+torchrun starts one process per GPU. The backend is NCCL on GPUs and gloo on CPUs. Without a process
+group, the collectives are no-ops.
 
-Conventions
-- The samples of a step are split into consecutive parts, one per process, whose sizes differ by
-  one at most. Rows are joined by rank, which is then the order of the whole batch: every process
-  computes from them what a single one would.
-- A process's loss is a mean over its own samples; it counts as many times as it has samples.
-- Collectives are called by all processes in the same order.
-- torchrun ends all processes after an error of one, and says which was the first.
+- Each batch is split into contiguous parts, one per process, whose sizes differ by at most one.
+  Gathering by rank restores the batch order, so results match those of a single process.
+- Each process's mean loss is weighted by its number of samples.
+- All processes must call the collectives in the same order.
+- If one process fails, torchrun terminates the others and reports the first error.
 """
 
 import logging
@@ -31,43 +29,44 @@ NEEDED = ("RANK", "MASTER_ADDR", "MASTER_PORT")
 # Config key compute.sync_batch_norm: auto, always or never.
 VARIABLE = "PIPELINE_SYNC_BATCH_NORM"
 
-# After an error torchrun ends the other processes within a second, on busy machines later.
+# Time allowed for torchrun to terminate the other processes after an error. It usually takes a
+# second, longer on a busy machine.
 PATIENCE_SECONDS = 20.0
 
 log = logging.getLogger(__name__)
 
 
 class FirstError(ErrorHandler):
-    """Reports an error to torchrun unless it follows from the end of another process."""
+    """torchrun error handler that suppresses errors caused by another process's failure."""
 
     def record_exception(self, error: BaseException) -> None:
-        """Write the report, but wait first if the error may come from another process's end.
+        """Write the error report, after a delay if the error may be a secondary one.
 
-        torchrun then ends this process before it writes anything. Two reports would compete, and
-        torchrun fails itself if it reads half of one.
+        The delay lets torchrun terminate this process first. Otherwise two reports would race, and
+        torchrun crashes if it reads a partial one.
         """
-        if is_joint() and not isinstance(error, PipelineError):
+        if is_distributed() and not isinstance(error, PipelineError):
             time.sleep(PATIENCE_SECONDS)
         super().record_exception(error)
 
 
-def is_joint() -> bool:
+def is_distributed() -> bool:
     return distributed.is_available() and distributed.is_initialized()
 
 
 def num_processes() -> int:
-    """Processes that train together, 1 without a process group."""
-    return distributed.get_world_size() if is_joint() else 1
+    """Return the world size, or 1 without a process group."""
+    return distributed.get_world_size() if is_distributed() else 1
 
 
 def rank() -> int:
-    """Number of this process, from 0; process 0 writes the files."""
-    return distributed.get_rank() if is_joint() else 0
+    """Return this process's rank; rank 0 writes the files."""
+    return distributed.get_rank() if is_distributed() else 0
 
 
 def join() -> None:
-    """Join the processes that torchrun started; nothing happens without WORLD_SIZE above 1."""
-    if int(os.environ.get("WORLD_SIZE", "1")) < 2 or is_joint():
+    """Initialise the process group if WORLD_SIZE is above 1."""
+    if int(os.environ.get("WORLD_SIZE", "1")) < 2 or is_distributed():
         return
     missing = [name for name in NEEDED if name not in os.environ]
     if missing:
@@ -75,32 +74,32 @@ def join() -> None:
             f"WORLD_SIZE is {os.environ['WORLD_SIZE']}, but {', '.join(missing)} is not set: "
             "start the command with torchrun, or unset WORLD_SIZE"
         )
-    # Torch imports it sooner or later. Imported by members of a group, its functions take that
-    # group for their default and keep it beyond `leave`: gloo's threads, alive when Python ends,
-    # then abort the process now and then.
+    # Import this before the group exists. Otherwise its functions bind the group as a default
+    # argument and keep it alive after `leave`, and gloo's threads occasionally abort the process at
+    # interpreter exit.
     import torch.distributed.nn
 
-    chosen = device()
-    if chosen.type == "cuda":
-        torch.cuda.set_device(chosen)
-    # Small numbers stay on the CPU.
-    distributed.init_process_group("cpu:gloo,cuda:nccl" if chosen.type == "cuda" else "gloo")
+    local_device = device()
+    if local_device.type == "cuda":
+        torch.cuda.set_device(local_device)
+    # gloo is needed on GPUs too, for small CPU tensors.
+    distributed.init_process_group("cpu:gloo,cuda:nccl" if local_device.type == "cuda" else "gloo")
 
 
 def leave() -> None:
-    if is_joint():
+    if is_distributed():
         distributed.destroy_process_group()
 
 
-def own_part(count: int) -> slice:
-    """Which of `count` samples, videos or rows this process takes care of."""
+def local_slice(count: int) -> slice:
+    """Return this process's slice of `count` items."""
     number, total = rank(), num_processes()
     return slice(number * count // total, (number + 1) * count // total)
 
 
 def summed(values: Tensor) -> Tensor:
-    """Sums over the processes, of one shape on all; `values` itself for one process."""
-    if not is_joint():
+    """Sum a tensor over all processes (all-reduce); a single process returns `values` itself."""
+    if not is_distributed():
         return values
     total = values.detach().clone(memory_format=torch.contiguous_format)
     distributed.all_reduce(total)
@@ -108,7 +107,7 @@ def summed(values: Tensor) -> Tensor:
 
 
 def weighted_means(values: Mapping[str, float], share: float) -> dict[str, float]:
-    """Values times this process's share, summed over the processes; names are the same on all."""
+    """Average scalars over processes, weighted by each one's `share`; all need the same keys."""
     names = sorted(values)
     weighted = torch.tensor([values[name] * share for name in names], dtype=torch.float64)
     means = dict(zip(names, summed(weighted).tolist(), strict=True))
@@ -117,11 +116,11 @@ def weighted_means(values: Mapping[str, float], share: float) -> dict[str, float
 
 @torch.no_grad()
 def gather_rows(rows: Tensor) -> Tensor:
-    """Rows (N, ...) of all processes, by rank; N may differ, and no gradient flows back.
+    """Concatenate tensors (N, ...) from all processes in rank order, without gradients.
 
-    For one process they are `rows` itself.
+    N may differ between processes. A single process returns `rows` itself.
     """
-    if not is_joint():
+    if not is_distributed():
         return rows
     sizes = [torch.zeros(1, dtype=torch.int64) for _ in range(num_processes())]
     distributed.all_gather(sizes, torch.tensor([len(rows)]))
@@ -134,8 +133,8 @@ def gather_rows(rows: Tensor) -> Tensor:
 
 
 def gather_lists(items: list[Any]) -> list[Any]:
-    """Items of all processes, by rank; any small Python values."""
-    if not is_joint():
+    """Concatenate lists of small Python objects from all processes, in rank order."""
+    if not is_distributed():
         return items
     parts: list[list[Any]] = [[] for _ in range(num_processes())]
     distributed.all_gather_object(parts, items)
@@ -144,8 +143,8 @@ def gather_lists(items: list[Any]) -> list[Any]:
 
 @torch.no_grad()
 def broadcast(tensors: Iterable[Tensor]) -> None:
-    """Give every process the values of process 0, in place."""
-    if not is_joint():
+    """Overwrite tensors in place with the values of rank 0."""
+    if not is_distributed():
         return
     for tensor in tensors:
         values = tensor.detach().clone(memory_format=torch.contiguous_format)
@@ -155,8 +154,8 @@ def broadcast(tensors: Iterable[Tensor]) -> None:
 
 @torch.no_grad()
 def sum_gradients(parameters: Iterable[nn.Parameter]) -> None:
-    """Replace every gradient, all of one type, by its sum over the processes, in one message."""
-    if not is_joint():
+    """Sum the gradients over all processes with a single all-reduce; they must share a dtype."""
+    if not is_distributed():
         return
     gradients = [parameter.grad for parameter in parameters if parameter.grad is not None]
     flat = summed(torch.cat([gradient.reshape(-1) for gradient in gradients]))
@@ -166,33 +165,33 @@ def sum_gradients(parameters: Iterable[nn.Parameter]) -> None:
 
 
 def seed_step(seed: int, step: int, process: int = -1) -> None:
-    """Seed torch for one step of several processes.
+    """Seed torch for one step of distributed training.
 
-    So a resumed run draws what an uninterrupted one does although process 0 alone keeps a state.
-    The draws that follow are those of the process of a rank, or with -1 the same on all.
+    This makes resuming exact, although only rank 0 saves its RNG state. Pass a rank as `process`
+    for a per-process stream, or -1 for a stream shared by all.
     """
     sequence = np.random.SeedSequence([seed, step, process + 1])
     torch.manual_seed(int(sequence.generate_state(1, np.uint64)[0]) >> 1)
 
 
-def join_batch_norm(task: Task, device: torch.device) -> None:
-    """Replace every batch norm of a task, if several processes train on GPUs.
+def convert_batch_norm(task: Task, device: torch.device) -> None:
+    """Convert a task to SyncBatchNorm for multi-GPU training; call before building the optimizer.
 
-    On CPU each process normalises its own samples: `auto` says so, `always` is refused. A task
-    whose batch norm works in groups of its own keeps them. Comes before the optimizer is made.
+    On CPUs batch norm stays per process, and the setting `always` is an error. Tasks with their own
+    batch norm groups are left unchanged.
     """
-    chosen = os.environ.get(VARIABLE, "auto")
-    if num_processes() == 1 or chosen == "never":
+    mode = os.environ.get(VARIABLE, "auto")
+    if num_processes() == 1 or mode == "never":
         return
     if device.type != "cuda":
-        if chosen == "always":
+        if mode == "always":
             raise ConfigError(
                 f"compute.sync_batch_norm is always, but the {num_processes()} processes train on "
-                f"{device.type}, and PyTorch joins batch norm on GPUs alone; set auto or never"
+                f"{device.type}, and SyncBatchNorm requires GPUs; set auto or never"
             )
-        log.info("batch norm: each process normalises its own samples (no GPUs)")
-    elif task.has_own_norm_groups:
-        log.info("batch norm: works in the recipe's own groups")
+        log.info("batch norm: per process (no GPUs)")
+    elif task.has_norm_groups:
+        log.info("batch norm: per group, as set in the recipe")
     else:
         nn.SyncBatchNorm.convert_sync_batchnorm(task)  # type: ignore[no-untyped-call]
-        log.info("batch norm: over the samples of all %d processes", num_processes())
+        log.info("batch norm: synchronised over %d processes", num_processes())

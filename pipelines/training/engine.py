@@ -1,4 +1,4 @@
-"""The training loop: optimise, validate, remember, resume. Knows no objective and no dataset."""
+"""Task-agnostic training loop with validation, checkpointing and exact resume."""
 
 import hashlib
 import io
@@ -28,33 +28,28 @@ from pipelines.settings.training import RecipeConfig
 from pipelines.training.distributed import (
     broadcast,
     gather_lists,
-    is_joint,
+    is_distributed,
     rank,
     seed_step,
     sum_gradients,
     summed,
     weighted_means,
 )
-from pipelines.training.monitors import feature_health, non_finite_error, watched_features
+from pipelines.training.monitors import captured_features, feature_health, non_finite_error
 from pipelines.training.optimizer import learning_rate
 from pipelines.training.tasks import Batch, Task
 
 log = logging.getLogger(__name__)
 
-# Resumable training state, keyed by everything that determines the run.
-#
-# The state is no declared output: Snakemake deletes outputs of a killed job. It stands in
-# `scratch/<stage>/<digest>/`, so a changed config, code or input can never meet an old state.
+# Checkpoints are not rule outputs, because Snakemake deletes the outputs of a killed job. They are
+# in `scratch/<stage>/<digest>/`, so a run never resumes from a different config, code or input.
 
 
 class CheckpointFolder:
-    """The state of one run: written atomically, removed when the run is published."""
+    """Checkpoint of one run, written atomically and removed once the model is saved."""
 
     def __init__(self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path]) -> None:
-        """Choose the folder below `root` by the run's provenance and the files that it reads.
-
-        Of these, sizes and times count.
-        """
+        """Name the folder by a hash of the provenance and the inputs' paths, sizes and mtimes."""
         text = "".join(f"{key}={identity[key]};" for key in ("module", "code", "config", "seed"))
         for path in inputs:
             status = path.stat()
@@ -63,39 +58,36 @@ class CheckpointFolder:
         self.path = self.folder / "last.pt"
 
     def load(self) -> dict[str, Any] | None:
-        """The last state, or None for a fresh start.
+        """Load the last checkpoint, or return None if there is none.
 
-        A state that is damaged (on disk: writes are atomic) is reported and set aside, as
-        ``last.pt.damaged``, and the run starts afresh. One that cannot be read now stays: the
-        machine's error is raised.
+        A corrupt checkpoint is renamed to ``last.pt.damaged`` with a warning, and training starts
+        from scratch. System errors, such as I/O errors, are raised and leave the file in place.
         """
         if not self.path.exists():
             return None
         try:
             return _parsed(self.path.read_bytes())
-        except Exception as error:  # noqa: BLE001 - damage raises anything
+        except Exception as error:  # noqa: BLE001 - a corrupt file can raise anything
             raise_machine_error(error, self.path)
             aside = self.path.with_name(f"{self.path.name}.damaged")
             self.path.replace(aside)
             log.warning(
-                f"{self.path} cannot be read ({error}): training starts afresh, it is "
-                f"{aside.name} now"
+                f"{self.path} cannot be read ({error}): training starts from scratch; the file "
+                f"was renamed to {aside.name}"
             )
             return None
 
     def save(self, state: Mapping[str, Any]) -> None:
-        """Replace the last state."""
         buffer = io.BytesIO()
         torch.save(dict(state), buffer)
         write_bytes(self.path, buffer.getvalue())
 
     def clear(self) -> None:
-        """Remove the state of a finished run."""
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
 def _parsed(content: bytes) -> dict[str, Any]:
-    # torch reads an archive without looking at its checksums.
+    # torch.load does not verify the archive's checksums.
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         damaged = archive.testzip()
     if damaged is not None:
@@ -103,35 +95,35 @@ def _parsed(content: bytes) -> dict[str, Any]:
     return torch.load(io.BytesIO(content), weights_only=True, map_location="cpu")
 
 
-# (first batch, batches in all) -> the batches between; a pure function of both. A step takes
-# `grad_accum_steps` of them. Each of several processes gets its own part of every batch.
+# (start, stop) -> the batches with those indices, deterministically. Each step consumes
+# `grad_accum_steps` batches, and each process gets its own part of every batch.
 Batches = Callable[[int, int], Iterable[Batch]]
-# A number of a task, asked when validating.
+# A metric of a task, computed at each validation.
 Measure = Callable[[Task], float]
 
 
-def not_reported(row: Mapping[str, float]) -> None:
-    """Nobody looks on while a run goes."""
+def ignore_row(row: Mapping[str, float]) -> None:
+    """Discard a history row."""
 
 
 @dataclass
 class Run:
-    """One training and what it accumulates; all but the recipe is in the checkpoint."""
+    """State of a training run; everything but the recipe is checkpointed."""
 
     task: Task
     optimizer: Optimizer
     recipe: RecipeConfig  # with a schedule in steps, see `pipelines.training.optimizer.in_steps`
     step: int = 0  # steps taken
     history: list[dict[str, float]] = field(default_factory=list)  # one row per validation interval
-    # Of the numbers of each step since the last row.
+    # Running sums of the logged scalars since the last history row.
     sums: dict[str, float] = field(default_factory=dict)
     best_score: float = -math.inf  # highest validation score; ties go to the later step
     best_step: int = 0
-    # The published model's weights then.
+    # Weights of `task.model` at `best_step`.
     best_state: dict[str, Tensor] = field(default_factory=dict)
 
     def state(self) -> dict[str, Any]:
-        """Everything that a resumed run needs to end bit-identical on one device."""
+        """Return the state needed to resume bit-identically on the same device."""
         cuda = torch.cuda.get_rng_state() if torch.cuda.is_available() else None
         return {
             "task": self.task.state_dict(),
@@ -144,7 +136,7 @@ class Run:
         }
 
     def resume(self, state: Mapping[str, Any]) -> None:
-        """Continue from `state`."""
+        """Restore a checkpoint made by `state`."""
         self.task.load_state_dict(state["task"])
         self.optimizer.load_state_dict(state["optimizer"])
         torch.set_rng_state(state["rng"]["cpu"])
@@ -154,24 +146,24 @@ class Run:
         self.best_score, self.best_step, self.best_state = state["best"]
 
     def learning_rate(self) -> float:
-        """Rate of the next step."""
+        """Return the learning rate of the next step."""
         scores = [row["validation_score"] for row in self.history if "validation_score" in row]
         return learning_rate(self.recipe.schedule, self.recipe.learning_rate, self.step, scores)
 
     def add(self, values: Mapping[str, float]) -> None:
-        """Count the numbers of one step in."""
+        """Accumulate the logged scalars of one step."""
         for name, value in {**values, "num_steps": 1.0}.items():
             self.sums[name] = self.sums.get(name, 0.0) + value
 
     def means(self) -> dict[str, float]:
-        """Means over the steps since the last call, and the step."""
+        """Return the mean scalars since the last call, plus the step, and reset the sums."""
         count = self.sums.pop("num_steps")
         row = {name: total / count for name, total in self.sums.items()}
         self.sums.clear()
         return row | {"step": float(self.step)}
 
-    def keep(self, row: dict[str, float]) -> None:
-        """Put a row into the history, and remember the weights if none were better."""
+    def record(self, row: dict[str, float]) -> None:
+        """Append a history row, and snapshot the weights if its score is the best so far."""
         self.history.append(row)
         score = row.get("validation_score", math.nan)  # NaN is never better
         if score >= self.best_score:
@@ -179,8 +171,8 @@ class Run:
             state = self.task.model.state_dict()
             self.best_state = {name: value.detach().clone() for name, value in state.items()}
 
-    def chosen(self) -> tuple[dict[str, Tensor], int]:
-        """Weights to publish and the step after which they stood."""
+    def final_weights(self) -> tuple[dict[str, Tensor], int]:
+        """Return the weights to save (best or last, as the recipe specifies) and their step."""
         if self.recipe.checkpoint == "best" and self.best_state:
             return self.best_state, self.best_step
         return self.task.model.state_dict(), self.step
@@ -195,16 +187,16 @@ def train(
     device: torch.device,
     label: str,
     measures: Mapping[str, Measure] = MappingProxyType({}),
-    report: Callable[[Mapping[str, float]], None] = not_reported,
+    report: Callable[[Mapping[str, float]], None] = ignore_row,
     report_step: Callable[[int, float, float], None] | None = None,
 ) -> None:
-    """Train `run`, in place, to the end of its schedule, from its last checkpoint if there is one.
+    """Train `run` in place to the end of its schedule, resuming from a checkpoint if present.
 
-    `validate` scores the task on held-out videos, if there are any; `measures` are more numbers for
-    the history, by name. `report` is given every row of it, those before a resumption first.
-    `report_step` is given the number, loss and learning rate of every step.
+    `validate` computes the validation score, and `measures` further history columns. `report`
+    receives every history row, starting with the restored ones. `report_step` receives the number,
+    loss and learning rate of every step.
     """
-    # A checkpoint brings the last step's.
+    # Read the seed before resuming, which restores the seed of the last step.
     seed = torch.initial_seed()
     _begin(run, checkpoints, label)
     for row in run.history:
@@ -215,7 +207,9 @@ def train(
     groups = in_groups(batches(run.step * count, num_steps * count), count)
     group, threads = next(groups, None), torch.get_num_threads()
     with (
-        ThreadPoolExecutor(1, initializer=_share_settings, initargs=(threads, device)) as beside,
+        ThreadPoolExecutor(
+            1, initializer=_share_settings, initargs=(threads, device)
+        ) as prefetcher,
         Progress(label, num_steps, "steps", done=run.step, is_shown=rank() == 0) as progress,
     ):
         while group:
@@ -223,18 +217,18 @@ def train(
             for parameters in run.optimizer.param_groups:
                 parameters["lr"] = rate * parameters.get("share", 1.0)
             _prepare_step(run, seed)
-            # Going through all modules takes some ms, which most steps need not pay.
+            # `train()` visits every module and takes milliseconds, so call it only if needed.
             if not (task.training and task.model.training):
                 task.train()
             is_last = run.step + 1 == num_steps
             is_validated = is_last or (run.step + 1) % schedule.validate_every == 0
-            facts = {"label": label, "step": run.step, "learning_rate": rate}
-            # The next step's clips are read during this step, and at no other time: tasks and
-            # validation read the same stores, which serve one reader at a time.
-            upcoming = beside.submit(next, groups, None)
-            with watched_features(task, is_validated) as features:
+            step_info = {"label": label, "step": run.step, "learning_rate": rate}
+            # Prefetch only during the step itself: task hooks and validation read the same stores,
+            # which are not thread-safe.
+            upcoming = prefetcher.submit(next, groups, None)
+            with captured_features(task, is_validated) as features:
                 values = take_step(
-                    task, run.optimizer, group, recipe, device, facts, checkpoints.folder
+                    task, run.optimizer, group, recipe, device, step_info, checkpoints.folder
                 )
             wait([upcoming])
             task.after_step()
@@ -244,17 +238,16 @@ def train(
                 report_step(run.step, values["loss"], rate)
 
             if is_validated:
-                # Batch norm's running statistics differ between processes: those of process 0 are
-                # published.
+                # Batch norm's running statistics differ between processes; use those of rank 0.
                 broadcast(task.buffers())
                 row = run.means() | feature_health(features)
                 with uncompiled(), arithmetic(recipe.precision, device):
                     row |= {name: measure(task) for name, measure in measures.items()}
                     if validate is not None:
                         row["validation_score"] = validate(task)
-                run.keep(row)
-                shown = " ".join(f"{name} {v:.4g}" for name, v in row.items() if name != "step")
-                log.info("step %d of %d: %s", run.step, num_steps, shown)
+                run.record(row)
+                summary = " ".join(f"{name} {v:.4g}" for name, v in row.items() if name != "step")
+                log.info("step %d of %d: %s", run.step, num_steps, summary)
                 report(row)
 
             if not is_last and time.monotonic() - saved >= checkpoint_seconds:
@@ -266,9 +259,9 @@ def train(
 
 
 def _share_settings(num_threads: int, device: torch.device) -> None:
-    """Give a thread the number of torch's threads and the GPU that its starter has."""
+    """Apply the main thread's torch thread count and CUDA device to a new thread."""
     torch.set_num_threads(num_threads)
-    # "cuda" without a number is the first GPU, with which every thread begins.
+    # New threads default to the first GPU, as does "cuda" without an index.
     if device.type == "cuda" and device.index is not None:
         torch.cuda.set_device(device)
 
@@ -282,13 +275,13 @@ def take_step(
     facts: Mapping[str, object],
     folder: Path,
 ) -> dict[str, float]:
-    """Move the weights down the gradient of the mean loss over all samples of the step.
+    """Take one optimiser step and return the mean loss and logged scalars over its samples.
 
-    Several batches on several processes, of whatever sizes, give the gradient of one large batch,
-    as far as the loss is a mean over samples and no batch norm looks at the batch.
+    Accumulating over batches and processes of any size gives the gradient of one large batch,
+    provided that the loss is a mean over samples and there is no batch norm.
 
-    Returns loss and logged scalars, means over all samples of the step. `facts` and `folder` are
-    for `non_finite_error`, which all processes raise before the step.
+    If the loss or a gradient is not finite, all processes raise `non_finite_error` (with `facts`
+    and `folder`) before the weights change.
     """
     videos = [video_id for batch in batches for video_id in batch["video_id"]]
     num_samples = float(summed(torch.tensor([len(videos)], dtype=torch.float64)))
@@ -305,9 +298,9 @@ def take_step(
             raise non_finite_error(values["loss"], task, videos, facts, folder)
         (outputs["loss"] * share).backward()
     sum_gradients(task.parameters())
-    followed = (value for group in optimizer.param_groups for value in group["params"])
-    gradients = [value.grad for value in followed if value.grad is not None]
-    # The largest of all numbers.
+    optimised = (value for group in optimizer.param_groups for value in group["params"])
+    gradients = [value.grad for value in optimised if value.grad is not None]
+    # The max norm is finite only if every entry is.
     if not nn.utils.get_total_norm(gradients, math.inf).isfinite():
         raise non_finite_error(values["loss"], task, videos, facts, folder)
     if recipe.clip_grad_norm is not None:
@@ -317,7 +310,7 @@ def take_step(
 
 
 def on_device(batch: Batch, device: torch.device) -> dict[str, Any]:
-    """The batch with its tensors on `device`; ids stay as they are."""
+    """Move the tensors of a batch to `device`."""
     return {
         key: value.to(device, non_blocking=True) if isinstance(value, Tensor) else value
         for key, value in batch.items()
@@ -325,17 +318,17 @@ def on_device(batch: Batch, device: torch.device) -> dict[str, Any]:
 
 
 def in_groups(batches: Iterable[Batch], size: int) -> Iterator[list[Batch]]:
-    """So many batches at a time; the last group may be smaller."""
-    left = iter(batches)
-    while group := list(itertools.islice(left, size)):
+    """Yield lists of `size` batches; the last may be shorter."""
+    remaining = iter(batches)
+    while group := list(itertools.islice(remaining, size)):
         yield group
 
 
 @torch.inference_mode()
 def mean_score(task: Task, videos: Iterable[Batch], device: torch.device) -> float:
-    """Mean of `task.score` over all clips of all videos; items have no batch axis.
+    """Return the mean `task.score` over all clips; `videos` yields unbatched items.
 
-    Several processes may each have some of the videos, and any number of them.
+    Each process may pass any number of the videos, including none.
     """
     task.eval()
     batches = (on_device(default_collate([item]), device) for item in videos)
@@ -347,14 +340,14 @@ def mean_score(task: Task, videos: Iterable[Batch], device: torch.device) -> flo
 
 
 def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:
-    """Resume if there is a state; process 0 decides, and all begin with its weights."""
+    """Resume if rank 0 finds a checkpoint, then broadcast its weights."""
     state = checkpoints.load() if rank() == 0 else None
-    (is_there,) = gather_lists([state is not None] if rank() == 0 else [])
-    if is_there and rank() > 0:
+    (has_checkpoint,) = gather_lists([state is not None] if rank() == 0 else [])
+    if has_checkpoint and rank() > 0:
         state = checkpoints.load()
         if state is None:
             raise PipelineError(
-                f"process {rank()} cannot read {checkpoints.path}; share its folder"
+                f"process {rank()} cannot read {checkpoints.path}; use a shared file system"
             )
     if state is not None:
         run.resume(state)
@@ -363,9 +356,9 @@ def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:
 
 
 def _prepare_step(run: Run, seed: int) -> None:
-    """Let the task get ready; several processes do it with common random numbers."""
-    if is_joint():
+    """Run `before_step` with a seed shared by all processes, then seed each one separately."""
+    if is_distributed():
         seed_step(seed, run.step)
     run.task.before_step(run.step)
-    if is_joint():
+    if is_distributed():
         seed_step(seed, run.step, rank())

@@ -1,8 +1,8 @@
 """Command: train a classifier on the target's labels, from random or pretrained weights.
 
-MotionFit section 4.2: conv4, conv5 and fc are trained, everything else stays; the other papers'
-choices, linear probes and few labels are set by the config. With a teacher the loss is MARS's:
-cross-entropy plus the weighted error between RGB and flow features.
+MotionFit (section 4.2) trains conv4, conv5 and fc and freezes the rest. The other papers'
+protocols, linear probing and few-label training are set in the config. With a teacher, the loss is
+that of MARS: cross-entropy plus the weighted MSE between RGB and flow features.
 """
 
 from pathlib import Path
@@ -26,9 +26,9 @@ PRETRAINING_RULES = "self_train, distill_motion, train_supervised or pretrain"
 def starting_model(
     backbone: str, init_from: Path | None, num_classes: int, recipe: TransferRecipe, seed: int
 ) -> heads.Classifier:
-    """A classifier of RGB clips, of which the recipe's stages are trained.
+    """Build an RGB classifier with only the recipe's stages trainable.
 
-    Its backbone has the weights of a pretrained model, or random ones without `init_from`.
+    The backbone is loaded from `init_from`, or randomly initialised if that is None.
     """
     model = heads.build_classifier(backbone, NUM_CHANNELS["rgb"], num_classes, recipe.dropout, seed)
     if init_from is not None:
@@ -43,7 +43,7 @@ def starting_model(
 class Finetune(ClipTrainingArguments, kw_only=True):
     manifest: Path
     split: str
-    init_from: Path | None = None  # random weights without
+    init_from: Path | None = None  # checkpoint; random weights if omitted
     teacher: Path | None = None  # motion network, for MARS
     labels: LabelsConfig = LabelsConfig()
     recipe: FinetuningRecipe

@@ -1,4 +1,4 @@
-"""Training curves on disk."""
+"""Parquet storage of training curves."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -10,28 +10,28 @@ from pipelines.io.parquet import Int64, read_table, schema_of, write_table
 
 
 class HistoryRow(NamedTuple):
-    """A training curve, with one row for each validation interval.
+    """A training curve, with one row per validation interval.
 
-    The scalars hold the interval's means of the task's other numbers, and these:
+    `scalars` holds the interval means of the task's other logged values, and these monitors:
 
-    - feature_spread: the mean standard deviation per dimension of the last batch's D backbone
-      features, scaled to length 1. It is 0 after a collapse and at most 1 / sqrt(D).
-    - feature_rank: the effective rank of these features, 1 to D.
-    - cluster_entropy_bits, cluster_largest (a share of all videos) and cluster_continuity
-      (normalised mutual information with the clustering before): means over the clusterings of
+    - feature_spread: mean per-dimension standard deviation of the last batch's D L2-normalised
+      backbone features. It is 0 after a collapse and at most 1 / sqrt(D).
+    - feature_rank: effective rank of these features, 1 to D.
+    - cluster_entropy_bits, cluster_largest (a fraction of all videos) and cluster_continuity
+      (normalised mutual information with the previous clustering): means over the clusterings of
       local aggregation.
-    - neighbour_top1: the share of labelled training videos, 0 to 1, whose neighbours predict their
-      class, if the recipe has a `neighbour_score`.
+    - neighbour_top1: k-nearest-neighbour accuracy on labelled training videos, 0 to 1, if the
+      recipe has a `neighbour_score`.
     """
 
-    step: Int64  # Steps done at the end of the interval.
+    step: Int64  # Number of completed steps at the end of the interval.
     learning_rate: float  # Mean learning rate over the interval.
     loss: float  # Mean loss over the interval.
-    # Mean accuracy on the task (clips, or orders of clips), 0 to 1. It is null for distillation,
-    # instance recognition and local aggregation.
+    # Mean accuracy on the training task (clip classes or clip orders), 0 to 1. It is null for
+    # distillation, instance recognition and local aggregation.
     top1: float
-    validation_score: float  # Score on held-out videos after the interval; null without any.
-    scalars: Mapping[str, float]  # Other numbers of the task and its monitors, by name.
+    validation_score: float  # Score on held-out videos; null if there are none.
+    scalars: Mapping[str, float]  # Other logged values and monitors, by name.
 
 
 HISTORY_SCHEMA = schema_of(HistoryRow)
@@ -51,7 +51,7 @@ def write_history(
 
 
 def read_history(path: Path) -> pd.DataFrame:
-    """Read a curve; every scalar is a column of its own, null where a row lacks it."""
+    """Read a curve, expanding `scalars` into one column each, with nulls for missing values."""
     stored = read_table(path, HISTORY_SCHEMA, RULE)
     scalars = pd.DataFrame([dict(row) for row in stored.pop("scalars")], index=stored.index)
     return pd.concat([stored, scalars.reindex(columns=sorted(scalars))], axis=1)

@@ -1,6 +1,6 @@
-"""Training curves that can be read while a training runs: CSV files and TensorBoard events.
+"""Live training curves, as CSV files and TensorBoard events.
 
-They are written beside `history.parquet`. No job reads them, so they are no outputs of a rule.
+They are written next to `history.parquet`. No job reads them, so they are not rule outputs.
 """
 
 import csv
@@ -16,7 +16,7 @@ STEPS_HEADER = "step,loss,learning_rate\n"
 
 
 class LiveCurves:
-    """Writes a row for each validation interval to history.csv, and for each step to steps.csv."""
+    """Logger of validation intervals to history.csv and of steps to steps.csv."""
 
     def __init__(self, folder: Path, has_tensorboard: bool) -> None:
         self._folder = folder
@@ -40,7 +40,7 @@ class LiveCurves:
             self._events.close()
 
     def add_interval(self, row: Mapping[str, float]) -> None:
-        """Add a row of the history. A resumed training passes its earlier rows again."""
+        """Log a history row; a resumed run replays its earlier rows first."""
         step = int(row["step"])
         self._rows.append({**row, "step": step})
         new_columns = [name for name in row if name not in self._columns]
@@ -60,7 +60,7 @@ class LiveCurves:
             self._events.flush()
 
     def add_step(self, step: int, loss: float, learning_rate: float) -> None:
-        """Add one optimiser step; the first has the number 1."""
+        """Log one optimiser step, counted from 1."""
         if not self._has_steps:
             self._keep_steps_before(step)
             self._has_steps = True
@@ -69,20 +69,20 @@ class LiveCurves:
             self._events.add_scalar("step_loss", loss, step)
 
     def _keep_steps_before(self, step: int) -> None:
-        """Drop the steps that an interrupted training took after its last checkpoint."""
+        """Drop the steps that an interrupted run logged after its last checkpoint."""
         path = self._folder / STEPS
         lines = path.read_text("utf-8", "replace").splitlines(True) if path.exists() else []
-        kept = []
+        valid_lines = []
         for line in lines[1:]:
             try:
                 number, loss, _ = map(float, line.split(","))
             except ValueError:
                 continue
             if number < step and line.endswith("\n"):
-                kept.append(line)
+                valid_lines.append(line)
                 if self._events:
                     self._events.add_scalar("step_loss", loss, int(number))
-        write_text(path, "".join([STEPS_HEADER, *kept]))
+        write_text(path, "".join([STEPS_HEADER, *valid_lines]))
 
     def _append(self, name: str, text: str) -> None:
         with open_to_append(self._folder / name) as file:

@@ -1,4 +1,4 @@
-"""Optimisers by name, and their learning rate."""
+"""Optimisers and learning rate schedules."""
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
@@ -18,17 +18,16 @@ def build_optimizer(
     config: OptimizerConfig,
     shares: Mapping[nn.Parameter, float] | None = None,
 ) -> Optimizer:
-    """SGD with momentum (MotionFit 4.2: vanilla, no Nesterov), Adam or AdamW.
+    """Build SGD with momentum (MotionFit 4.2: no Nesterov), Adam or AdamW.
 
-    Of all parameters together (`foreach`), as is torch's own choice on a GPU: on a CPU that gives
-    the bits of one after the other in less time.
+    `foreach` is torch's default on GPUs; on CPUs it gives identical results faster.
 
-    Only trainable parameters are optimised. Weight decay covers all of them, as in the papers' and
-    VCOP's plain SGD, or what is no normalisation layer and no bias, as in MoSI's code
+    Frozen parameters are excluded. Weight decay applies either to all parameters, as in the papers
+    and VCOP, or to all but normalisation layers and biases, as in MoSI's code
     (alibaba-mmai-research/TAdaConv, models/utils/optimizer.py).
 
-    `shares` of the learning rate, see `shares_by_depth`, are kept as `share` in the parameters'
-    groups; all others have the whole rate.
+    `shares` holds learning rate multipliers (default 1, see `shares_by_depth`), which are stored
+    under `share` in the parameter groups.
     """
     groups = _groups(parameters, config, shares or {})
     common: dict[str, Any] = {"lr": config.learning_rate, "foreach": True}
@@ -42,30 +41,32 @@ def _groups(
     config: OptimizerConfig,
     shares: Mapping[nn.Parameter, float],
 ) -> list[dict[str, Any]]:
-    """Those of equal decay and share together; with decay first, as checkpoints have them."""
+    """Group parameters by weight decay and multiplier; checkpoints expect decayed groups first."""
     by_kind: dict[tuple[bool, float], list[nn.Parameter]] = {}
     for parameter in filter(lambda candidate: candidate.requires_grad, parameters):
         # Normalisation layers and biases have one axis at most.
         is_decayed = config.decay_norm_and_bias or parameter.ndim > 1
         by_kind.setdefault((is_decayed, shares.get(parameter, 1.0)), []).append(parameter)
     return [
-        {"params": same, "weight_decay": config.weight_decay * is_decayed, "share": share}
-        for (is_decayed, share), same in sorted(by_kind.items(), key=lambda group: not group[0][0])
+        {"params": members, "weight_decay": config.weight_decay * is_decayed, "share": share}
+        for (is_decayed, share), members in sorted(
+            by_kind.items(), key=lambda group: not group[0][0]
+        )
     ]
 
 
 def shares_by_depth(backbone: Backbone, decay: float) -> dict[nn.Parameter, float]:
-    """Share of the learning rate of each parameter: `decay` for the last block, its square before.
+    """Return multipliers for layer-wise learning rate decay, as in BEiT and VideoMAE.
 
-    The stem is a block, and so is a whole stage without a list of `blocks`. BEiT and VideoMAE are
-    fine-tuned so.
+    The last block gets `decay`, the one before `decay**2`, and so on. The stem and any stage
+    without a list of `blocks` count as one block.
     """
     blocks: list[list[nn.Parameter]] = []
     for name in backbone.stage_names:
         stage = backbone.get_submodule(name)
         blocks += [list(block.parameters()) for block in getattr(stage, "blocks", [stage])]
         in_blocks = {parameter for block in blocks for parameter in block}
-        # The final norm.
+        # The final norm belongs to the last block.
         blocks[-1] += [parameter for parameter in stage.parameters() if parameter not in in_blocks]
     return {
         parameter: decay ** (len(blocks) - depth)
@@ -74,13 +75,10 @@ def shares_by_depth(backbone: Backbone, decay: float) -> dict[nn.Parameter, floa
     }
 
 
-# Learning rate as a pure function of the step and of the validation scores before it.
-
-
 def in_steps(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) -> ScheduleConfig:
-    """The same schedule counted in steps, `ceil(num_videos / videos_per_step)` to an epoch.
+    """Convert a schedule from epochs to steps, at `ceil(num_videos / videos_per_step)` per epoch.
 
-    Where a step takes more videos than there are, it spans several epochs.
+    If a step has more samples than there are videos, it spans several epochs.
     """
     schedule.check("schedule")
     if schedule.unit == "steps":
@@ -101,17 +99,17 @@ def in_steps(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) ->
 def learning_rate(
     schedule: ScheduleConfig, base: float, step: int, scores: Sequence[float] = ()
 ) -> float:
-    """Rate of a step, counted from 0, by a schedule in steps that scales the rate `base`.
+    """Return the learning rate at `step` (from 0) for a schedule given in steps.
 
-    Warm-up: linear; it reaches `base` at step `warmup`.
-    Steps: `base * drop_factor ** (drops passed)`, MotionFit section 4.2 (40/60/80 epochs).
-    Cosine: `base * (1 + cos(pi * progress)) / 2`, progress 0 after the warm-up, 1 at the end.
-    Plateau: as steps, with a drop whenever the validation scores so far have stopped to rise.
+    - Warm-up: linear, reaching `base` at step `warmup`.
+    - Step decay: `base * drop_factor ** (drops passed)`; MotionFit 4.2 drops at epochs 40/60/80.
+    - Cosine: `base * (1 + cos(pi * progress)) / 2`, with progress from 0 after warm-up to 1.
+    - Plateau: like step decay, with a drop whenever the validation `scores` stop improving.
     """
     warmup, start = schedule.warmup, schedule.warmup_start
     if step < warmup:
-        share = (step + 1) / (warmup + 1) if start is None else start + (1 - start) * step / warmup
-        return base * share
+        factor = (step + 1) / (warmup + 1) if start is None else start + (1 - start) * step / warmup
+        return base * factor
     if schedule.decay == "cosine":
         progress = (step - warmup) / max(1, schedule.length - warmup)
         return base * (1 + math.cos(math.pi * progress)) / 2
@@ -123,11 +121,10 @@ def learning_rate(
 
 
 def plateau_drops(scores: Sequence[float], patience: int) -> int:
-    """How often the rate is lowered over some validations.
+    """Count the learning rate drops for a sequence of validation scores.
 
-    A score is better when it exceeds every score before; after more than `patience` in a row that
-    are not, the rate drops and the count begins anew: torch's ReduceLROnPlateau with threshold 0.
-    Being a function of the scores, it needs no state of its own to resume.
+    Equivalent to torch's ReduceLROnPlateau with threshold 0, but stateless, so resuming needs only
+    the scores.
     """
     best, waited, drops = -math.inf, 0, 0
     for score in scores:

@@ -1,9 +1,9 @@
 """Command: self-train the appearance network on pseudo-labels (MotionFit section 3.2).
 
-M_RGB predicts the cluster of the unit that each of its clips lies in, with the same multi-clip loss
-as the motion teacher, and with its clip-order term below lambda = 1; with `neighbour_labels` also
-the clusters of the clips before and after it.
-No class label of the source is read.
+M_RGB predicts the cluster of the unit (clip, segment or video) that contains each clip, with the
+motion teacher's multi-clip loss, plus the clip-order loss if lambda < 1. With `neighbour_labels` it
+also predicts the clusters of the previous and the next clip. The source's class labels are not
+used.
 """
 
 from collections.abc import Callable, Mapping
@@ -27,7 +27,7 @@ from pipelines.training.trainer import prepare, train_on_clips
 
 class SelfTrain(ClassAndOrderArguments, kw_only=True):
     pseudolabels: Path  # cluster of every unit of the source's videos
-    init_from: Path | None = None  # random weights without
+    init_from: Path | None = None  # checkpoint; random weights if omitted
     recipe: SelfTrainingRecipe
 
 
@@ -52,13 +52,13 @@ def main(args: SelfTrain) -> None:
 
 
 class NeighbourClassification(Task):
-    """Three heads on one feature: the labels of the previous, the current and the next clip.
+    """Pseudo-label prediction for the previous, current and next clip, with one head each.
 
-    The head of the current clip is the classifier's own; the other two are not published.
+    The current clip uses the classifier's head; the other two are not saved with the model.
     """
 
     def __init__(self, model: Classifier, num_clusters: int, seed: int) -> None:
-        """Wrap a classifier that reads `batch["rgb"]`; the other heads' weights follow `seed`."""
+        """Wrap an RGB classifier; `seed` initialises the two extra heads."""
         super().__init__()
         self.model = model
         with torch.random.fork_rng(devices=[]):
@@ -69,30 +69,30 @@ class NeighbourClassification(Task):
             initialise_weights(head, generator)
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        """Loss and top-1 of the current clip."""
+        """Return the loss and the current clip's top-1 accuracy."""
         clips = batch["rgb"]
         features = self.model.dropout(self.model.features(clips.flatten(0, 1)))
         logits = torch.stack(
             [self.previous(features), self.model.fc(features), self.next(features)], dim=1
         )
         logits = logits.reshape(*clips.shape[:2], *logits.shape[1:])
-        right = logits[:, :, CURRENT].argmax(-1) == batch["label"][..., CURRENT]
-        return {"loss": neighbour_loss(logits, batch["label"]), "top1": right.float().mean()}
+        is_correct = logits[:, :, CURRENT].argmax(-1) == batch["label"][..., CURRENT]
+        return {"loss": neighbour_loss(logits, batch["label"]), "top1": is_correct.float().mean()}
 
     def score(self, batch: Batch) -> Tensor:
-        """Whether each clip's label is predicted, 1 or 0, (B, R)."""
+        """Return 1 for each correctly classified clip, else 0; shape (B, R)."""
         logits = self.model(batch["rgb"].flatten(0, 1))
-        right: Tensor = logits.argmax(-1) == batch["label"][..., CURRENT].flatten()
-        return right.float().reshape(batch["label"].shape[:2])
+        is_correct: Tensor = logits.argmax(-1) == batch["label"][..., CURRENT].flatten()
+        return is_correct.float().reshape(batch["label"].shape[:2])
 
 
 def labels_with_neighbours(
     lookup: Callable[[str, int, int], int], num_frames: Mapping[str, int]
 ) -> LabelFunction:
-    """Labels of the previous clip, the clip itself and the next one.
+    """Return a function that labels a clip and its previous and next clip.
 
-    The neighbours are as long as the clip and lie directly beside it. One that would leave the
-    video does not exist: its label is `NO_LABEL`.
+    The neighbours are adjacent and of the same length. One that would extend beyond the video gets
+    `NO_LABEL`.
     """
 
     def label(video_id: str, first: int, last: int) -> tuple[int, ...]:

@@ -26,7 +26,7 @@ def main(args: TrainSupervised) -> None:
     videos = source.usable(labels)
     if not videos:
         raise DatasetError(
-            f"{args.source}: no video has a label; leave `supervised` out of the target's methods"
+            f"{args.source}: no video has a label; remove `supervised` from the target's methods"
         )
     classes = tuple(sorted({labels[video_id] for video_id in videos}))
     position = {name: index for index, name in enumerate(classes)}

@@ -1,10 +1,7 @@
-"""Command: train the network whose features become pseudo-labels (MotionFit section 3.1).
+"""Command: train the teacher whose features become pseudo-labels (MotionFit section 3.1).
 
-M_MPLG reads flow and minimises the multi-clip loss (Eq. 1, lambda = 1), below lambda = 1 with the
-clip-order term (Eq. 2, 3); with modality rgb it is the appearance control, which may start from the
-weights of a pretraining.
-
-B videos in a batch, R clips per video, D features.
+M_MPLG is trained on flow with the multi-clip loss (Eq. 1), plus the clip-order loss (Eq. 2, 3) if
+lambda < 1. With modality rgb it is the appearance control, which may start from pretrained weights.
 """
 
 import functools
@@ -27,14 +24,14 @@ from pipelines.training.trainer import ClipTrainingArguments, prepare, train_on_
 
 
 class ClassAndOrderArguments(ClipTrainingArguments, kw_only=True):
-    """What a training takes that may learn the order of clips, too."""
+    """Arguments of training commands that support the clip-order loss."""
 
     recipe: ClassAndOrderRecipe
 
 
 class TrainTeacher(ClassAndOrderArguments, kw_only=True):
-    manifest: Path  # videos of the split
-    split: str  # whose training labels are known
+    manifest: Path  # manifest of the split
+    split: str  # split whose training labels are used
     modality: Modality
     init_from: Path | None = None  # trained RGB network to start from
     recipe: AppearanceTeacherRecipe
@@ -65,27 +62,27 @@ def train_classifier(
     modality: str = "rgb",
     classes: tuple[str, ...] = (),
 ) -> None:
-    """Train on independent clips, or below lambda = 1 on clips in a row, of videos that hold them.
+    """Train on independent clips or, if lambda < 1, on consecutive clips of long enough videos.
 
-    The paper leaves the spacing of the clips open; with an order to tell they lie as VCOP's.
+    The paper does not specify the spacing of clips; with the order loss it follows VCOP.
     """
     recipe = args.recipe
-    more: dict[str, Any] = {"modality": modality, "classes": classes}
+    options: dict[str, Any] = {"modality": modality, "classes": classes}
     if recipe.class_weight == 1:
         task = Classification(model, modality)
-        train_on_clips(args, source, task, train, held, label, **more)
+        train_on_clips(args, source, task, train, held, label, **options)
         return
     num_clips, gap = recipe.clips_per_video, recipe.clip_gap
     draw = functools.partial(consecutive_starts, gap=gap)
-    tuple_of = args.clips, num_clips, gap, "clip_gap"
-    train = long_enough(train, source.num_frames, *tuple_of)
+    tuple_spec = args.clips, num_clips, gap, "clip_gap"
+    train = long_enough(train, source.num_frames, *tuple_spec)
     if recipe.class_weight == 0:
-        held = long_enough(held, source.num_frames, *tuple_of, may_be_none=True)
+        held = long_enough(held, source.num_frames, *tuple_spec, may_be_none=True)
         stores = source.frames, source.flow
         tuples = ClipDataset(held, *stores, args.clips, num_clips, None, draw)
-        more["validate"] = sampled_score(tuples, len(held), args.seed)
+        options["validate"] = sampled_score(tuples, len(held), args.seed)
     task = ClassAndOrder(model, modality, recipe.class_weight, num_clips, args.seed)
-    train_on_clips(args, source, task, train, held, label, draw, **more)
+    train_on_clips(args, source, task, train, held, label, draw, **options)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The common end and middle of every training command: seed, train, publish."""
+"""Shared steps of all training commands: seeding, training and saving the model."""
 
 import os
 from collections.abc import Mapping, Sequence
@@ -24,7 +24,7 @@ from pipelines.models.weights import ModelMeta, save_model
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import RecipeConfig, ValidationConfig
 from pipelines.training import clip_sources, distributed
-from pipelines.training.engine import Batches, CheckpointFolder, Measure, Run, not_reported, train
+from pipelines.training.engine import Batches, CheckpointFolder, Measure, Run, ignore_row, train
 from pipelines.training.history_store import write_history
 from pipelines.training.live_curves import LiveCurves
 from pipelines.training.optimizer import build_optimizer, in_steps, shares_by_depth
@@ -32,12 +32,11 @@ from pipelines.training.tasks import Task
 
 
 def prepare(seed: int) -> torch.device:
-    """Seed torch, fix its threads, choose the device, join torchrun's other processes.
+    """Seed torch, set its thread count, join the process group and return the device.
 
-    On GPUs cuDNN takes deterministic kernels, which are as fast as the others.
-
-    Threads come from OMP_NUM_THREADS (config key compute.num_threads): results on CPU are
-    bit-identical only for equal counts.
+    cuDNN is made deterministic, which costs no speed here. The thread count comes from
+    OMP_NUM_THREADS (config key compute.num_threads); CPU results are bit-identical only for equal
+    counts.
     """
     torch.manual_seed(seed)
     torch.backends.cudnn.deterministic = True
@@ -47,41 +46,41 @@ def prepare(seed: int) -> torch.device:
 
 
 class TrainingArguments(clip_sources.ClipArguments, kw_only=True):
-    """What every training takes."""
+    """Arguments of all training commands."""
 
-    backbone: str  # which network
-    recipe: RecipeConfig  # how it is trained
-    seed: int  # of everything random
-    state: Output = Path("scratch/training")  # folder for the state of runs that are not finished
+    backbone: str  # network architecture
+    recipe: RecipeConfig  # optimiser, schedule and batch size
+    seed: int  # random seed
+    state: Output = Path("scratch/training")  # folder for checkpoints of unfinished runs
     out: Output  # trained network to write, .pt
     history: Output  # training curve to write, parquet
 
 
 @dataclass(frozen=True)
 class Training:
-    """A training ready to run: what a method brings."""
+    """The method-specific parts of a training run."""
 
-    task: Task  # what is learned; `task.model` is published
-    clips: ClipConfig  # what the model is shown
-    num_videos: int  # an epoch is counted in them
+    task: Task  # the objective; `task.model` is saved
+    clips: ClipConfig  # the model's input format
+    num_videos: int  # samples per epoch
     batches: Batches
-    validate: Measure | None  # score on held-out videos, or None without any
+    validate: Measure | None  # validation score, or None without held-out videos
     modality: str = "rgb"
-    classes: tuple[str, ...] = ()  # names of the model's outputs; none where they are clusters
-    # More numbers for the history, see `engine.train`.
+    classes: tuple[str, ...] = ()  # class names; empty if the outputs are clusters
+    # Extra history columns, see `engine.train`.
     measures: Mapping[str, Measure] = field(default_factory=dict)
 
 
 class ClipTrainingArguments(TrainingArguments, kw_only=True):
-    """What a training takes that sees random clips of some videos."""
+    """Arguments of commands that train on random clips."""
 
-    clips: ClipConfig  # how they are cut
+    clips: ClipConfig  # clip sampling and augmentation
     validation: ValidationConfig  # which videos are held out
 
 
 @partial(record, error_handler=distributed.FirstError())
 def train_and_publish(args: TrainingArguments, training: Training) -> None:
-    """Train to the end of the schedule, then write model and history, then drop the state."""
+    """Train to the end of the schedule, save model and history, and delete the checkpoint."""
     recipe, task, validate = args.recipe, training.task.to(device()), training.validate
     _check(recipe, training)
     identity = args.stamp()
@@ -101,7 +100,7 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
             device(),
             module_of(args).rsplit(".", 1)[-1],
             training.measures,
-            curves.add_interval if curves else not_reported,
+            curves.add_interval if curves else ignore_row,
             curves.add_step if curves else None,
         )
         if distributed.rank() == 0:
@@ -120,7 +119,7 @@ def train_on_clips(
     draw: DrawStarts = random_starts,
     **more: Any,  # noqa: ANN401 - other fields of `Training`
 ) -> None:
-    """Train on clips of some videos, score those that are held out, and publish the model."""
+    """Train on clips of the videos `train`, validate on `held`, and save the model."""
     clips, recipe = args.clips, args.recipe
     defaults = {
         "batches": clip_sources.training_batches(
@@ -133,26 +132,25 @@ def train_on_clips(
 
 
 def _check(recipe: RecipeConfig, training: Training) -> None:
-    """Stop before training what could not go well."""
+    """Reject invalid settings before training starts."""
     backbone, clips = getattr(training.task.model, "backbone", None), training.clips
     if isinstance(backbone, Backbone):
         backbone.check_clip(clips.num_frames, clips.crop_px, clips.crop_px)
     check_precision(recipe.precision, device())
     if recipe.schedule.decay == "plateau" and training.validate is None:
         raise ConfigError(
-            "schedule.decay is plateau, which follows a validation score, but no video is held "
+            "schedule.decay is plateau, which needs a validation score, but no video is held "
             "out; raise validation.fraction or choose step or cosine"
         )
     if recipe.batch_size < distributed.num_processes():
         raise ConfigError(
             f"batch_size is {recipe.batch_size}, fewer than the {distributed.num_processes()} "
-            "processes; it counts the videos of all of them: raise it or start fewer"
+            "processes; it is the total over all processes, so raise it or use fewer processes"
         )
 
 
 def _new_run(task: Task, recipe: RecipeConfig, num_videos: int) -> Run:
-    """A run before its first step."""
-    distributed.join_batch_norm(task, device())
+    distributed.convert_batch_norm(task, device())
     if recipe.precision == "bfloat16":
         channels_last(task)
     compile_backbones(task)
@@ -168,7 +166,7 @@ def _new_run(task: Task, recipe: RecipeConfig, num_videos: int) -> Run:
 def _publish(
     run: Run, args: TrainingArguments, training: Training, identity: Mapping[str, str]
 ) -> None:
-    state, step = run.chosen()
+    state, step = run.final_weights()
     notes = {"step": str(step), "num_videos": str(training.num_videos)}
     if training.validate is not None:
         notes["best_validation_score"] = f"{run.best_score:.6f}"

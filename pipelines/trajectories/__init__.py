@@ -1,1 +1,1 @@
-"""Improved dense trajectories, and one Fisher vector of them for each video."""
+"""Improved dense trajectories (IDT) and their Fisher vector encoding."""

@@ -1,6 +1,7 @@
-"""People in videos: finding them, and their boxes on disk, also those that others made.
+"""Person detectors, and storage of their bounding boxes.
 
-Boxes of any other detector come as Parquet or CSV with the same columns; further ones are ignored.
+Boxes from an external detector can be read from Parquet or CSV with the columns of `BoxRow`; extra
+columns are ignored.
 """
 
 from collections import defaultdict
@@ -22,21 +23,21 @@ from pipelines.video.picture import FrameArray
 
 
 class BoxRow(NamedTuple):
-    """One row for each box of a person, sorted by video and frame.
+    """One row per person bounding box, sorted by video and frame.
 
-    A frame without a row shows nobody. Frames that the detector skipped keep the boxes seen last.
-    The stamp also has `detector` (none, or file for boxes made elsewhere), and the name, digest and
-    licence of its weights or file: `weights`, `weights_sha256` (empty if built in) and
+    Frames without detections have no rows. Frames that the detector skipped repeat the latest
+    boxes. The stamp also has `detector` (none, or file for external boxes), and the name, digest
+    and licence of its weights or file: `weights`, `weights_sha256` (empty if built in) and
     `weights_licence`.
     """
 
     video_id: str
-    frame: Int64  # Frame of the unthinned file, from 0.
-    x1: Float32  # Left side, in px of the video as displayed at its own size.
-    y1: Float32  # Top side, in px.
-    x2: Float32  # Right side, in px.
-    y2: Float32  # Bottom side, in px.
-    score: Float32  # Score on the detector's own scale.
+    frame: Int64  # Frame index in the original video, from 0.
+    x1: Float32  # Left edge, in px at the video's original display size.
+    y1: Float32  # Top edge, in px.
+    x2: Float32  # Right edge, in px.
+    y2: Float32  # Bottom edge, in px.
+    score: Float32  # Detection score; its scale depends on the detector.
 
 
 BOXES_SCHEMA = schema_of(BoxRow)
@@ -58,7 +59,7 @@ def write_boxes(path: Path, frames: Iterable[FrameBoxes], stamp: Mapping[str, st
 
 
 class BoxesTable:
-    """Boxes by video and frame: given ones, or those of a file that `write_boxes` wrote."""
+    """Lookup of boxes by video and frame, from an iterable or a file written by `write_boxes`."""
 
     def __init__(self, source: Path | Iterable[FrameBoxes]) -> None:
         if isinstance(source, Path):
@@ -68,20 +69,20 @@ class BoxesTable:
             self._by_video[video_id][frame] = boxes
 
     def boxes_of(self, video_id: str, scale: float = 1.0) -> list[FloatArray]:
-        """A video's boxes, one array ``(M, 4)`` per frame up to the last frame with any.
+        """Return one array ``(M, 4)`` per frame, up to the video's last frame with a box.
 
-        `scale` is px of the wanted frames per px of the video as displayed.
+        Coordinates are in px of the display size, multiplied by `scale`.
         """
         frames = self._by_video.get(video_id, {})
-        nobody = np.empty((0, 5), np.float32)
-        every = [frames.get(number, nobody) for number in range(max(frames, default=-1) + 1)]
-        return [boxes[:, :4] * np.float32(scale) for boxes in every]
+        no_boxes = np.empty((0, 5), np.float32)
+        per_frame = [frames.get(number, no_boxes) for number in range(max(frames, default=-1) + 1)]
+        return [boxes[:, :4] * np.float32(scale) for boxes in per_frame]
 
 
 def read_external_boxes(path: Path, video_ids: Iterable[str], min_score: float) -> list[FrameBoxes]:
-    """Boxes of some videos from a table that another detector made.
+    """Read an external detector's boxes for the given videos.
 
-    It is Parquet or CSV, by its ending, with the columns of `BOXES_SCHEMA`.
+    The file is CSV or Parquet, depending on its suffix, with the columns of `BOXES_SCHEMA`.
     """
     try:
         if path.suffix == ".csv":
@@ -95,44 +96,44 @@ def read_external_boxes(path: Path, video_ids: Iterable[str], min_score: float) 
             f"{path}: expected a Parquet or CSV table with the columns "
             f"{', '.join(BOXES_SCHEMA.names)} ({error})"
         ) from error
-    wanted = list(video_ids)
-    dataset = wanted[0][: wanted[0].find("/") + 1] if wanted else ""
+    ids = list(video_ids)
+    dataset = ids[0][: ids[0].find("/") + 1] if ids else ""
     if len(table) and not table["video_id"].str.startswith(dataset).any():
         raise ContractError(
-            f"{path}, column video_id: expected ids such as {wanted[0]}, found "
+            f"{path}, column video_id: expected ids such as {ids[0]}, found "
             f"{table['video_id'].iloc[0]}"
         )
-    return [*_by_frame(table[(table["score"] >= min_score) & table["video_id"].isin(wanted)])]
+    return [*_by_frame(table[(table["score"] >= min_score) & table["video_id"].isin(ids)])]
 
 
 def _by_frame(table: pd.DataFrame) -> Iterator[FrameBoxes]:
-    """Boxes of every frame that has some, by video and time."""
+    """Yield the boxes grouped by video and frame."""
     boxes = table[[*CORNERS, "score"]].to_numpy(np.float32)
     for key, rows in table.groupby(["video_id", "frame"]).indices.items():
         video_id, frame = cast("tuple[str, int]", key)
         yield FrameBoxes(str(video_id), int(frame), boxes[rows])
 
 
-# Finding people in frames, so that their motion is not taken for the camera's.
+# People are detected so that camera motion estimation can mask them out.
 #
-# - A detector takes an RGB frame ``(H, W, 3)``, 0..255, and gives ``(M, 5)`` float32: left, top,
-#   right and bottom in px of the frame, inside it, and the detector's own score.
-# - Weights come from a path; nothing is fetched.
+# - A detector takes an RGB frame ``(H, W, 3)`` in 0..255 and returns ``(M, 5)`` float32: left, top,
+#   right and bottom in px, clipped to the frame, and a score.
+# - Weights are loaded from a local path, never downloaded.
 #
 # References: Dalal and Triggs, CVPR 2005 (HOG); Ge et al., "YOLOX", arXiv 2107.08430; torchvision's
-# detectors and their COCO labels, where a person is 1.
+# detectors, where person is COCO label 1.
 
 Detector = Callable[[FrameArray], FloatArray]
 
-# The people detector of OpenCV sees people of about 100 px and more; small frames are enlarged.
+# OpenCV's HOG detector needs people about 100 px tall, so smaller frames are upscaled to this.
 HOG_HEIGHT_PX = 360
-# Its window leaves 16 of 128 px above and below a person: the frame's borders are repeated so far.
+# Relative padding of the frame: the 128 px HOG window extends 16 px above and below a person.
 HOG_MARGIN = 0.15
 HOG_STRIDE_PX = 8
 HOG_SCALE = 1.05
 
-# YOLOX: side of its square input, strides of its three grids, grey around the picture, and boxes
-# that mean the same person.
+# YOLOX: side of the square input, strides of the three output grids, grey level of the padding, and
+# IoU threshold of non-maximum suppression.
 YOLOX_SIDE = 416
 YOLOX_STRIDES = (8, 16, 32)
 YOLOX_PADDING = 114
@@ -153,7 +154,7 @@ def build_detector(parameters: PeopleParameters) -> Detector:
 
 
 def origin(parameters: PeopleParameters) -> dict[str, str]:
-    """What found the people, for the boxes' provenance: name, file, checksum, licence."""
+    """Return the detector's provenance: its name and its weights' name, checksum and licence."""
     name, checksum, licence = "", "", parameters.licence
     if parameters.path is not None:
         path = _existing(parameters)
@@ -169,7 +170,7 @@ def origin(parameters: PeopleParameters) -> dict[str, str]:
 
 
 def clipped(boxes: FloatArray, height: int, width: int) -> FloatArray:
-    """Boxes ``(M, 5)`` cut to the frame; those outside it are left out."""
+    """Clip boxes ``(M, 5)`` to the frame, dropping those outside it."""
     inside = np.asarray(boxes, np.float32).reshape(-1, 5).copy()
     inside[:, 0:4:2] = inside[:, 0:4:2].clip(0, width - 1)
     inside[:, 1:4:2] = inside[:, 1:4:2].clip(0, height - 1)
@@ -179,12 +180,12 @@ def clipped(boxes: FloatArray, height: int, width: int) -> FloatArray:
 def _existing(parameters: PeopleParameters) -> Path:
     if parameters.path is None:
         raise ConfigError(
-            f"people.path: the detector {parameters.detector} needs a file; name it, or take the "
-            "detector hog, which needs none"
+            f"people.path: the detector {parameters.detector} needs a file; set its path, or use "
+            "the detector hog, which needs none"
         )
     path = Path(parameters.path)
     if not path.is_file():
-        raise ConfigError(f"people.path: expected a file, found nothing at {path}")
+        raise ConfigError(f"people.path: no such file: {path}")
     return path
 
 
@@ -203,10 +204,10 @@ def _build_hog(parameters: PeopleParameters) -> Detector:
             return np.empty((0, 5), np.float32)
         stride = (HOG_STRIDE_PX, HOG_STRIDE_PX)
         rectangles, scores = hog.detectMultiScale(image, winStride=stride, scale=HOG_SCALE)
-        places = np.asarray(rectangles, np.float32).reshape(-1, 4)
-        marks = np.asarray(scores, np.float32).reshape(-1, 1)
-        corners = np.hstack([places[:, :2], places[:, :2] + places[:, 2:]]) - np.float32(margin)
-        return np.hstack([corners / np.float32(factor), marks])
+        xywh = np.asarray(rectangles, np.float32).reshape(-1, 4)
+        score_column = np.asarray(scores, np.float32).reshape(-1, 1)
+        corners = np.hstack([xywh[:, :2], xywh[:, :2] + xywh[:, 2:]]) - np.float32(margin)
+        return np.hstack([corners / np.float32(factor), score_column])
 
     return detect
 
@@ -216,16 +217,16 @@ def _build_onnx(parameters: PeopleParameters) -> Detector:
     try:
         network = cv2.dnn.readNetFromONNX(str(path))
     except cv2.error as error:
-        raise ConfigError(f"people.path: {path} is no ONNX network: {error}") from error
+        raise ConfigError(f"people.path: {path} is not a valid ONNX model: {error}") from error
 
     def detect(frame: FrameArray) -> FloatArray:
-        # The frame at the top left of a grey square.
+        # Letterbox: resize the frame into the top left of a grey square.
         height, width = frame.shape[:2]
         factor = min(YOLOX_SIDE / height, YOLOX_SIDE / width)
         small = cv2.resize(frame, (max(1, round(width * factor)), max(1, round(height * factor))))
-        picture = np.full((YOLOX_SIDE, YOLOX_SIDE, 3), YOLOX_PADDING, np.uint8)
-        picture[: small.shape[0], : small.shape[1]] = small
-        network.setInput(cv2.dnn.blobFromImage(picture, swapRB=True))
+        canvas = np.full((YOLOX_SIDE, YOLOX_SIDE, 3), YOLOX_PADDING, np.uint8)
+        canvas[: small.shape[0], : small.shape[1]] = small
+        network.setInput(cv2.dnn.blobFromImage(canvas, swapRB=True))
         boxes = decode_yolox(np.asarray(network.forward(), np.float32))
         boxes[:, :4] /= factor
         return boxes
@@ -234,10 +235,10 @@ def _build_onnx(parameters: PeopleParameters) -> Detector:
 
 
 def decode_yolox(raw: FloatArray) -> FloatArray:
-    """People in a YOLOX network's output, (M, 5) in px of its input, each once.
+    """Decode YOLOX output into person boxes (M, 5) in input px, after non-maximum suppression.
 
-    The output is (1, P, 85): per grid place the centre's offset and the logarithm of the size, both
-    in strides, the objectness and 80 class scores; person is the first.
+    `raw` is (1, P, 85). Each grid cell has a centre offset and a log size, both in strides, the
+    objectness and 80 class scores, person first.
     """
     grids = [YOLOX_SIDE // stride for stride in YOLOX_STRIDES]
     expected = (1, sum(grid * grid for grid in grids), YOLOX_COLUMNS)
@@ -245,15 +246,15 @@ def decode_yolox(raw: FloatArray) -> FloatArray:
         raise ConfigError(
             f"people.path: expected a YOLOX network with output {expected}, found {raw.shape}"
         )
-    places = [np.argwhere(np.ones((grid, grid)))[:, ::-1] for grid in grids]
+    cells = [np.argwhere(np.ones((grid, grid)))[:, ::-1] for grid in grids]
     strides = np.repeat(YOLOX_STRIDES, [grid * grid for grid in grids])[:, None]
-    centres = (raw[0, :, :2] + np.concatenate(places)) * strides
+    centres = (raw[0, :, :2] + np.concatenate(cells)) * strides
     halves = np.exp(raw[0, :, 2:4]) * strides / 2
     scores = raw[0, :, 4] * raw[0, :, 5]
     boxes = np.hstack([centres - halves, centres + halves, scores[:, None]]).astype(np.float32)
     corners = np.hstack([boxes[:, :2], boxes[:, 2:4] - boxes[:, :2]])
-    kept = cv2.dnn.NMSBoxes(corners.tolist(), scores.tolist(), 0.05, YOLOX_OVERLAP)
-    return boxes[np.asarray(kept, np.int64).reshape(-1)]
+    keep = cv2.dnn.NMSBoxes(corners.tolist(), scores.tolist(), 0.05, YOLOX_OVERLAP)
+    return boxes[np.asarray(keep, np.int64).reshape(-1)]
 
 
 def _build_torchvision(parameters: PeopleParameters) -> Detector:
@@ -270,7 +271,7 @@ def _build_torchvision(parameters: PeopleParameters) -> Detector:
         network.load_state_dict(read_checkpoint(path))
     except RuntimeError as error:
         raise ConfigError(
-            f"people.path: {path} does not fit {parameters.model}: {error}"
+            f"people.path: {path} does not match {parameters.model}: {error}"
         ) from error
     network.eval()
 

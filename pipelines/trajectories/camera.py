@@ -1,14 +1,14 @@
-"""The camera's motion between two frames, as a homography of the image plane.
+"""Camera motion between two frames, estimated as a homography with RANSAC.
 
-- A homography ``(3, 3)`` float64 takes a point of the first frame, (x, y, 1), to the second; its
-  last number is 1.
-- Matches are of two kinds: keypoints with alike descriptors, and good features to track moved by
-  the flow. None inside a person's box counts: people move for themselves.
-- A mask ``(H, W)`` uint8 is 0 inside these boxes and 255 elsewhere. It is given to what looks for
-  points, so that people do not take the places of the strongest.
+- A homography ``(3, 3)`` float64 maps (x, y, 1) in the first frame to the second; its last entry is
+  1.
+- Correspondences come from keypoint matching and from Shi-Tomasi corners displaced by the flow.
+  People move independently of the camera, so their boxes are masked out.
+- A mask ``(H, W)`` uint8 is 0 inside person boxes and 255 elsewhere. It is applied during
+  detection, so that points on people do not use up the keypoint limit.
 
-Reference: Wang and Schmid, ICCV 2013, section 3.1; SURF, which they match, is patented and in no
-build of OpenCV that an ordinary install gives.
+Reference: Wang and Schmid, ICCV 2013, section 3.1. They match SURF, which is patented and missing
+from standard OpenCV builds.
 """
 
 from collections.abc import Callable
@@ -28,7 +28,7 @@ Homography = DoubleArray
 MIN_MATCHES = 50
 MIN_INLIERS = 25
 
-# What stands no further from the second frame's border counts as not seen (the authors').
+# Pixels this close to the second frame's border count as out of view, as in the authors' code.
 BORDER_PX = 5
 
 NUM_KEYPOINTS = 500
@@ -37,7 +37,7 @@ FEATURE_QUALITY = 0.001
 FEATURE_DISTANCE_PX = 3
 
 Words = NDArray[np.uint64]
-# Every second bit, pair of bits and half byte, and the first bit of each byte.
+# Bit masks for the parallel population count.
 PAIRS, QUADS = np.uint64(0x5555555555555555), np.uint64(0x3333333333333333)
 BYTES, ONES = np.uint64(0x0F0F0F0F0F0F0F0F), np.uint64(0x0101010101010101)
 
@@ -45,25 +45,25 @@ _NO_POINTS = np.empty((0, 2), np.float32)
 
 
 class Keypoints(NamedTuple):
-    """Keypoints of one frame: places ``(N, 2)`` and descriptors, None without any."""
+    """Keypoints of one frame: positions ``(N, 2)`` and descriptors (None if N is 0)."""
 
-    places: FloatArray
+    positions: FloatArray
     descriptors: NDArray[Any] | None
 
 
-# SIFT without a limit: OpenCV's would take the strongest before it looks at the mask.
+# SIFT gets no keypoint limit, because OpenCV would apply it before the mask.
 KEYPOINTS: dict[str, tuple[Callable[[], cv2.Feature2D], int]] = {
     "orb": (partial(cv2.ORB.create, NUM_KEYPOINTS), cv2.NORM_HAMMING),
     "sift": (cv2.SIFT.create, cv2.NORM_L2),
 }
-"""By name, what makes the detector, and the distance of its descriptors."""
+"""Detector factory and descriptor norm, by name."""
 
 
 class CameraMotion:
-    """Follows one video frame by frame; keeps the keypoints of the frame before.
+    """Frame-to-frame camera motion estimator for one video.
 
-    `keypoints` is a key of `KEYPOINTS`, `ransac_px` the largest distance of an inlier. People's
-    boxes are ``(M, 4)``: left, top, right, bottom in px.
+    `keypoints` is a key of `KEYPOINTS`, and `ransac_px` the RANSAC inlier threshold. Person boxes
+    are ``(M, 4)``: left, top, right, bottom in px.
     """
 
     def __init__(
@@ -73,22 +73,23 @@ class CameraMotion:
         self._detector = build()
         self._matcher = cv2.BFMatcher(norm, crossCheck=True)
         self._ransac_px = ransac_px
-        self._see(image, boxes)
+        self._set_reference(image, boxes)
 
-    def _see(self, image: GrayArray, boxes: FloatArray) -> None:
-        # A mask costs time even where it covers nothing.
-        mask = ground_mask(image.shape, boxes) if len(boxes) else None
+    def _set_reference(self, image: GrayArray, boxes: FloatArray) -> None:
+        # Even an empty mask slows detection down.
+        mask = background_mask(image.shape, boxes) if len(boxes) else None
         self._first, self._first_mask = image, mask
         self._first_keypoints = strongest_keypoints(self._detector, image, self._first_mask)
 
     def estimate(self, image: GrayArray, boxes: FloatArray, field: FloatArray) -> Homography | None:
-        """How the camera moved from the frame seen before to this one, which is then kept.
+        """Estimate the homography from the previous frame to `image`, the new reference frame.
 
-        `field` is the flow between them, ``(H, W, 2)``. None if too little supports a homography.
+        `field` ``(H, W, 2)`` is the flow between them. Returns None if there are too few matches or
+        inliers.
         """
         before = self._first_keypoints
-        starts, ends = followed_features(self._first, self._first_mask, field)
-        self._see(image, boxes)
+        starts, ends = tracked_corners(self._first, self._first_mask, field)
+        self._set_reference(image, boxes)
         matched, partners = self._match(before, self._first_keypoints)
         return fit_homography(
             np.concatenate([matched, starts]), np.concatenate([partners, ends]), self._ransac_px
@@ -98,18 +99,19 @@ class CameraMotion:
         if first.descriptors is None or second.descriptors is None:
             return _NO_POINTS, _NO_POINTS
         if first.descriptors.dtype == np.uint8:
-            before, after = matched_bits(first.descriptors, second.descriptors)
-            return first.places[before], second.places[after]
+            before, after = match_hamming(first.descriptors, second.descriptors)
+            return first.positions[before], second.positions[after]
         matches = self._matcher.match(first.descriptors, second.descriptors)
         pairs = np.array([(match.queryIdx, match.trainIdx) for match in matches], np.int64)
         before, after = pairs.reshape(-1, 2).T
-        return first.places[before], second.places[after]
+        return first.positions[before], second.positions[after]
 
 
-def matched_bits(first: GrayArray, second: GrayArray) -> tuple[IntArray, IntArray]:
-    """Places of descriptors that differ in the fewest bits from each other, among all of a frame.
+def match_hamming(first: GrayArray, second: GrayArray) -> tuple[IntArray, IntArray]:
+    """Return the indices of mutual nearest neighbours under the Hamming distance.
 
-    As `cv2.BFMatcher` finds them, in a tenth of the time. Descriptors have 8 n bytes.
+    Equivalent to `cv2.BFMatcher` with cross-checking, but ten times faster. The descriptor length
+    must be a multiple of 8 bytes.
     """
     nearest, nearest_back = np.empty(len(first), np.int64), np.empty(len(second), np.int64)
     _find_nearest(
@@ -118,13 +120,13 @@ def matched_bits(first: GrayArray, second: GrayArray) -> tuple[IntArray, IntArra
         nearest,
         nearest_back,
     )
-    places = np.flatnonzero(nearest_back[nearest] == np.arange(len(first)))
-    return places, nearest[places]
+    indices = np.flatnonzero(nearest_back[nearest] == np.arange(len(first)))
+    return indices, nearest[indices]
 
 
 @compiled_loops
 def _find_nearest(first: Words, second: Words, nearest: IntArray, nearest_back: IntArray) -> None:
-    """For each of both frames' descriptors, (N, W) and (W, M), the first nearest of the other's."""
+    """Find nearest neighbours between descriptors (N, W) and (W, M); ties go to the first."""
     num_bits = 64 * len(second) + 1
     row, least = np.empty(len(nearest_back), np.int32), np.full(len(nearest_back), num_bits)
     for i in range(len(nearest)):
@@ -143,7 +145,7 @@ def _count_different_bits(one: Words, candidates: Words, out: NDArray[np.int32])
         total = np.uint64(0)
         for word in range(len(one)):
             bits = one[word] ^ candidates[word, x]
-            # Sums of 2, 4 and 8 neighbouring bits, then of all.
+            # Population count: sum groups of 2, 4 and 8 bits, then all bytes.
             bits -= (bits >> np.uint64(1)) & PAIRS
             bits = (bits & QUADS) + ((bits >> np.uint64(2)) & QUADS)
             bits = (bits + (bits >> np.uint64(4))) & BYTES
@@ -151,8 +153,8 @@ def _count_different_bits(one: Words, candidates: Words, out: NDArray[np.int32])
         out[x] = total
 
 
-def ground_mask(shape: tuple[int, ...], boxes: FloatArray) -> GrayArray:
-    """Mask of a frame of a shape (H, W) and its people's boxes ``(M, 4)``, edges included."""
+def background_mask(shape: tuple[int, ...], boxes: FloatArray) -> GrayArray:
+    """Return a mask (H, W) that is 0 on the person boxes ``(M, 4)``, edges included."""
     mask = np.full(shape, 255, np.uint8)
     rows, columns = (np.arange(length) for length in shape)
     for left, top, right, bottom in boxes:
@@ -164,20 +166,20 @@ def ground_mask(shape: tuple[int, ...], boxes: FloatArray) -> GrayArray:
 def strongest_keypoints(
     detector: cv2.Feature2D, image: GrayArray, mask: GrayArray | None
 ) -> Keypoints:
-    """The 500 strongest keypoints that a detector of `KEYPOINTS` finds where the mask allows."""
+    """Detect the `NUM_KEYPOINTS` strongest keypoints within the mask."""
     keypoints, descriptors = detector.detectAndCompute(image, mask)
     if not keypoints:
         return Keypoints(_NO_POINTS, None)
     weakness = [-point.response for point in keypoints]
-    kept = np.sort(np.argsort(weakness, kind="stable")[:NUM_KEYPOINTS])
-    places = np.array([point.pt for point in keypoints], np.float32)
-    return Keypoints(places[kept], descriptors[kept])
+    strongest = np.sort(np.argsort(weakness, kind="stable")[:NUM_KEYPOINTS])
+    positions = np.array([point.pt for point in keypoints], np.float32)
+    return Keypoints(positions[strongest], descriptors[strongest])
 
 
-def followed_features(
+def tracked_corners(
     image: GrayArray, mask: GrayArray | None, field: FloatArray
 ) -> tuple[FloatArray, FloatArray]:
-    """Good features to track, and where the flow takes them; each ``(N, 2)``."""
+    """Return Shi-Tomasi corners and their positions after applying the flow, each ``(N, 2)``."""
     corners = cv2.goodFeaturesToTrack(
         image, NUM_FEATURES, FEATURE_QUALITY, FEATURE_DISTANCE_PX, mask=mask
     )
@@ -189,15 +191,14 @@ def followed_features(
 
 
 def fit_homography(starts: FloatArray, ends: FloatArray, ransac_px: float) -> Homography | None:
-    """The homography that most matches agree on, the same at every call.
+    """Fit a homography to matched points ``(N, 2)`` with seeded RANSAC.
 
-    Matches are points ``(N, 2)`` of both frames. None with at most 50 of them or at most 25
-    inliers.
+    Returns None unless there are more than `MIN_MATCHES` matches and `MIN_INLIERS` inliers.
     """
     if len(starts) <= MIN_MATCHES:
         return None
     cv2.setRNGSeed(0)
-    homography: Any  # None where OpenCV finds none, which its stubs leave out
+    homography: Any  # OpenCV's stubs omit that it can be None
     homography, inliers = cv2.findHomography(starts, ends, cv2.RANSAC, ransac_px)
     if (
         homography is None
@@ -208,11 +209,11 @@ def fit_homography(starts: FloatArray, ends: FloatArray, ransac_px: float) -> Ho
     return np.asarray(homography, np.float64)
 
 
-def steadied(first: GrayArray, second: GrayArray, homography: Homography) -> GrayArray:
-    """The second frame ``(H, W)`` as seen from the first: pixel p is what stands at H p.
+def stabilised(first: GrayArray, second: GrayArray, homography: Homography) -> GrayArray:
+    """Warp the second frame ``(H, W)`` onto the first: output pixel p is ``second[H p]``.
 
-    Where H p is outside the second frame or near its border, p is the first frame's: nothing
-    seems to move there.
+    Where H p is outside the second frame or near its border, the first frame's pixel is used, which
+    gives zero flow.
     """
     height, width = second.shape
     flags = cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP
@@ -221,8 +222,8 @@ def steadied(first: GrayArray, second: GrayArray, homography: Homography) -> Gra
     )
     x, y, depth = homography
     right, bottom = width - 1 - BORDER_PX, height - 1 - BORDER_PX
-    # 5 < x / depth is a half-plane of the first frame, and so are the other conditions; no point
-    # with a negative depth fulfils them all.
+    # Each bound, such as x / depth > BORDER_PX, is a half-plane in the first frame. No point with
+    # negative depth satisfies all four.
     half_planes = (
         x - BORDER_PX * depth,
         y - BORDER_PX * depth,
@@ -230,8 +231,8 @@ def steadied(first: GrayArray, second: GrayArray, homography: Homography) -> Gra
         bottom * depth - y,
     )
     rows, columns = np.arange(height)[:, None], np.arange(width)
-    is_seen = np.ones((height, width), np.bool_)
+    is_visible = np.ones((height, width), np.bool_)
     for across, down, offset in half_planes:
-        is_seen &= across * columns > -(down * rows + offset)
-    np.copyto(steady, first, where=~is_seen)
+        is_visible &= across * columns > -(down * rows + offset)
+    np.copyto(steady, first, where=~is_visible)
     return steady

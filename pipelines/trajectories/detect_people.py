@@ -1,4 +1,4 @@
-"""Command: find the people in the videos of one manifest shard."""
+"""Command: detect people in the videos of one manifest shard."""
 
 from itertools import chain
 from pathlib import Path
@@ -13,12 +13,12 @@ from pipelines.video.shards import VideoArguments, each_usable
 
 class DetectPeople(VideoArguments):
     people: PeopleParameters
-    max_height_px: int | None  # higher videos are shrunk to this
+    max_height_px: int | None  # taller videos are downscaled to this
 
 
 def main(args: DetectPeople) -> None:
-    """Detect, take from a file, or write an empty table where people are not looked for."""
-    people, marks = args.people, args.stamp()
+    """Run the detector, import external boxes, or write an empty table if detection is off."""
+    people, stamp = args.people, args.stamp()
     videos = {video.video_id: video for video in read_probed(args.videos)}
     detections: list[boxes_store.FrameBoxes] = []
     skipped: list[Problem] = []
@@ -34,8 +34,8 @@ def main(args: DetectPeople) -> None:
             return [*stream_boxes(video, args.root, detector, every, height)]
 
         detections = [*chain.from_iterable(each_usable(videos, "detect_people", detect, skipped))]
-    boxes_store.write_boxes(args.out, detections, marks | boxes_store.origin(people))
-    write_problems(args.skipped, skipped, marks)
+    boxes_store.write_boxes(args.out, detections, stamp | boxes_store.origin(people))
+    write_problems(args.skipped, skipped, stamp)
     num_boxes = sum(len(frame.boxes) for frame in detections)
     log.info(f"{args.out}: {num_boxes} boxes in {len(videos)} videos, {len(skipped)} skipped")
 

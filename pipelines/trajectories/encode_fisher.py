@@ -1,7 +1,7 @@
-"""Command: one sketched Fisher vector per video of one shard.
+"""Command: compute a count-sketched Fisher vector for each video of one shard.
 
-Descriptors go straight into the mixture's statistics; a batch of them is in memory, never a
-video's. Every video of the shard is encoded, also those that the encoder was not fitted to.
+Descriptors are streamed in batches into the mixture's sufficient statistics. All videos are
+encoded, including those that the encoder was not fitted to.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -25,25 +25,23 @@ from pipelines.trajectories.tracks import NUM_DESCRIPTORS
 from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.shards import write_shard
 
-# N descriptors, D dimensions, K components; a vector has 2KD entries, component by component: D
-# for its mean, then D for its variance.
+# Shapes: N descriptors, D dimensions, K components. A Fisher vector has 2KD entries: for each
+# component, D for the mean, then D for the variance.
 #
-# Forms
-# -----
-# With u = (x - mean_k) / sigma_k, the block of component k, averaged over the descriptors, is
+# With u = (x - mean_k) / sigma_k, the block of component k is the mean over descriptors of
 #
 # - ``paper``: p(k|x) / sqrt(w_k) * [u, (u^2 - 1) / sqrt(2)], Equations 5 and 6 of Tokmakov et al.,
-#   "Unsupervised Learning of Video Representations via Dense Trajectory Clustering"; the derivative
-#   of log p(x) by mean times sigma / sqrt(w), and by sigma times sigma / sqrt(2 w);
-# - ``official``: p(k|x) * [x - mean_k, sigma_k^2 - (x - mean_k)^2], as the authors' code does:
-#   not whitened, no weight, the second part's sign turned. The sign changes no distance, the scale
-#   does.
+#   "Unsupervised Learning of Video Representations via Dense Trajectory Clustering". These are the
+#   gradients of log p(x) with respect to the mean and sigma, scaled by sigma / sqrt(w) and sigma /
+#   sqrt(2 w);
+# - ``official``: p(k|x) * [x - mean_k, sigma_k^2 - (x - mean_k)^2], as in the authors' code: no
+#   whitening, no weights, and the second part negated. Only the scaling affects distances.
 
 
 def fisher_vector(sums: Sums, mixture: DiagonalMixture, form: str = "paper") -> DoubleArray:
-    """Mean over descriptors of the mixture's gradients, (2KD,), not normalised.
+    """Return the unnormalised Fisher vector (2KD,) from one video's sufficient statistics.
 
-    `sums` are over the descriptors of one video. The forms are explained at the top of this module.
+    See the comment above for `form`.
     """
     s0 = sums.s0[:, None]
     first = sums.s1 - s0 * mixture.means
@@ -58,29 +56,28 @@ def fisher_vector(sums: Sums, mixture: DiagonalMixture, form: str = "paper") -> 
 
 
 def normalise(vector: DoubleArray, power: float) -> FloatArray:
-    """Signed power, then unit Euclidean length (Perronnin et al., ECCV 2010).
+    """Apply power normalisation, then L2 normalisation (Perronnin et al., ECCV 2010).
 
-    The power is of the absolute value: 0.5 in the paper, 1 changes nothing.
+    The paper uses `power` 0.5; 1 disables power normalisation.
     """
     powered = np.sign(vector) * np.abs(vector) ** power
     length = float(np.linalg.norm(powered))
     if not np.isfinite(length) or length == 0:
-        raise ValueError(f"cannot scale a vector of length {length} to 1")
+        raise ValueError(f"cannot L2-normalise a vector with norm {length}")
     return np.asarray(powered / length, dtype=np.float32)
 
 
-# Count sketch: a random projection by one signed entry per input (Weinberger et al. 2009).
+# Count sketch, a sparse random projection (Weinberger et al. 2009).
 #
-# Input entry i is added, with sign s_i, to output h_i. Inner products are kept in expectation.
-# Outputs and signs are balanced: h is a row of permutations of all outputs, cut at the input's
-# size, and half of the signs are negative.
+# Input i is added to output h_i with sign s_i, which preserves inner products in expectation. Both
+# are balanced: h concatenates permutations of the outputs, and half of the signs are negative.
 
 
 @dataclass(frozen=True)
 class CountSketch:
     outputs: NDArray[np.int16]  # h, (V,) int16 in [0, size)
     signs: NDArray[np.int8]  # s, (V,) int8, -1 or 1
-    size: int  # S, of the result
+    size: int  # S, the output dimension
 
     def apply(self, vector: FloatArray) -> FloatArray:
         sums = np.bincount(self.outputs, weights=vector * self.signs, minlength=self.size)
@@ -88,7 +85,7 @@ class CountSketch:
 
 
 def draw_sketch(num_inputs: int, size: int, seed: int) -> CountSketch:
-    """Draw balanced outputs and signs for V = `num_inputs` and S = `size`."""
+    """Sample a balanced count sketch from `num_inputs` to `size` dimensions."""
     rng = np.random.default_rng(seed)
     rounds = -(-num_inputs // size)
     outputs = np.concatenate([rng.permutation(size) for _ in range(rounds)])[:num_inputs]
@@ -104,20 +101,20 @@ VECTOR_CHUNK_ROWS = 64
 
 
 class VectorsLayout:
-    """One vector for each video of a dataset, by an encoder that was fitted to a source.
+    """One sketched Fisher vector per video, from an encoder fitted to the source videos.
 
-    The steps are Fisher vector, signed power, unit length and count sketch. A Fisher vector has
-    2 * `num_components` * `num_dimensions` entries.
+    Each Fisher vector has 2 * `num_components` * `num_dimensions` entries. It is power-normalised,
+    L2-normalised and then reduced by a count sketch.
     """
 
     video_id: Annotated[str, "videos"]
     num_tracks: Annotated[np.int64, "videos"]  # Number of trajectories that were averaged.
-    vectors: Annotated[np.float32, "videos, sketch_size"]  # The sketches, not normalised again.
-    # The vectors before the sketch, of length 1. Only `encoding.fisher.keep_unsketched` keeps them.
+    vectors: Annotated[np.float32, "videos, sketch_size"]  # Count sketches, not renormalised.
+    # Unit-norm vectors before sketching; only stored with `encoding.fisher.keep_unsketched`.
     fisher_vectors: Annotated[np.float32, "videos, entries"]
-    sketch_outputs: Annotated[np.int16, "entries"]  # Where in the sketch each entry is added.
-    sketch_signs: Annotated[np.int8, "entries"]  # The sign that it is added with, -1 or 1.
-    sketch_size: int  # Length of a sketch.
+    sketch_outputs: Annotated[np.int16, "entries"]  # Sketch index that each entry is added to.
+    sketch_signs: Annotated[np.int8, "entries"]  # Sign of each entry in the sketch, -1 or 1.
+    sketch_size: int  # Dimension of the sketch.
     num_components: int  # Number of components of the mixture.
     num_dimensions: int  # Number of principal axes.
     form: str  # Form of the Fisher vector, paper or official.
@@ -125,7 +122,7 @@ class VectorsLayout:
 
 
 class VectorWriter(hdf5.ArtifactWriter):
-    """Writes the vectors of a shard; the mixture had a shape of (K, D)."""
+    """Writer of a shard's vectors; `shape` is the mixture's (K, D)."""
 
     def __init__(
         self,
@@ -150,7 +147,7 @@ class VectorWriter(hdf5.ArtifactWriter):
             sizes["fisher_vectors"] = len(sketch.outputs)
         self._rows = {}
         for name, size in sizes.items():
-            # A megabyte at most: an unsketched vector is 280 kB in the paper.
+            # Limit chunks to 1 MB; an unsketched vector is 280 kB with the paper's settings.
             chunk = max(1, min(VECTOR_CHUNK_ROWS, 262144 // size))
             self._rows[name] = hdf5.create_rows(self._target, name, (size,), np.float32, chunk)
         self._num_tracks: dict[str, int] = {}
@@ -158,10 +155,10 @@ class VectorWriter(hdf5.ArtifactWriter):
     def add(
         self, video_id: str, vector: FloatArray, fisher_vector: FloatArray, num_tracks: int
     ) -> None:
-        """Append one video: vector (S,), fisher_vector (P,), trajectories averaged."""
-        given = {"vectors": vector, "fisher_vectors": fisher_vector}
+        """Append one video's sketch (S,), Fisher vector (2KD,) and trajectory count."""
+        arrays = {"vectors": vector, "fisher_vectors": fisher_vector}
         for name, rows in self._rows.items():
-            hdf5.append_rows(rows, given[name][None])
+            hdf5.append_rows(rows, arrays[name][None])
         self._num_tracks[video_id] = num_tracks
 
     def _finish(self) -> None:
@@ -180,33 +177,33 @@ class VideoVectors:
 
 
 def stream_vectors(paths: Sequence[Path], name: str = "vectors") -> Iterator[VideoVectors]:
-    """Vectors of several shards, one after the other; "fisher_vectors" are not sketched."""
+    """Yield the vectors of each shard; `name` "fisher_vectors" selects the unsketched ones."""
     first: tuple[object, ...] | None = None
     seen: set[str] = set()
     for path in paths:
-        part, mark = _read(path, name)
-        first = first or mark
-        if mark != first:
+        part, signature = _read(path, name)
+        first = first or signature
+        if signature != first:
             raise ContractError(
-                f"{path}: its vectors were made with another sketch or form than those of "
+                f"{path}: its vectors use a different sketch or form than those of "
                 f"{paths[0]}; {remedy(RULE)}"
             )
         if len(set(part.video_ids)) < len(part.video_ids) or not seen.isdisjoint(part.video_ids):
             raise ContractError(
-                f"{path}: a video stands twice in the {len(paths)} shards from {paths[0]} on"
+                f"{path}: a video occurs twice in the {len(paths)} shards starting at {paths[0]}"
             )
         seen.update(part.video_ids)
         yield part
 
 
 def read_all_vectors(paths: Sequence[Path]) -> VideoVectors:
-    """Vectors of several shards, by video id; see `stream_vectors`."""
+    """Read the vectors of all shards, sorted by video id."""
     parts = list(stream_vectors(paths))
     video_ids = sorted(video_id for part in parts for video_id in part.video_ids)
-    places = {video_id: place for place, video_id in enumerate(video_ids)}
+    rows = {video_id: row for row, video_id in enumerate(video_ids)}
     vectors = np.empty((len(video_ids), parts[0].vectors.shape[1]), np.float32)
     for part in parts:
-        vectors[[places[video_id] for video_id in part.video_ids]] = part.vectors
+        vectors[[rows[video_id] for video_id in part.video_ids]] = part.vectors
     return VideoVectors(tuple(video_ids), vectors)
 
 
@@ -215,16 +212,16 @@ def _read(path: Path, name: str) -> tuple[VideoVectors, tuple[object, ...]]:
         ids = tuple(raw.decode() for raw in source["video_id"][:])
         if name not in source:
             raise ContractError(
-                f"{path} keeps no unsketched vectors; set encoding.fisher.keep_unsketched and run "
+                f"{path} has no unsketched vectors; set encoding.fisher.keep_unsketched and run "
                 f"rule {RULE} again"
             )
         vectors = source[name][:]
         attributes = ("sketch_size", "num_components", "num_dimensions", "form", "power")
-        mark: list[object] = [source.attrs[key] for key in attributes]
-        mark += [source[key][:].tobytes() for key in ("sketch_outputs", "sketch_signs")]
+        signature: list[object] = [source.attrs[key] for key in attributes]
+        signature += [source[key][:].tobytes() for key in ("sketch_outputs", "sketch_signs")]
         if len(ids) != len(vectors):
             raise OSError(f"{len(ids)} ids, {len(vectors)} vectors")
-    return VideoVectors(ids, vectors), tuple(mark)
+    return VideoVectors(ids, vectors), tuple(signature)
 
 
 class EncodeFisher(track_trajectories.TrackArguments):
@@ -243,7 +240,7 @@ def main(args: EncodeFisher) -> None:
     def add(writer: VectorWriter, video: ProbedFile) -> None:
         statistics = MixtureStatistics(mixture)
         rows = track_trajectories.stream_descriptors(tracks(video), fisher.max_tracks)
-        # The tracks that end in one frame are few.
+        # Few tracks end in any one frame, so merge them into larger batches.
         for descriptors in gathered(rows, CHUNK_ROWS * NUM_DESCRIPTORS):
             statistics.add(axes.project(descriptors))
         sums = statistics.finish()

@@ -1,6 +1,6 @@
-"""Trajectories of a video, streamed: from RGB frames to batches of rows.
+"""Streaming extraction of dense trajectories from RGB frames.
 
-Nothing is held but two frames' polynomials and the live tracks.
+Only the polynomial expansions of two frames and the active tracks are in memory.
 """
 
 import itertools
@@ -13,7 +13,7 @@ from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.settings.motion import TrajectoryParameters
 from pipelines.trajectories.boxes_store import BoxesTable, Detector, FrameBoxes, clipped
-from pipelines.trajectories.camera import CameraMotion, steadied
+from pipelines.trajectories.camera import CameraMotion, stabilised
 from pipelines.trajectories.farneback import (
     PATCH_PX,
     Polynomials,
@@ -33,7 +33,7 @@ from pipelines.trajectories.tracks import LENGTH, TrackBatch
 from pipelines.video.decoding import FrameArray, VideoReader, grey
 from pipelines.video.probed_files import ProbedFile
 
-_NOBODY = np.empty((0, 4), np.float32)
+_NO_BOXES = np.empty((0, 4), np.float32)
 
 
 def extract_trajectories(
@@ -42,21 +42,21 @@ def extract_trajectories(
     boxes: Sequence[FloatArray] | None,
     num_frames: int | None = None,
 ) -> Iterator[TrackBatch]:
-    """Follow the dense points of a video and describe their tracks.
+    """Track densely sampled points through a video and compute their descriptors.
 
-    Frames are RGB and of one size. `boxes` has the people found in each frame, (M, 4): left, top,
-    right and bottom in px. It is None if nobody looked for people, and may end before the frames
-    do. The info column relative_time needs `num_frames`, the length of the video.
+    Frames are RGB and of one size. `boxes` holds each frame's person boxes (M, 4) as left, top,
+    right and bottom in px; it may be None or shorter than the video. `num_frames`, the video's
+    length, is needed for the info column relative_time.
 
-    Yields the tracks that ended in one frame, of all levels; frames without any give nothing.
+    Yields one batch for each frame in which tracks end, covering all pyramid levels.
     """
-    video: _Video | None = None
+    video: _Tracker | None = None
     count = 0
     for frame in frames:
         image = grey(frame)
-        people = boxes[count] if boxes is not None and count < len(boxes) else _NOBODY
+        people = boxes[count] if boxes is not None and count < len(boxes) else _NO_BOXES
         if video is None:
-            video = _Video(image, people, parameters)
+            video = _Tracker(image, people, parameters)
         else:
             batch = video.advance(image, people, count, num_frames)
             if batch is not None and len(batch.info):
@@ -68,8 +68,8 @@ def extract_trajectories(
         )
 
 
-class _Video:
-    """What is carried from frame to frame."""
+class _Tracker:
+    """Tracking state of one video."""
 
     def __init__(
         self, image: GrayArray, people: FloatArray, parameters: TrajectoryParameters
@@ -92,11 +92,11 @@ class _Video:
     def advance(
         self, image: GrayArray, people: FloatArray, number: int, num_frames: int | None
     ) -> TrackBatch | None:
-        """Move all tracks into the next frame; gives those that end there, level by level."""
+        """Advance all tracks to the next frame and return those that end there."""
         before = self._polynomials
         self._polynomials = self._expanded(image)
         fields = pyramid_flow(before, self._polynomials)
-        steady = self._steady_fields(image, people, before, fields)
+        steady = self._stabilised_fields(image, people, before, fields)
         finished_tracks = []
         for index, table in enumerate(self._tables):
             patches = patch_histograms(self._images[index], steady[index], table.positions())
@@ -107,20 +107,20 @@ class _Video:
             return None
         return select_tracks(finished_tracks, self._levels, self._levels[0], number, num_frames)
 
-    def _steady_fields(
+    def _stabilised_fields(
         self,
         image: GrayArray,
         people: FloatArray,
         before: list[Polynomials],
         fields: list[FloatArray],
     ) -> list[FloatArray]:
-        """Flow at every level to the frame as a still camera would have seen it."""
+        """Return the flow at every pyramid level, compensated for camera motion."""
         if self._camera is None:
             return fields
         homography = self._camera.estimate(image, people, fields[0])
         if homography is None:
             return fields
-        steady = steadied(self._images[0], image, homography)
+        steady = stabilised(self._images[0], image, homography)
         return pyramid_flow(before, self._expanded(steady))
 
     def _expanded(self, image: GrayArray) -> list[Polynomials]:
@@ -139,10 +139,9 @@ def stream_trajectories(
     max_height_px: int | None,
     boxes: BoxesTable | None,
 ) -> Iterator[TrackBatch]:
-    """Decode a video and extract its trajectories; only a few frames are in memory.
+    """Decode a video and stream its trajectories; see `extract_trajectories`.
 
-    A higher video is shrunk to `max_height_px`, and the boxes, px of the video as displayed, with
-    it. See `extract_trajectories`.
+    Videos taller than `max_height_px` are downscaled, along with their boxes.
     """
     with VideoReader(root / video.path, None, max_height_px=max_height_px) as reader:
         frames = iter(reader)
@@ -151,18 +150,17 @@ def stream_trajectories(
             return
         height = first.shape[0] if reader.own_size is None else reader.own_size[0]
         people = None if boxes is None else boxes.boxes_of(video.video_id, first.shape[0] / height)
-        whole = itertools.chain([first], frames)
-        yield from extract_trajectories(whole, parameters, people, video.num_frames)
+        all_frames = itertools.chain([first], frames)
+        yield from extract_trajectories(all_frames, parameters, people, video.num_frames)
 
 
 def stream_boxes(
     video: ProbedFile, root: Path, detector: Detector, every_frames: int, max_height_px: int | None
 ) -> Iterator[FrameBoxes]:
-    """Decode a video and find the people in it.
+    """Decode a video and yield the person boxes of each frame that has any, in display px.
 
-    The detector looks at each `every_frames`-th frame, shrunk to `max_height_px` if it is higher;
-    frames between two looks keep the boxes seen last. Yields the boxes of every frame with people,
-    in px of the video as displayed.
+    The detector runs once per `every_frames` frames, downscaled to at most `max_height_px`. Frames
+    in between repeat the latest boxes.
     """
     boxes = np.empty((0, 5), np.float32)
     with VideoReader(root / video.path, None, max_height_px=max_height_px) as reader:

@@ -1,15 +1,15 @@
-"""Farneback's optical flow at every level of an image pyramid.
+"""Farneback optical flow at every level of an image pyramid.
 
-Each neighbourhood is described by a quadratic polynomial; the displacement between two frames
-follows from how the polynomial moved, averaged over a Gaussian window. A frame's polynomials
-serve as the second image of one pair and as the first image of the next.
+Each neighbourhood is approximated by a quadratic polynomial. Displacements are solved from the
+change in coefficients, averaged over a Gaussian window. Each frame is expanded once for both of its
+pairs.
 
-- A field is float32, rightward and downward, px of its level.
-- A polynomial has the coefficients of x, y, x^2, y^2 and xy, with x rightward and y downward.
-- Images end in copies of their border pixels.
+- Flow fields are float32, (rightward, downward) in px of their level.
+- Polynomial coefficients are those of x, y, x^2, y^2 and xy, with x rightward and y downward.
+- Image borders are replicated.
 
 Reference: Farneback, "Two-Frame Motion Estimation Based on Polynomial Expansion", SCIA 2003. Border
-weights, regularisation and the shape of the window follow OpenCV (Apache-2.0), the tests' oracle.
+weights, regularisation and window shape follow OpenCV (Apache-2.0), the reference in the tests.
 """
 
 from collections.abc import Sequence
@@ -23,14 +23,12 @@ from pipelines.flow.median import median
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.trajectories import farneback_kernel as kernel
 
-# The sizes at which a video is tracked, and a frame at these sizes.
-#
-# - Level 0 is the frame; each following one is smaller by the square root of 2.
-# - Points are tracked and described on images that are shrunk from level to level; flow is
-#   computed on images that are smoothed and shrunk from the frame itself.
+# Pyramid level 0 is the frame, and each further level is smaller by a factor of sqrt(2). Tracking
+# and descriptors use images resized from the previous level; flow uses images smoothed and resized
+# from the full frame.
 
 STEP = 2.0**0.5
-# A level's short side holds at least one patch of the descriptors.
+# Side of a descriptor patch, and thus the minimum side of a level.
 PATCH_PX = 32
 
 
@@ -41,15 +39,15 @@ class Level(NamedTuple):
 
 
 def build_levels(height: int, width: int, max_levels: int) -> list[Level]:
-    """Levels of a frame, finest first; none if the frame is smaller than a patch."""
+    """Return the pyramid levels, finest first; empty if the frame is smaller than a patch."""
     scales = [STEP**number for number in range(max_levels)]
-    # Of the unrounded side; the powers of STEP are not exact, and 256 / 8 is a patch.
+    # The tolerance covers rounding in powers of STEP: 256 / STEP**6 must count as 32 px.
     fitting = [scale for scale in scales if min(height, width) / scale >= PATCH_PX - 1e-6]
     return [Level(round(height / scale), round(width / scale), scale) for scale in fitting]
 
 
 def shrunk_images(image: GrayArray, levels: Sequence[Level]) -> list[GrayArray]:
-    """A grey frame at every level, each from the level before, bilinear."""
+    """Build a greyscale pyramid by bilinearly resizing each level from the previous one."""
     images = [image]
     for level in levels[1:]:
         size = (level.width, level.height)
@@ -59,10 +57,10 @@ def shrunk_images(image: GrayArray, levels: Sequence[Level]) -> list[GrayArray]:
 
 
 def smoothed_images(image: GrayArray, levels: Sequence[Level]) -> list[FloatArray]:
-    """A grey frame at every level, each smoothed against aliasing and shrunk from the frame.
+    """Build an anti-aliased greyscale pyramid, resizing each level from the full frame.
 
-    The Gaussian's sigma is (scale - 1) / 2 frame px, as in OpenCV's pyramid for Farneback's flow;
-    the frame itself is smoothed by the 3 px binomial-like kernel that OpenCV uses there.
+    As in OpenCV's Farneback flow, the Gaussian has a sigma of (scale - 1) / 2 px, and level 0 is
+    smoothed with a 3 x 3 binomial kernel.
     """
     images = [np.empty(image.shape, np.float32)]
     kernel.smooth(image, images[0])
@@ -77,19 +75,19 @@ def smoothed_images(image: GrayArray, levels: Sequence[Level]) -> list[FloatArra
     return images
 
 
-# The neighbourhood of a polynomial and its Gaussian weight, px.
+# Radius and Gaussian sigma of the polynomial expansion, in px.
 POLY_RADIUS, POLY_SIGMA = 7, 1.5
-# The window that a displacement is averaged over, likewise, and the rounds per level.
+# Radius and sigma of the averaging window in px, and iterations per level.
 WINDOW_RADIUS, WINDOW_SIGMA = 5, 1.5
 ITERATIONS = 2
-# A displacement is less sure where the neighbourhood leaves the image: weight by distance.
+# Weights by distance from the border, where displacements are less reliable.
 BORDER_WEIGHTS = np.array([0.14, 0.14, 0.4472, 0.4472, 0.4472], np.float32)
-# Added to the determinant; keeps textureless places at zero flow.
+# Added to the determinant, so that textureless regions get zero flow.
 REGULARISATION = np.float32(1e-3)
 
 
 class Polynomials(NamedTuple):
-    """Of every pixel of an image, see `farneback_kernel`."""
+    """Polynomial coefficients for each pixel; see `farneback_kernel` for the layout."""
 
     values: FloatArray  # shape ``(H, 5, P)``
     width: int
@@ -106,7 +104,7 @@ def expand(image: FloatArray, radius: int = POLY_RADIUS, sigma: float = POLY_SIG
 def follow(
     frames: GrayArray, radius: int, sigma: float, window: kernel.Weights, iterations: int
 ) -> FloatArray:
-    """What `refine` gives from each frame ``(T, H, W)`` to the next, at their own size."""
+    """Compute single-scale flow ``(T - 1, H, 2, P)`` between consecutive frames ``(T, H, W)``."""
     count, height, width = frames.shape
     fields = np.empty((count - 1, height, 2, kernel.padded_width(width)), np.float32)
     weight = _gaussian(radius, sigma)
@@ -121,10 +119,9 @@ def refine(
     window: kernel.Weights,
     iterations: int,
 ) -> FloatArray:
-    """A field that explains better how the first polynomials became the second.
+    """Refine a flow field between two polynomial expansions, starting from zero if it is None.
 
-    `window` has the weights with which displacements are averaged. Without a field nothing moves at
-    first. The result is ``(H, 2, P)``, padded as polynomials are.
+    `window` holds the averaging weights. Returns ``(H, 2, P)``, padded like the polynomials.
     """
     height, _, pitch = first.values.shape
     refined = np.empty((height, 2, pitch), np.float32)
@@ -151,11 +148,10 @@ def _improve(
 
 
 def pyramid_flow(first: Sequence[Polynomials], second: Sequence[Polynomials]) -> list[FloatArray]:
-    """Flow ``(H, W, 2)`` at every level, each median-filtered and the start of the next finer one.
+    """Compute coarse-to-fine flow ``(H, W, 2)`` at every level, with median filtering.
 
-    Points move by the median of the flow around them (IJCV 2013, Equation 2).
-
-    Takes the polynomials of both frames, and gives fields, finest level first.
+    The median filter is that of Wang et al., IJCV 2013, Equation 2. Inputs and outputs are ordered
+    finest level first.
     """
     window = _gaussian(WINDOW_RADIUS, WINDOW_SIGMA)
     fields: list[FloatArray] = []
@@ -175,6 +171,6 @@ def pyramid_flow(first: Sequence[Polynomials], second: Sequence[Polynomials]) ->
 
 @cache
 def _gaussian(radius: int, sigma: float) -> kernel.Weights:
-    """Normalised samples at 0..radius; the other half is its mirror image."""
+    """Return the taps 0..radius of a normalised, symmetric Gaussian kernel."""
     samples = np.exp(-0.5 * (np.arange(radius + 1) / sigma) ** 2)
-    return tuple(np.float32(share) for share in samples / (samples[0] + 2 * samples[1:].sum()))
+    return tuple(np.float32(tap) for tap in samples / (samples[0] + 2 * samples[1:].sum()))

@@ -1,9 +1,8 @@
-"""Inner loops of Farneback's flow, compiled by numba.
+"""Numba kernels for Farneback optical flow.
 
-- What is known of an image's pixels is ``(H, N, P)`` float32: N numbers of W pixels, row by row.
-  Rows are padded to P columns, so that they are whole vectors of the processor. Padding is
-  computed along, and nothing else depends on it.
-- Weights come as tuples, so that their number is known where a loop over them is compiled.
+- Per-pixel data is ``(H, N, P)`` float32: N channels per image row, padded from W to P columns to
+  fill whole SIMD vectors. The padding is computed too, but never affects the result.
+- Filter weights are tuples, so that their length is known at compile time.
 """
 
 from collections.abc import Callable
@@ -16,12 +15,12 @@ from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.compiling import compiled_loops, inner_loops
 from pipelines.io.vectors import Value, Vectors, vector_loop
 
-Weights = tuple[np.float32, ...]  # at distances of 0, 1, 2 ... px, the same to both sides
-Row = tuple[FloatArray, ...]  # the numbers of a row of pixels
+Weights = tuple[np.float32, ...]  # taps of a symmetric filter at distances 0, 1, 2, ... px
+Row = tuple[FloatArray, ...]  # the channels of one image row
 
-VECTOR = 8  # float32 values that the processor takes at a time, with AVX2
-VECTORS = 16  # that short loops take at a time
-ROWS = 4  # averaged at a time, number by number: what they share then stays in the first cache
+VECTOR = 8  # float32 lanes per SIMD vector (AVX2)
+VECTORS = 16  # values per iteration of the short loops
+ROWS = 4  # rows averaged together, channel by channel, so that shared inputs stay in the L1 cache
 
 
 def padded_width(width: int) -> int:
@@ -29,7 +28,7 @@ def padded_width(width: int) -> int:
 
 
 @inner_loops
-def _whole(width: int) -> int:
+def _round_up(width: int) -> int:
     return (width + VECTOR - 1) // VECTOR * VECTOR
 
 
@@ -62,7 +61,7 @@ def expand(image: FloatArray, weight: Weights, out: FloatArray) -> None:
         fourth += 2 * weight[k] * k * k * k * k
     spread = 1 / (fourth - second * second)
     size = (width + 2 * radius + VECTORS - 1) // VECTORS * VECTORS
-    # The image with copies of its border pixels.
+    # Pad the image by replicating its borders.
     wide = np.zeros((height + 2 * radius, size), np.float32)
     for y in range(height + 2 * radius):
         row, inner = wide[y], image[min(max(y - radius, 0), height - 1)]
@@ -70,7 +69,7 @@ def expand(image: FloatArray, weight: Weights, out: FloatArray) -> None:
             row[radius + x] = inner[x]
         for x in range(radius):
             row[x], row[radius + width + x] = inner[0], inner[width - 1]
-    flat, computed = wide.ravel(), _whole(width)
+    flat, computed = wide.ravel(), _round_up(width)
     columns = np.zeros((3, size + VECTORS), np.float32)
     moments = columns[0], columns[1], columns[2]
     for y in range(height):
@@ -83,7 +82,7 @@ def expand(image: FloatArray, weight: Weights, out: FloatArray) -> None:
 def _column_moments(
     image: FloatArray, start: np.uint64, size: np.uint64, weight: Weights, moments: Row
 ) -> None:
-    """Moments 1, y and y^2 around each pixel of a row, which begins at `start`."""
+    """Compute the vertical moments of order 0, 1 and 2 for the row that begins at `start`."""
     plain, once, twice = moments
     for x in range(size // np.uint64(VECTORS) * np.uint64(VECTORS)):
         here = start + x
@@ -99,7 +98,7 @@ def _column_moments(
 
 @inner_loops
 def _coefficients(moments: Row, weight: Weights, second: float, spread: float, out: Row) -> None:
-    """A row's polynomials from the moments of columns."""
+    """Compute one row of polynomial coefficients from the vertical moments."""
     plain, once, twice = moments
     across, down, across2, down2, mixed = out
     by_second, by_square = 1 / second, 1 / (second * second)
@@ -132,23 +131,23 @@ def improve(
     window: Weights,
     regularisation: np.float32,
 ) -> None:
-    """Improve a field ``(H, 2, P)`` by how the first frame's polynomials became the second's.
+    """Run one Farneback iteration on a flow field ``(H, 2, P)``, in place.
 
-    For each pixel this makes a symmetric 2 x 2 system and its right side, five numbers, averages
-    them over the window and solves the system. `is_still` says that nothing moves so far, whatever
-    the field holds; `border` has the weights of pixels by their distance to the picture's edge.
+    Builds a symmetric 2 x 2 linear system per pixel (five values), averages it over the window and
+    solves it. With `is_still`, the initial flow is zero whatever `field` holds. `border` holds
+    weights by distance from the image border.
     """
     height, count, pitch = first.shape
     radius, size = len(window) - 1, count * pitch
-    num_kept = 2 * radius + ROWS
-    flat, computed = second.ravel(), _whole(width)
+    ring_size = 2 * radius + ROWS
+    flat, computed = second.ravel(), _round_up(width)
     across, down = _border_weights(pitch, width, border), _border_weights(height, height, border)
     moved, still = np.zeros((5, pitch), np.float32), np.zeros(pitch, np.float32)
     sampled = moved[0], moved[1], moved[2], moved[3], moved[4]
-    cells, shares = np.empty(pitch, np.int32), np.empty((2, pitch), np.float32)
-    # Systems of the rows within the window. Row y stands at y % num_kept.
-    systems = np.zeros((num_kept, count, pitch), np.float32)
-    kept = systems.ravel()
+    cells, fractions = np.empty(pitch, np.int32), np.empty((2, pitch), np.float32)
+    # Ring buffer of the systems of the rows in the window; row y is at y % ring_size.
+    systems = np.zeros((ring_size, count, pitch), np.float32)
+    ring = systems.ravel()
     line, means = np.zeros(pitch + 2 * radius, np.float32), np.empty((ROWS, size), np.float32)
     above = np.empty((ROWS, radius + 1), np.uint64)
     below = np.empty((ROWS, radius + 1), np.uint64)
@@ -158,30 +157,34 @@ def improve(
             right, along = (still, still) if is_still else (field[y, 0], field[y, 1])
             if is_still:
                 here = second[y, 0], second[y, 1], second[y, 2], second[y, 3], second[y, 4]
-                _stay(original, here, np.uint64(width - 1 if y < height - 1 else 0), sampled)
+                _sample_still(
+                    original, here, np.uint64(width - 1 if y < height - 1 else 0), sampled
+                )
             else:
-                _locate(y, height, width, pitch, right, along, cells, shares[0], shares[1])
-                _sample(original, flat, pitch, cells[:computed], shares[0], shares[1], sampled)
-            out = systems[y % num_kept]
+                _locate(y, height, width, pitch, right, along, cells, fractions[0], fractions[1])
+                _sample(
+                    original, flat, pitch, cells[:computed], fractions[0], fractions[1], sampled
+                )
+            out = systems[y % ring_size]
             row = out[0], out[1], out[2], out[3], out[4]
             _combine(original, sampled, right, along, across, down[y], row)
         middle = y - radius
         if middle < 0:
             continue
-        row_in_turn = middle % ROWS
+        row_in_block = middle % ROWS
         for k in range(radius + 1):
-            above[row_in_turn, k] = max(middle - k, 0) % num_kept * size
-            below[row_in_turn, k] = min(middle + k, height - 1) % num_kept * size
-        if row_in_turn < ROWS - 1 and middle < height - 1:
+            above[row_in_block, k] = max(middle - k, 0) % ring_size * size
+            below[row_in_block, k] = min(middle + k, height - 1) % ring_size * size
+        if row_in_block < ROWS - 1 and middle < height - 1:
             continue
         for begin in range(0, size, pitch):
-            for i in range(row_in_turn + 1):
-                _average_down(kept[begin:], above[i], below[i], window, line, np.uint64(pitch))
+            for i in range(row_in_block + 1):
+                _average_down(ring[begin:], above[i], below[i], window, line, np.uint64(pitch))
                 line[:radius], line[radius + width :] = line[radius], line[radius + width - 1]
                 _average_across(line, window, means[i, begin : begin + pitch])
-        for i in range(row_in_turn + 1):
-            there = middle - row_in_turn + i
-            _solve(means[i], regularisation, field[there, 0], field[there, 1])
+        for i in range(row_in_block + 1):
+            out_row = middle - row_in_block + i
+            _solve(means[i], regularisation, field[out_row, 0], field[out_row, 1])
 
 
 @compiled_loops
@@ -194,7 +197,7 @@ def follow(
     iterations: int,
     out: FloatArray,
 ) -> None:
-    """Fill ``(T - 1, H, 2, P)`` with the field from each frame ``(T, H, W)`` to the next."""
+    """Fill `out` ``(T - 1, H, 2, P)`` with the flow between consecutive frames ``(T, H, W)``."""
     _, height, width = frames.shape
     image = np.empty((height, width), np.float32)
     polynomials = np.empty((2, height, 5, out.shape[3]), np.float32)
@@ -218,8 +221,8 @@ def _border_weights(size: int, length: int, border: FloatArray) -> FloatArray:
 
 
 @inner_loops
-def _stay(original: Row, here: Row, end: np.uint64, out: Row) -> None:
-    """As `_sample` where nothing has moved; pixels from `end` on are taken to leave the picture."""
+def _sample_still(original: Row, here: Row, end: np.uint64, out: Row) -> None:
+    """Do `_sample` for zero flow; pixels from column `end` on count as outside the image."""
     half, quarter = np.float32(0.5), np.float32(0.25)
     for x in range(np.uint64(len(original[0]) // VECTORS * VECTORS)):
         out[0][x], out[1][x] = here[0][x], here[1][x]
@@ -243,7 +246,7 @@ def _locate(
     across: FloatArray,
     along: FloatArray,
 ) -> None:
-    """Where a row's pixels move: the pixel left above, -1 outside, and how far on from there."""
+    """Find each displaced pixel's top left neighbour (-1 if outside) and fractional offsets."""
     end, bottom, row = np.float32(width - 1), np.float32(height - 1), np.float32(y)
     size = np.int32(5 * pitch)
     for x in range(np.uint64(len(cells) // VECTORS * VECTORS)):
@@ -258,23 +261,23 @@ def _locate(
 Neighbours = Callable[[Vectors, Value, Value], tuple[Value, Value]]
 
 
-def _of_one(numbers: Vectors, cells: Value, place: Value) -> tuple[Value, Value]:
-    """Read the numbers of neighbouring cells, and those one cell to the right."""
-    first = cells.number(0) + place
+def _load_contiguous(numbers: Vectors, cells: Value, offset: Value) -> tuple[Value, Value]:
+    """Load the values of consecutive cells and of their right neighbours."""
+    first = cells.number(0) + offset
     return numbers.at(first, VECTOR), numbers.at(first + 1, VECTOR)
 
 
-def _of_each(numbers: Vectors, cells: Value, place: Value) -> tuple[Value, Value]:
-    """As `_of_one`, for cells that lie anywhere."""
-    pairs = [numbers.at(cells.number(lane) + place, 2) for lane in range(VECTOR)]
-    # In this order the processor takes them apart in one step each.
+def _gather(numbers: Vectors, cells: Value, offset: Value) -> tuple[Value, Value]:
+    """Load the values of arbitrary cells and of their right neighbours."""
+    pairs = [numbers.at(cells.number(lane) + offset, 2) for lane in range(VECTOR)]
+    # This order lets a single shuffle extract each result.
     fours = [pairs[lane].pick(pairs[lane + 1], *range(4)) for lane in (0, 4, 2, 6)]
     first, last = fours[0].pick(fours[1], *range(8)), fours[2].pick(fours[3], *range(8))
     return first.pick(last, 0, 2, 8, 10, 4, 6, 12, 14), first.pick(last, 1, 3, 9, 11, 5, 7, 13, 15)
 
 
 def _sampler(neighbours: Neighbours) -> Any:  # noqa: ANN401 - see `vector_loop`
-    """Make the loop of `_sample` with a way to read the second frame."""
+    """Build the vector loop of `_sample` for one way of loading the second frame."""
 
     def sample(
         start: Value,
@@ -285,26 +288,26 @@ def _sampler(neighbours: Neighbours) -> Any:  # noqa: ANN401 - see `vector_loop`
         along: Vectors,
         *rows: Vectors,
     ) -> None:
-        fx, fy, own_cells = across[start], along[start], cells[start]
-        both, nothing = fx * fy, fx.like(0)
+        fx, fy, lane_cells = across[start], along[start], cells[start]
+        both, zero = fx * fy, fx.like(0)
         weights = 1 - fx - fy + both, fx - both, fy - both, both
-        inside = own_cells.max(own_cells.like(0))
+        inside = lane_cells.max(lane_cells.like(0))
         for number, (original, out) in enumerate(zip(rows[:5], rows[5:], strict=True)):
-            total = nothing if number < 2 else original[start]
+            total = zero if number < 2 else original[start]
             for row in range(2):
                 left, right = neighbours(second, inside, pitch * (5 * row + number))
                 total = total + weights[2 * row] * left + weights[2 * row + 1] * right
             if number < 2:
-                out[start] = own_cells.choose(total, nothing)
+                out[start] = lane_cells.choose(total, zero)
             elif number < 4:
-                out[start] = own_cells.choose(total * 0.5, original[start])
+                out[start] = lane_cells.choose(total * 0.5, original[start])
             else:
-                out[start] = own_cells.choose(total * 0.25, original[start] * 0.5)
+                out[start] = lane_cells.choose(total * 0.25, original[start] * 0.5)
 
     return vector_loop(sample, lanes=VECTOR)
 
 
-_sample_one, _sample_each = _sampler(_of_one), _sampler(_of_each)
+_sample_contiguous, _sample_gathered = _sampler(_load_contiguous), _sampler(_gather)
 
 
 @inner_loops
@@ -317,9 +320,10 @@ def _sample(
     along: FloatArray,
     out: Row,
 ) -> None:
-    """A row's polynomials of the second frame where they have moved, quadratic ones averaged.
+    """Interpolate one row of the second frame's coefficients at the displaced positions.
 
-    A pixel that leaves the picture keeps its own quadratic ones, and its linear ones are 0.
+    Quadratic coefficients are averaged with the first frame's. Pixels displaced outside the image
+    keep the first frame's quadratic coefficients and get linear coefficients of 0.
     """
     size = np.uint64(VECTOR)
     for start in range(np.uint64(0), np.uint64(len(cells)), size):
@@ -327,11 +331,11 @@ def _sample(
         for i in range(size):
             differences |= np.int32(cells[start + i] - first) ^ np.int32(i)
         arguments = np.int64(start), pitch, second, cells, across, along, *original, *out
-        # Where a vector moves as one, its values are read as vectors.
+        # Use contiguous loads if all lanes have the same integer displacement.
         if first >= 0 and differences == 0:
-            _sample_one(VECTOR, arguments)
+            _sample_contiguous(VECTOR, arguments)
         else:
-            _sample_each(VECTOR, arguments)
+            _sample_gathered(VECTOR, arguments)
 
 
 @inner_loops
@@ -402,51 +406,52 @@ def _solve(
 def enlarge(
     field: FloatArray, old_width: int, width: int, factor: np.float32, out: FloatArray
 ) -> None:
-    """Resize a flow field ``(H, 2, P)`` to the size of `out`, and multiply it by a factor.
-
-    The values are those of `cv2.resize`.
-    """
+    """Resize a flow field ``(H, 2, P)`` into `out`, as `cv2.resize` does, and scale by `factor`."""
     old_height, height = len(field), len(out)
-    places, shares = np.empty((2, width), np.uint64), np.empty(width, np.float32)
+    columns, fractions = np.empty((2, width), np.uint64), np.empty(width, np.float32)
     for x in range(width):
-        place = np.float32((x + 0.5) * (1 / (width / old_width)) - 0.5)
-        left = int(np.floor(place))
+        position = np.float32((x + 0.5) * (1 / (width / old_width)) - 0.5)
+        left = int(np.floor(position))
         is_between = 0 <= left < old_width - 1
-        shares[x] = place - np.float32(left) if is_between else np.float32(0)
-        places[0, x] = min(max(left, 0), old_width - 1)
-        places[1, x] = min(max(left + 1, 0), old_width - 1)
-    # The last two of the old rows, as wide as the new ones.
+        fractions[x] = position - np.float32(left) if is_between else np.float32(0)
+        columns[0, x] = min(max(left, 0), old_width - 1)
+        columns[1, x] = min(max(left + 1, 0), old_width - 1)
+    # The two most recent source rows, resized to the new width.
     wide = np.zeros((2, 2, out.shape[2]), np.float32)
     count = 0
     for y in range(height):
-        place = np.float32((y + 0.5) * (1 / (height / old_height)) - 0.5)
-        top = int(np.floor(place))
+        position = np.float32((y + 0.5) * (1 / (height / old_height)) - 0.5)
+        top = int(np.floor(position))
         above, below = max(top, 0), min(top + 1, old_height - 1)
         while count <= below:
             for axis in range(2):
-                _stretch(field[count, axis], places[0], places[1], shares, wide[count % 2, axis])
+                _resize_row(
+                    field[count, axis], columns[0], columns[1], fractions, wide[count % 2, axis]
+                )
             count += 1
-        share = place - np.float32(top)
+        fraction = position - np.float32(top)
         for axis in range(2):
-            _mix(wide[above % 2, axis], wide[below % 2, axis], share, factor, out[y, axis])
+            _blend_rows(
+                wide[above % 2, axis], wide[below % 2, axis], fraction, factor, out[y, axis]
+            )
 
 
 @inner_loops
-def _stretch(
+def _resize_row(
     row: FloatArray,
     left: NDArray[np.uint64],
     right: NDArray[np.uint64],
-    shares: FloatArray,
+    fractions: FloatArray,
     out: FloatArray,
 ) -> None:
-    for x in range(len(shares)):
-        out[x] = row[left[x]] * (np.float32(1) - shares[x]) + row[right[x]] * shares[x]
+    for x in range(len(fractions)):
+        out[x] = row[left[x]] * (np.float32(1) - fractions[x]) + row[right[x]] * fractions[x]
 
 
 @inner_loops
-def _mix(
-    above: FloatArray, below: FloatArray, share: np.float32, factor: np.float32, out: FloatArray
+def _blend_rows(
+    above: FloatArray, below: FloatArray, fraction: np.float32, factor: np.float32, out: FloatArray
 ) -> None:
-    rest = np.float32(1) - share
+    rest = np.float32(1) - fraction
     for x in range(np.uint64(len(out) // VECTORS * VECTORS)):
-        out[x] = (above[x] * rest + below[x] * share) * factor
+        out[x] = (above[x] * rest + below[x] * fraction) * factor

@@ -1,7 +1,7 @@
-"""Command: fit PCA over the joint 426 columns, then a Gaussian mixture, to sampled descriptors.
+"""Command: fit PCA and then a Gaussian mixture to sampled 426-dimensional descriptors.
 
-The sample is read twice from its shards: once for the scatter, once to be projected. In memory
-are the projected sample, (N, D) float32, and a chunk; 1 GB for the paper's 1.75 million rows.
+The sample is read twice, for the scatter matrix and for the projection. Only the projected sample,
+(N, D) float32, and one chunk are in memory: 1 GB for the paper's 1.75 million rows.
 """
 
 from collections.abc import Mapping, Sequence
@@ -23,12 +23,11 @@ from pipelines.trajectories.sample_descriptors import read_sample
 from pipelines.trajectories.tracks import NUM_DESCRIPTORS
 from pipelines.video.probed_files import check_skipped_share, read_problems
 
-# Principal component analysis over descriptors that stream past.
+# Streaming PCA of N descriptors with F columns, keeping D axes.
 #
-# Shapes: N descriptors, F columns, D kept axes. The scatter is added up in float64 about the first
-# chunk's mean, so that a large common offset costs no digits; memory is F x F and a chunk. The
-# number of axes and their signs are scikit-learn's: the fewest axes that explain more than the
-# asked share, each with its largest entry positive.
+# The F x F scatter matrix is accumulated in float64 around the first chunk's mean, to avoid
+# cancellation. As in scikit-learn, the fewest axes that exceed the requested explained variance are
+# kept, each with its largest entry positive.
 
 
 CHUNK_ROWS = 8192
@@ -37,15 +36,15 @@ CHUNK_ROWS = 8192
 @dataclass(frozen=True)
 class PrincipalAxes:
     mean: FloatArray  # (F,) float32
-    axes: FloatArray  # (D, F) float32, orthonormal rows, by falling variance
-    explained: DoubleArray  # (D,), share of the variance that each axis explains
+    axes: FloatArray  # (D, F) float32, orthonormal rows, by decreasing variance
+    explained: DoubleArray  # (D,), explained variance ratio
 
     def project(self, descriptors: FloatArray) -> FloatArray:
         return np.asarray((descriptors - self.mean) @ self.axes.T, dtype=np.float32)
 
 
 class ScatterAccumulator:
-    """Adds up what PCA needs."""
+    """Accumulator of the mean and scatter matrix for streaming PCA."""
 
     def __init__(self, num_columns: int) -> None:
         self._origin: DoubleArray | None = None
@@ -54,7 +53,7 @@ class ScatterAccumulator:
         self.count = 0
 
     def add(self, descriptors: FloatArray) -> None:
-        """Count descriptors (N, F)."""
+        """Accumulate descriptors (N, F)."""
         for start in range(0, len(descriptors), CHUNK_ROWS):
             chunk = descriptors[start : start + CHUNK_ROWS].astype(np.float64)
             if self._origin is None:
@@ -65,26 +64,26 @@ class ScatterAccumulator:
             self.count += len(chunk)
 
     def finish(self, variance: float) -> PrincipalAxes:
-        """The axes that together explain more than a share of the variance."""
+        """Return the fewest principal axes that explain more than the fraction `variance`."""
         if self._origin is None or not self._products.any():
             raise DatasetError(
-                f"the samples hold {self.count} descriptors of the source's videos; expected at "
-                "least two that differ, see the skipped tables"
+                f"the samples hold {self.count} descriptors from the source videos; expected at "
+                "least two distinct ones. Check the tables of skipped videos"
             )
         offset = self._sum / self.count
         covariance = (self._products - self.count * np.outer(offset, offset)) / (self.count - 1)
         values, vectors = np.linalg.eigh(covariance)
         values, axes = np.maximum(values[::-1], 0.0), vectors.T[::-1]
-        shares = values / values.sum()
-        num_useful = int((values > values[0] * np.finfo(np.float64).eps * len(values)).sum())
-        num_kept = int(np.searchsorted(np.cumsum(shares), variance, side="right")) + 1
-        kept = slice(0, min(num_kept, num_useful))
-        largest = np.abs(axes[kept]).argmax(axis=1)
-        signs = np.sign(np.take_along_axis(axes[kept], largest[:, None], axis=1))
+        ratios = values / values.sum()
+        rank = int((values > values[0] * np.finfo(np.float64).eps * len(values)).sum())
+        num_axes = int(np.searchsorted(np.cumsum(ratios), variance, side="right")) + 1
+        leading = slice(0, min(num_axes, rank))
+        largest = np.abs(axes[leading]).argmax(axis=1)
+        signs = np.sign(np.take_along_axis(axes[leading], largest[:, None], axis=1))
         return PrincipalAxes(
             (self._origin + offset).astype(np.float32),
-            (axes[kept] * signs).astype(np.float32),
-            shares[kept],
+            (axes[leading] * signs).astype(np.float32),
+            ratios[leading],
         )
 
 
@@ -94,19 +93,19 @@ RULE = "fit_encoder"
 
 
 class EncoderLayout:
-    """PCA over descriptors, and a Gaussian mixture with diagonal covariances over the result."""
+    """PCA of the descriptors, and a diagonal Gaussian mixture fitted to the projections."""
 
-    pca_mean: Annotated[np.float32, "426"]  # It is subtracted before the projection.
-    pca_axes: Annotated[np.float32, "axes, 426"]  # Orthonormal rows, by falling variance.
-    pca_explained: Annotated[np.float64, "axes"]  # Share of the variance on each axis, 0 to 1.
+    pca_mean: Annotated[np.float32, "426"]  # Mean, subtracted before the projection.
+    pca_axes: Annotated[np.float32, "axes, 426"]  # Orthonormal rows, by decreasing variance.
+    pca_explained: Annotated[np.float64, "axes"]  # Explained variance ratio of each axis.
     weights: Annotated[np.float64, "components"]  # Weights of the components; they sum to 1.
     means: Annotated[np.float64, "components, axes"]  # Means of the components.
     variances: Annotated[np.float64, "components, axes"]  # Variances of the components.
-    num_descriptors: int  # Number of descriptors that both were fitted to.
-    num_videos: int  # Number of videos that these came from.
+    num_descriptors: int  # Number of training descriptors.
+    num_videos: int  # Number of videos that they were sampled from.
     log_likelihood: float  # Mean per descriptor before the last update, in nats.
-    num_iterations: int  # Iterations of expectation-maximisation from the best start.
-    has_converged: int  # It is 1 if the tolerance was met, else 0.
+    num_iterations: int  # Number of EM iterations of the best restart.
+    has_converged: int  # 1 if the tolerance was reached, else 0.
 
 
 def write_encoder(
@@ -117,7 +116,7 @@ def write_encoder(
     num_descriptors: int,
     num_videos: int,
 ) -> None:
-    """Write axes, the mixture over what they project, and how much both were fitted to."""
+    """Write the PCA, the mixture and the size of their training sample."""
     datasets = {
         "pca_mean": axes.mean,
         "pca_axes": axes.axes,
@@ -170,7 +169,7 @@ def main(args: FitEncoder) -> None:
     with Progress("fit mixture", limit, "iterations") as progress:
         fit = fit_mixture(projected, args.gmm, args.seed, progress.advance)
     if not fit.has_converged:
-        log.warning("the mixture still moved after %d iterations", fit.num_iterations)
+        log.warning("the mixture did not converge in %d iterations", fit.num_iterations)
     write_encoder(args.out, axes, fit, args.stamp(), num_descriptors, num_videos)
 
 

@@ -1,4 +1,4 @@
-"""Command: list the videos that a dataset's track shards hold, and those left out."""
+"""Command: index the videos in a dataset's track shards, and list the skipped ones."""
 
 from pipelines.io.command import run
 from pipelines.trajectories.track_trajectories import RULE, TRACK_INDEX_SCHEMA, TrackReader

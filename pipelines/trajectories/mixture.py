@@ -1,15 +1,15 @@
-"""Gaussian mixture with diagonal covariances: its statistics over a stream, and its fit.
+"""Gaussian mixture with diagonal covariances: streaming sufficient statistics and EM.
 
-N descriptors, D dimensions, K components.
+Shapes: N descriptors, D dimensions, K components.
 
-Expectation-maximisation and Fisher vectors need the same three sums, with p(k|x) the posterior
-of component k: s0 = sum p, s1 = sum p x, s2 = sum p x^2. Both matrix products run in float32 on
-`CHUNK_ROWS` descriptors at a time and their results are added up in float64, so memory does not
-grow with N. Descriptors are expected near the origin (after PCA): x^2 far from it costs digits.
+EM and Fisher vectors use the same statistics of the posteriors p = p(k|x): s0 = sum p, s1 = sum p x
+and s2 = sum p x^2. Matrix products run in float32 on `CHUNK_ROWS` descriptors at a time and are
+accumulated in float64, so memory is independent of N. Descriptors should be centred (as after PCA),
+or x^2 loses precision.
 
-The fit starts from K-means on a bounded sample of rows: its clusters' shares, means and variances.
-From the same start it follows scikit-learn's diagonal `GaussianMixture`, which adds `reg_covar` to
-variances where this one raises them to a floor.
+EM is initialised by K-means on a bounded subsample. From the same initialisation it matches
+scikit-learn's diagonal `GaussianMixture`, except that variances are floored rather than increased
+by `reg_covar`.
 """
 
 import logging
@@ -29,10 +29,10 @@ from pipelines.settings.motion import GmmConfig
 
 # Fastest of 512 to 4096 at D = 138, K = 256: 1 MB of posteriors stays in the cache.
 CHUNK_ROWS = 1024
-# K-means of the start sees so many rows per component, and so many iterations.
+# K-means initialisation: samples per component, and iterations.
 START_ROWS = 256
 START_ITERATIONS = 10
-# A component with less than one descriptor's worth of posterior has nothing to be fitted to.
+# A component whose posteriors sum to less than this counts as empty.
 MIN_COUNT = 1.0
 
 log = logging.getLogger(__name__)
@@ -60,7 +60,7 @@ class Sums(NamedTuple):
 
 
 class MixtureStatistics:
-    """Adds up the statistics of one mixture, chunk by chunk."""
+    """Accumulator of a mixture's sufficient statistics (the E-step)."""
 
     def __init__(self, mixture: DiagonalMixture) -> None:
         fill_buffer(np.matmul)
@@ -85,8 +85,8 @@ class MixtureStatistics:
         self.least_likely: list[tuple[float, FloatArray]] = []
 
     def add(self, descriptors: FloatArray) -> None:
-        """Count descriptors (N, D), finite."""
-        # What overflows is refused by `_add_chunk` with a readable message.
+        """Accumulate finite descriptors (N, D)."""
+        # `_add_chunk` reports overflow with a clearer message.
         with np.errstate(over="ignore", invalid="ignore"):
             for start in range(0, len(descriptors), CHUNK_ROWS):
                 self._add_chunk(descriptors[start : start + CHUNK_ROWS])
@@ -130,7 +130,7 @@ class MixtureFit:
 def fit_mixture(
     descriptors: FloatArray, config: GmmConfig, seed: int, report: Callable[[], None] = lambda: None
 ) -> MixtureFit:
-    """Fit from `num_restarts` starts and keep the likeliest; `report` each iteration."""
+    """Fit `num_restarts` times and return the likeliest fit; call `report` on each iteration."""
     if len(descriptors) < config.num_components:
         raise PipelineError(
             f"cannot fit {config.num_components} components to {len(descriptors)} descriptors; "
@@ -139,21 +139,21 @@ def fit_mixture(
     fits = []
     for restart in range(config.num_restarts):
         rng = np.random.default_rng([seed, restart])
-        start = draw_start(descriptors, config, rng)
+        start = initial_mixture(descriptors, config, rng)
         fits.append(maximise(descriptors, start, config, report))
         summary = f"{fits[-1].log_likelihood:.6g} after {fits[-1].num_iterations} iterations"
         log.info(f"start {restart}: log-likelihood {summary}")
     return max(fits, key=lambda fit: fit.log_likelihood)
 
 
-def draw_start(
+def initial_mixture(
     descriptors: FloatArray, config: GmmConfig, rng: np.random.Generator
 ) -> DiagonalMixture:
-    """Clusters of K-means (k-means++ start) on at most `START_ROWS` rows per component."""
+    """Initialise a mixture by K-means (k-means++) on at most `START_ROWS` rows per component."""
     size = min(len(descriptors), START_ROWS * config.num_components)
     rows = descriptors[np.sort(rng.choice(len(descriptors), size, replace=False))]
     with threadpool_limits(limits=1), warnings.catch_warnings():
-        # Fewer distinct rows than components: the spare ones are placed anew below.
+        # With fewer distinct rows than components, the empty ones are reinitialised below.
         warnings.simplefilter("ignore", ConvergenceWarning)
         labels = KMeans(
             config.num_components,
@@ -177,7 +177,7 @@ def maximise(
     config: GmmConfig,
     report: Callable[[], None] = lambda: None,
 ) -> MixtureFit:
-    """Iterate from one start until the likelihood stands still; see `fit_mixture`."""
+    """Run EM from `start` until the log-likelihood converges; see `fit_mixture`."""
     mixture, previous = start, -np.inf
     for iteration in range(1, config.num_iterations + 1):
         statistics = MixtureStatistics(mixture)
@@ -185,9 +185,9 @@ def maximise(
         sums = statistics.finish()
         likelihood = sums.log_likelihood / sums.num_descriptors
         spare = [row for _, row in sorted(statistics.least_likely, key=lambda pair: pair[0])]
-        mixture, num_placed = _updated(sums, spare, config.variance_floor)
+        mixture, num_reinitialised = _updated(sums, spare, config.variance_floor)
         report()
-        if not num_placed and abs(likelihood - previous) < config.tolerance:
+        if not num_reinitialised and abs(likelihood - previous) < config.tolerance:
             return MixtureFit(mixture, likelihood, iteration, True)
         previous = likelihood
     return MixtureFit(mixture, previous, config.num_iterations, False)
@@ -196,17 +196,17 @@ def maximise(
 def _updated(
     sums: Sums, spare: list[FloatArray], variance_floor: float
 ) -> tuple[DiagonalMixture, int]:
-    """The M-step; components that ran empty are placed on spare rows, and their number."""
+    """Run the M-step, moving empty components to `spare` rows; also return how many moved."""
     empty = np.flatnonzero(sums.s0 < MIN_COUNT)
     counts = np.maximum(sums.s0, MIN_COUNT)[:, None]
     means = sums.s1 / counts
     variances = sums.s2 / counts - means**2
     weights = sums.s0 / sums.num_descriptors
-    whole_mean = sums.s1.sum(axis=0) / sums.num_descriptors
-    whole_variance = sums.s2.sum(axis=0) / sums.num_descriptors - whole_mean**2
+    global_mean = sums.s1.sum(axis=0) / sums.num_descriptors
+    global_variance = sums.s2.sum(axis=0) / sums.num_descriptors - global_mean**2
     for component, row in zip(empty, spare, strict=False):
         means[component] = row
-        variances[component] = whole_variance
+        variances[component] = global_variance
         weights[component] = 1 / len(weights)
     weights = np.maximum(weights, np.finfo(np.float32).tiny)
     floored = np.maximum(variances, variance_floor)

@@ -1,4 +1,4 @@
-"""Command: draw descriptors of one shard's chosen videos, for the fit of PCA and mixture."""
+"""Command: sample descriptors from one shard's videos, for fitting the PCA and the mixture."""
 
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
@@ -17,14 +17,12 @@ from pipelines.trajectories.tracks import NUM_DESCRIPTORS
 from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.shards import write_shard
 
-# A seeded sample of descriptors: which videos, and which of their trajectories.
-#
-# Both choices depend on the seed and on a video's own id alone, so that shards are sampled apart
-# from each other and a video that is added replaces at most one.
+# Sampling of videos and of descriptors depends only on the seed and each video's id. Shards can
+# thus be sampled independently, and adding a video displaces at most one other.
 
 
 def choose_videos(video_ids: Iterable[str], num_videos: int, seed: int) -> frozenset[str]:
-    """The ids with the smallest hashes of seed and id, all when there are fewer."""
+    """Select up to `num_videos` ids, those with the smallest hashes of seed and id."""
     ordered = sorted(video_ids, key=lambda video_id: _digest(seed, video_id))
     return frozenset(ordered[:num_videos])
 
@@ -32,13 +30,11 @@ def choose_videos(video_ids: Iterable[str], num_videos: int, seed: int) -> froze
 def draw_descriptors(
     batches: Iterable[FloatArray], config: SampleConfig, seed: int, video_id: str
 ) -> tuple[FloatArray, int]:
-    """Draw R descriptors uniformly from those of a video, while they stream past.
+    """Reservoir-sample R descriptors of a video; return them and the total number seen.
 
-    Memory is the sample and one batch, however long the video.
-
-    With replacement every row is drawn on its own: R rows from any video. (The official code does
-    so where there are more than R descriptors and else takes each once.) Without, no descriptor is
-    taken twice, and all of them when there are fewer than R. Gives their number, too.
+    With replacement the sample always has R rows. (The official code samples with replacement only
+    if there are more than R descriptors, and otherwise takes each once.) Without replacement it has
+    at most R. Only the sample and one batch are in memory.
     """
     rng = np.random.default_rng(list(_digest(seed, video_id)))
     size, num_seen = config.num_descriptors, 0
@@ -47,15 +43,15 @@ def draw_descriptors(
     for descriptors in batches:
         num_seen += len(descriptors)
         if config.with_replacement:
-            # R reservoirs of one row each: all uniform over what was seen.
+            # R independent reservoirs of size 1.
             is_replaced = rng.random(size) < len(descriptors) / num_seen
-            drawn = rng.integers(len(descriptors), size=size)
-            sample[is_replaced] = descriptors[drawn[is_replaced]]
+            candidates = rng.integers(len(descriptors), size=size)
+            sample[is_replaced] = descriptors[candidates[is_replaced]]
         else:
-            # Every descriptor gets a random key; the R smallest keys stay.
+            # Assign random keys and keep the R smallest.
             keys = np.append(keys, rng.random(len(descriptors)))
-            kept = np.sort(np.argsort(keys, kind="stable")[:size])
-            keys, sample = keys[kept], np.concatenate([sample, descriptors])[kept]
+            smallest = np.sort(np.argsort(keys, kind="stable")[:size])
+            keys, sample = keys[smallest], np.concatenate([sample, descriptors])[smallest]
     return sample, num_seen
 
 
@@ -72,14 +68,14 @@ CHUNK_ROWS = 512
 
 
 class SampleLayout(hdf5.VideoRowsLayout):
-    """Descriptors drawn from the trajectories of some of a source's videos, to fit the encoder to.
+    """Trajectory descriptors sampled from a subset of the source videos, to fit the encoder.
 
-    A shard that has none of these videos is empty.
+    A shard without any of these videos is empty.
     """
 
-    # Number of trajectories that the rows of each video were drawn from.
+    # Number of trajectories in each video before sampling.
     num_tracks: Annotated[np.int64, "videos"]
-    descriptors: Annotated[np.float32, "rows, 426"]  # The columns are those of stored tracks.
+    descriptors: Annotated[np.float32, "rows, 426"]  # Same columns as in stored tracks.
 
 
 class SampleWriter(hdf5.ArtifactWriter):
@@ -91,7 +87,7 @@ class SampleWriter(hdf5.ArtifactWriter):
         self._num_tracks: list[int] = []
 
     def add(self, video_id: str, descriptors: FloatArray, num_tracks: int) -> None:
-        """Append one video's sample, (R, 426), drawn from `num_tracks` trajectories."""
+        """Append a video's sample (R, 426) out of `num_tracks` trajectories."""
         hdf5.append_rows(self._rows, descriptors)
         self._num_rows[video_id] = len(descriptors)
         self._num_tracks.append(num_tracks)
@@ -102,9 +98,9 @@ class SampleWriter(hdf5.ArtifactWriter):
 
 
 def read_sample(path: Path) -> Iterator[tuple[str, FloatArray]]:
-    """Id and descriptors (R, 426) of each video, in file order."""
+    """Yield each video's id and descriptors (R, 426), in file order."""
     with hdf5.open_checked(path, ARTIFACT, VERSION, RULE) as source:
-        descriptors = source["descriptors"]  # keeps the chunk that it has read last
+        descriptors = source["descriptors"]  # one handle for all videos preserves its chunk cache
         for video_id, rows in hdf5.read_video_rows(source).items():
             yield video_id, descriptors[rows]
 
@@ -121,8 +117,8 @@ def main(args: SampleDescriptors) -> None:
 
     def add(writer: SampleWriter, video: ProbedFile) -> None:
         descriptors = track_trajectories.stream_descriptors(tracks(video))
-        drawn = draw_descriptors(descriptors, args.sample, args.seed, video.video_id)
-        writer.add(video.video_id, *drawn)
+        sampled = draw_descriptors(descriptors, args.sample, args.seed, video.video_id)
+        writer.add(video.video_id, *sampled)
 
     write_shard(args, videos, "sample_descriptors", SampleWriter, add)
 

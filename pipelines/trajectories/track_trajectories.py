@@ -1,4 +1,4 @@
-"""Command: track the videos of one manifest shard and keep every descriptor."""
+"""Command: extract and store all dense trajectories of the videos in one manifest shard."""
 
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -33,23 +33,23 @@ _NO_TRACKS = TrackBatch(
 
 
 class TracksLayout(hdf5.VideoRowsLayout):
-    """All improved dense trajectories; `pipelines.trajectories.tracks` explains their columns.
+    """Improved dense trajectories; see `pipelines.trajectories.tracks` for the columns.
 
-    Storing them is optional, since 250 frames of 320x240 px give 25,000 to 50,000.
+    Storing them is optional, since 250 frames of 320x240 px give 25,000 to 50,000 tracks.
     """
 
-    # The columns are `INFO_COLUMNS`. Lengths are in px, and frames are those of the unthinned file.
+    # Columns as in `INFO_COLUMNS`. Lengths are in px; frame indices refer to the original video.
     info: Annotated[np.float32, "tracks, 10"]
     # The columns are trajectory (30), HOG (96), HOF (108), MBHx (96) and MBHy (96).
     descriptors: Annotated[np.float16, "tracks, 426"]
 
 
 class IndexedTracks(NamedTuple):
-    """The videos that a dataset's track shards hold."""
+    """Index of the videos in a dataset's track shards."""
 
     video_id: str
-    shard: int  # Number of its shard.
-    num_tracks: Int64  # Number of its tracks.
+    shard: int  # Shard index.
+    num_tracks: Int64  # Number of tracks in the video.
 
 
 TRACK_INDEX_SCHEMA = schema_of(IndexedTracks)
@@ -66,7 +66,7 @@ class TrackShardWriter(hdf5.ArtifactWriter):
         )
 
     def add(self, video_id: str, batches: Iterable[TrackBatch]) -> int:
-        """Append one video as its batches come; one that cannot be used leaves nothing."""
+        """Append a video's tracks and return their number; roll back if it is unreadable."""
         start = len(self._info)
         try:
             for batch in batches:
@@ -81,7 +81,7 @@ class TrackShardWriter(hdf5.ArtifactWriter):
 
 
 class TrackReader:
-    """Reads the tracks of any video of one shard; a few chunks are in memory, never a video."""
+    """Streaming reader of one track shard, holding only a few chunks in memory."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -90,7 +90,7 @@ class TrackReader:
         self.num_tracks = {key: rows.stop - rows.start for key, rows in self._rows.items()}
 
     def stream(self, video_id: str) -> Iterator[TrackBatch]:
-        """Tracks of a video, in batches of those that ended in the same frame."""
+        """Yield a video's tracks, batched by their last frame."""
         if video_id not in self._rows:
             raise ContractError(
                 f"{self._path} has no tracks of video {video_id!r}, nor was it skipped; "
@@ -99,45 +99,47 @@ class TrackReader:
         return self._batches(self._rows[video_id])
 
     def _batches(self, tracks: slice) -> Iterator[TrackBatch]:
-        # Whole chunks, so that none is unpacked twice.
+        # Align reads with chunks, so that none is decompressed twice.
         first_border = (tracks.start // CHUNK_ROWS + 1) * CHUNK_ROWS
         borders = [tracks.start, *range(first_border, tracks.stop, CHUNK_ROWS), tracks.stop]
-        waiting = _NO_TRACKS
+        pending = _NO_TRACKS
         with hdf5.open_checked(self._path, ARTIFACT, VERSION, RULE) as source:
             for low, high in itertools.pairwise(borders):
                 info, rows = source["info"][low:high], source["descriptors"][low:high]
-                info = np.concatenate([waiting.info, info])
-                rows = np.concatenate([waiting.descriptors, rows.astype(np.float32)])
-                cuts = np.flatnonzero(np.diff(info[:, _LAST_FRAME])) + 1
-                *whole, waiting = map(TrackBatch, np.split(info, cuts), np.split(rows, cuts))
-                yield from whole
-        if len(waiting.info):
-            yield waiting
+                info = np.concatenate([pending.info, info])
+                rows = np.concatenate([pending.descriptors, rows.astype(np.float32)])
+                boundaries = np.flatnonzero(np.diff(info[:, _LAST_FRAME])) + 1
+                *complete, pending = map(
+                    TrackBatch, np.split(info, boundaries), np.split(rows, boundaries)
+                )
+                yield from complete
+        if len(pending.info):
+            yield pending
 
 
-# Other commands compute a video's trajectories, or read those that this one has stored. A seeded
-# sample takes the same rows of both. Stored numbers are float16, and so up to 2.5e-4 off.
+# Later commands either recompute trajectories or read the stored ones. A seeded sample selects the
+# same rows in both cases; stored values are float16 and differ by up to 2.5e-4.
 
 
 class TrackArguments(ShardArguments, kw_only=True):
-    """What a command takes that reads a shard's trajectories."""
+    """Arguments of commands that consume a shard's trajectories."""
 
     videos: Path
     descriptors: DescriptorKind
-    tracks: TrajectoryParameters  # stored ones were made with their own values
+    tracks: TrajectoryParameters  # ignored for stored tracks
     max_height_px: int | None
     seed: int
-    root: Path | None = None  # for computed descriptors, as are boxes
+    root: Path | None = None  # dataset folder; computed descriptors need it and --boxes
     boxes: Path | None = None
-    stored_tracks: Path | None = None  # for stored ones
-    untracked: Path | None = None  # videos that stored_tracks was made without
+    stored_tracks: Path | None = None  # track shard, for stored descriptors
+    untracked: Path | None = None  # videos that were skipped when writing stored_tracks
 
 
 def build_track_source(args: TrackArguments) -> Callable[[ProbedFile], Iterator[TrackBatch]]:
-    """What gives a video's trajectories; it raises an UnreadableVideoError where there are none."""
+    """Return a function that streams a video's trajectories or raises UnreadableVideoError."""
     if args.descriptors == "computed":
         if args.root is None or args.boxes is None:
-            raise ConfigError("encoding.descriptors is computed: give --root and --boxes")
+            raise ConfigError("encoding.descriptors is computed: pass --root and --boxes")
         return partial(
             stream_trajectories,
             root=args.root,
@@ -146,7 +148,7 @@ def build_track_source(args: TrackArguments) -> Callable[[ProbedFile], Iterator[
             boxes=BoxesTable(args.boxes),
         )
     if args.stored_tracks is None or args.untracked is None:
-        raise ConfigError("encoding.descriptors is stored: give --stored-tracks and --untracked")
+        raise ConfigError("encoding.descriptors is stored: pass --stored-tracks and --untracked")
     reader = TrackReader(args.stored_tracks)
     problems = {problem.video_id: problem for problem in read_problems(RULE, args.untracked)}
 
@@ -162,7 +164,7 @@ def build_track_source(args: TrackArguments) -> Callable[[ProbedFile], Iterator[
 def stream_descriptors(
     batches: Iterable[TrackBatch], max_tracks: int | None = None
 ) -> Iterator[FloatArray]:
-    """The descriptors of a video's first `max_tracks` trajectories: (N, 426), N > 0, finite."""
+    """Yield non-empty, finite descriptor batches (N, 426) of the first `max_tracks` tracks."""
     num_tracks = 0
     for batch in batches:
         rows = batch.descriptors
@@ -172,7 +174,7 @@ def stream_descriptors(
             continue
         if not np.isfinite(rows).all():
             raise UnreadableVideoError(
-                "not-finite", f"trajectories {num_tracks} to {num_tracks + len(rows)} hold NaN"
+                "not-finite", f"trajectories {num_tracks} to {num_tracks + len(rows)} contain NaN"
             )
         num_tracks += len(rows)
         yield rows
@@ -185,7 +187,7 @@ def stream_descriptors(
 class TrackTrajectories(VideoArguments):
     boxes: Path
     tracks: TrajectoryParameters
-    max_height_px: int | None  # higher videos are shrunk to this
+    max_height_px: int | None  # taller videos are downscaled to this
 
 
 def main(args: TrackTrajectories) -> None:

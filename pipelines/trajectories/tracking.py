@@ -1,12 +1,11 @@
-"""The tracks of one level: where they start, how they move, and which are kept.
+"""Dense point tracking at one pyramid level: sampling, descriptors and pruning.
 
-- Tracks start on a dense grid, but not in textureless places and cells that hold one already.
-- A point is (x, y) in px of the level; the flow at a point is that of the nearest pixel.
-- At each step a track adds the histograms of the patch around its point to one of three
-  temporal cells. A patch has 2 x 2 cells and is moved into the image where it would leave it.
-- The cells' histograms of one kind are divided by their common sum and square-rooted before
-  they are averaged over time (RootSIFT).
-- Static, erratic and camera tracks are left out. Thresholds are the authors', in px of the frame.
+- Tracks start on a dense grid, except in textureless regions and occupied grid cells.
+- Points are (x, y) in px of the level and move by the flow at the nearest pixel.
+- Each step adds the histograms of the surrounding patch to one of three temporal cells. A patch has
+  2 x 2 spatial cells and is shifted to stay inside the image.
+- Each descriptor type is L1-normalised and square-rooted (RootSIFT), then averaged over time.
+- Static, erratic and camera-induced tracks are pruned with the authors' thresholds, in frame px.
 
 Reference: Wang et al., IJCV 2013, section 3; Wang and Schmid, ICCV 2013, section 3.
 """
@@ -23,15 +22,14 @@ from pipelines.io.compiling import compiled, compiled_loops
 from pipelines.trajectories.farneback import PATCH_PX, Level
 from pipelines.trajectories.tracks import LENGTH, NUM_INFO, TrackBatch
 
-# Orientation histograms of patches, 33 bins at ``HOG``, ``HOF``, ``MBH_X`` and ``MBH_Y``.
+# Integral orientation histograms with 33 bins, sliced by ``HOG``, ``HOF``, ``MBH_X``, ``MBH_Y``.
 #
-# - A frame is added up once from top to bottom, for every column by itself. What a cell holds is
-#   the difference of its columns' sums at its lower and upper edge.
-# - Whole numbers, in units of 1 / `UNITS`, make these differences exact however large the frame:
-#   the sums wrap around at 2**32, which their differences undo. A cell's own sum stays below
-#   2**32 / `UNITS`.
-# - Orientations are whole circles from 0 (rightward) by way of downward; bin k stands for
-#   k * 360 / 8 degrees, and a pixel gives to its two nearest bins, in linear shares.
+# - Column sums are accumulated in one top-to-bottom pass. A cell's histogram is the difference
+#   between the sums at its lower and upper edge.
+# - Fixed-point uint32 sums, in units of 1 / `UNITS`, keep these differences exact for any frame
+#   size: overflow cancels as long as a cell's sum is below 2**32 / `UNITS`.
+# - Orientations cover 360 degrees, clockwise from rightward. Bin k is centred on k * 45 degrees,
+#   and each pixel votes for its two nearest bins with linear interpolation.
 
 CountArray = NDArray[np.uint32]
 
@@ -41,37 +39,37 @@ HOF = slice(8, 17)
 MBH_X = slice(17, 25)
 MBH_Y = slice(25, 33)
 NUM_BINS = 33
-# In whole vectors of the processor.
+# NUM_BINS rounded up to whole SIMD vectors.
 PADDED_BINS = 40
 
-# Flow no longer than this counts in the last bin of HOF, as one unit per pixel; px.
+# Flow up to this magnitude in px votes for HOF's zero-motion bin, with weight 1.
 STILL_PX = 0.4
 UNITS = 2048.0
-# Of one pixel, so that 16 x 16 of them stay below 2**32 / UNITS.
+# Per-pixel limit that keeps the sum over a 16 x 16 cell below 2**32 / UNITS.
 MAX_MAGNITUDE = 8000.0
 
 
 class Polar(NamedTuple):
-    """Vectors of an image: lengths ``(H, W)``, and orientations in degrees, [0, 360)."""
+    """Vector field in polar form: magnitudes ``(H, W)`` and orientations in degrees, [0, 360)."""
 
     lengths: FloatArray
     degrees: FloatArray
 
 
 def patch_histograms(image: GrayArray, field: FloatArray, points: FloatArray) -> FloatArray:
-    """Histograms of gradients (HOG), flow (HOF) and flow gradients (MBH) around points ``(N, 2)``.
+    """Compute HOG, HOF and MBH histograms of the patches around points ``(N, 2)``.
 
-    Shape ``(N, 4, 33)``: of the 2 x 2 cells of each patch, left column first. The flow
-    ``(H, W, 2)`` is without the camera's motion, px.
+    `field` ``(H, W, 2)`` is camera-compensated flow in px. Returns ``(N, 4, 33)`` for the 2 x 2
+    cells of each patch, left column first.
     """
     across, down = field[..., 0], field[..., 1]
     polars = (gradients(image), _polar(across, down), gradients(across), gradients(down))
-    most = np.array(image.shape[::-1]) - PATCH_PX
+    max_corner = np.array(image.shape[::-1]) - PATCH_PX
     corners = np.floor(points.astype(np.float64) - CELL_PX + 0.5).astype(np.int64)
-    corners = np.clip(corners, 0, most)
+    corners = np.clip(corners, 0, max_corner)
     order = np.argsort(corners[:, 1], kind="stable")
     cells = np.empty((len(points), NUM_CELLS, NUM_BINS), np.float32)
-    _add_up(
+    _cell_histograms(
         tuple(polar.lengths for polar in polars),
         tuple(polar.degrees for polar in polars),
         corners,
@@ -83,7 +81,7 @@ def patch_histograms(image: GrayArray, field: FloatArray, points: FloatArray) ->
 
 
 def gradients(values: NDArray[Any]) -> Polar:
-    """Differences of a pixel's neighbours: right minus left and lower minus upper."""
+    """Return central differences (right - left, below - above) in polar form."""
     across = cv2.Sobel(values, cv2.CV_32F, 1, 0, ksize=1)
     down = cv2.Sobel(values, cv2.CV_32F, 0, 1, ksize=1)
     return _polar(across, down)
@@ -95,7 +93,7 @@ def _polar(across: NDArray[Any], down: NDArray[Any]) -> Polar:
 
 
 @compiled_loops
-def _add_up(
+def _cell_histograms(
     lengths: tuple[FloatArray, ...],
     degrees: tuple[FloatArray, ...],
     corners: IntArray,
@@ -103,41 +101,43 @@ def _add_up(
     cell_px: int,
     cells: FloatArray,
 ) -> None:
-    """Sums of the cells whose patches begin at `corners` (x, y); `order` is that of their y."""
+    """Fill `cells` for the patches with top left `corners` (x, y); `order` sorts them by y."""
     height, width = lengths[0].shape
     lower, upper = np.empty((4, width), np.uint32), np.empty((4, width), np.uint32)
     bins = np.empty((4, width), np.int32)
     columns = np.zeros(width * PADDED_BINS, np.uint32)
     before = np.zeros((width + 1) * PADDED_BINS, np.uint32)
-    # Of each patch's two columns of cells, at the last edge that was reached. Patches in order.
+    # Sums over each patch's two cell columns at the last edge passed, indexed like `order`.
     sums = np.empty((len(corners), 2, PADDED_BINS), np.uint32)
-    # For the upper, the middle and the lower edge: the next patch, in order, to reach its own.
+    # For the upper, middle and lower edge: position in `order` of the next patch to reach it.
     edges = np.zeros(3, np.int64)
     for y in range(height + 1):
         is_summed = False
         for edge in range(3):
             while edges[edge] < len(order):
-                place = edges[edge]
-                i = order[place]
+                position = edges[edge]
+                i = order[position]
                 if corners[i, 1] + edge * cell_px != y:
                     break
                 if not is_summed:
-                    _sum_before(columns, before)
+                    _prefix_sums(columns, before)
                     is_summed = True
                 edges[edge] += 1
-                _reach(edge, before, corners[i, 0], cell_px, sums[place], cells[i])
+                _finish_cells(edge, before, corners[i, 0], cell_px, sums[position], cells[i])
         if y == height or edges[2] == len(order):
             break
         for kind in range(4):
             still = np.float32(STILL_PX if kind == 1 else -1)
-            _share(lengths[kind][y], degrees[kind][y], still, lower[kind], upper[kind], bins[kind])
+            _split_votes(
+                lengths[kind][y], degrees[kind][y], still, lower[kind], upper[kind], bins[kind]
+            )
         for kind in range(4):
             first = 8 * kind + (1 if kind > 1 else 0)
             _vote(lower[kind], upper[kind], bins[kind], first, columns)
 
 
 @compiled_loops
-def _reach(
+def _finish_cells(
     edge: int,
     before: CountArray,
     left: int,
@@ -145,7 +145,7 @@ def _reach(
     sums: CountArray,
     cells: FloatArray,
 ) -> None:
-    """At a patch's upper, middle or lower edge: fill in the cells that end there."""
+    """Fill the cells that end at a patch's upper (0), middle (1) or lower (2) edge."""
     size = np.uint64(cell_px * PADDED_BINS)
     for side in range(2):
         start, side_sums = np.uint64(left * PADDED_BINS) + np.uint64(side) * size, sums[side]
@@ -162,7 +162,7 @@ def _reach(
 
 
 @compiled_loops
-def _share(
+def _split_votes(
     lengths: FloatArray,
     degrees: FloatArray,
     still: np.float32,
@@ -170,15 +170,15 @@ def _share(
     upper: CountArray,
     bins: NDArray[np.int32],
 ) -> None:
-    """What pixels give to a bin and to the next one; those that are `still` to the ninth."""
+    """Split each pixel's magnitude between two adjacent bins; still pixels vote for bin 8."""
     per_bin = np.float32(NUM_ORIENTATIONS / 360.0)
     units, limit = np.float32(UNITS), np.float32(MAX_MAGNITUDE)
     for x in range(len(lengths)):
-        size, place = lengths[x], degrees[x] * per_bin
-        low = np.int32(place)
+        size, position = lengths[x], degrees[x] * per_bin
+        low = np.int32(position)
         amount = (size if size < limit else limit) * units
-        # Cut alike, so that the two shares sum to the pixel's own amount.
-        second = np.int32(amount * (place - np.float32(low)))
+        # Subtract after truncating, so that the two votes sum exactly to the pixel's total.
+        second = np.int32(amount * (position - np.float32(low)))
         first = np.int32(amount) - second
         is_still = size <= still
         lower[x] = np.int32(UNITS) if is_still else first
@@ -194,22 +194,22 @@ def _vote(
     first: int,
     columns: CountArray,
 ) -> None:
-    place = np.uint64(first)
+    offset = np.uint64(first)
     for x in range(np.uint64(len(bins))):
         low = np.uint64(bins[x])
-        columns[place + low] += lower[x]
-        columns[place + ((low + np.uint64(1)) & np.uint64(7))] += upper[x]
-        place += np.uint64(PADDED_BINS)
+        columns[offset + low] += lower[x]
+        columns[offset + ((low + np.uint64(1)) & np.uint64(7))] += upper[x]
+        offset += np.uint64(PADDED_BINS)
 
 
 @compiled_loops
-def _sum_before(columns: CountArray, out: CountArray) -> None:
-    """Sums of all columns before each one, the first of which is 0."""
+def _prefix_sums(columns: CountArray, out: CountArray) -> None:
+    """Compute exclusive prefix sums over the columns."""
     for k in range(np.uint64(len(columns))):
         out[k + np.uint64(PADDED_BINS)] = out[k] + columns[k]
 
 
-# Neighbourhood of the autocorrelation matrix and its Sobel filter, px.
+# Size of the corner detector's neighbourhood and Sobel kernel, in px.
 BLOCK_PX = 3
 
 NUM_TEMPORAL_CELLS = 3
@@ -220,33 +220,33 @@ EPSILON = 0.05
 # Bins of HOG, HOF, MBHx and MBHy.
 BINS_PER_KIND = np.array([8, 9, 8, 8])
 
-# A track is static if both its standard deviations are below this.
+# A track is static if its standard deviation is below this in both x and y.
 MIN_STD_PX = 3.0**0.5
-# Erratic: one of them is above this, or one step is longer than MAX_STEP_PX and than this share
-# of the whole track.
+# A track is erratic if a standard deviation exceeds MAX_STD_PX, or one step exceeds both
+# MAX_STEP_PX and MAX_STEP_SHARE of the track's length.
 MAX_STD_PX = 50.0
 MAX_STEP_PX = 20.0
 MAX_STEP_SHARE = 0.7
-# A track whose longest step without the camera's motion is no longer follows the camera.
+# A track is due to camera motion if no camera-compensated step is longer than this.
 MAX_CAMERA_STEP_PX = 1.0
 
-# Of a track's mean place and time, as shares of the video.
-MAX_RELATIVE_PLACE = 0.999
+# Upper limit of the info columns relative_x, relative_y and relative_time.
+MAX_RELATIVE_POSITION = 0.999
 
 
 def new_points(image: GrayArray, tracked: FloatArray, stride_px: int, quality: float) -> FloatArray:
-    """Points ``(M, 2)`` worth tracking, at the centres of grid cells that hold none, row by row.
+    """Sample new points ``(M, 2)`` at the centres of textured, unoccupied grid cells, row-major.
 
-    `tracked` are points ``(N, 2)`` of live tracks; `quality` is a share of the image's largest
-    cornerness (IJCV 2013, Equation 1).
+    `tracked` ``(N, 2)`` holds the positions of active tracks. `quality` is the corner threshold
+    relative to the image's strongest response (IJCV 2013, Equation 1).
     """
     corners = cv2.cornerMinEigenVal(image, BLOCK_PX, ksize=BLOCK_PX)
     threshold = float(np.float32(corners.max() * quality))
     return _grid(np.asarray(corners, np.float32), threshold, tracked, stride_px)
 
 
-# numba keeps compiled functions until this very file changes: constants of other modules come as
-# arguments, or from the shape of an array.
+# numba's cache only notices changes to this file, so constants from other modules must come from
+# arguments or array shapes.
 @compiled()
 def _grid(corners: FloatArray, threshold: float, tracked: FloatArray, stride: int) -> FloatArray:
     num_rows, num_columns = corners.shape[0] // stride, corners.shape[1] // stride
@@ -270,16 +270,16 @@ class FinishedTracks(NamedTuple):
     """Tracks that reached their full length; px of the level."""
 
     points: FloatArray  # shape ``(N, LENGTH + 1, 2)``
-    steps: FloatArray  # displacements without the camera's motion, ``(N, LENGTH, 2)``
+    steps: FloatArray  # camera-compensated displacements, ``(N, LENGTH, 2)``
     # Shape ``(N, 3, 132)``: per temporal cell HOG, HOF, MBHx, MBHy of 4 cells.
     histograms: FloatArray
 
 
 class TrackTable:
-    """The live tracks of one level."""
+    """Active tracks of one pyramid level."""
 
     def __init__(self) -> None:
-        # With room for more tracks: the first `_count` rows are in use.
+        # The arrays have spare capacity; only the first `_count` rows are in use.
         self._count = 0
         self._points: FloatArray = np.empty((0, LENGTH + 1, 2), np.float32)
         self._steps: FloatArray = np.empty((0, LENGTH, 2), np.float32)
@@ -291,8 +291,8 @@ class TrackTable:
         return self._count
 
     def positions(self) -> FloatArray:
-        places = np.arange(self._count)
-        return self._points[places, self._ages[places]]
+        rows = np.arange(self._count)
+        return self._points[rows, self._ages[rows]]
 
     def start(self, points: FloatArray) -> None:
         new = slice(self._count, self._count + len(points))
@@ -307,10 +307,10 @@ class TrackTable:
         self._count = new.stop
 
     def advance(self, field: FloatArray, steady: FloatArray, patches: FloatArray) -> FinishedTracks:
-        """Move every track by one frame and take out those that end.
+        """Advance every track by one frame, then remove and return the finished ones.
 
-        The flow to the next frame, (H, W, 2), moves the points; `steady`, which is without the
-        camera's motion, makes the steps. `patches` are the `patch_histograms` around the tracks'
+        `field` (H, W, 2) is the flow that moves the points. `steady` is the camera-compensated
+        flow, recorded as the steps. `patches` holds the `patch_histograms` at the current
         positions.
         """
         arrays, ages = (self._points, self._steps, self._histograms), self._ages[: self._count]
@@ -337,7 +337,7 @@ def _advance(
     bins: IntArray,
 ) -> None:
     height, width = field.shape[:2]
-    shares = np.empty((2, histograms.shape[2]), np.float32)
+    buffers = np.empty((2, histograms.shape[2]), np.float32)
     steps_per_cell = steps.shape[1] // NUM_TEMPORAL_CELLS
     for i in range(len(ages)):
         age = ages[i]
@@ -345,7 +345,7 @@ def _advance(
         column = min(max(int(np.floor(x + 0.5)), 0), width - 1)
         row = min(max(int(np.floor(y + 0.5)), 0), height - 1)
         cell = histograms[i, age // steps_per_cell]
-        _describe(patches[i], bins, np.float32(steps_per_cell), shares[0], shares[1], cell)
+        _describe(patches[i], bins, np.float32(steps_per_cell), buffers[0], buffers[1], cell)
         steps[i, age] = steady[row, column]
         x, y = x + field[row, column, 0], y + field[row, column, 1]
         points[i, age + 1, 0], points[i, age + 1, 1] = x, y
@@ -361,18 +361,18 @@ def _describe(
     totals: FloatArray,
     histogram: FloatArray,
 ) -> None:
-    """Normalise each kind over its four cells and add it to a temporal cell."""
+    """RootSIFT-normalise each descriptor type and add it to a temporal cell."""
     first = 0
-    place = 0
+    index = 0
     for kind in range(len(bins)):
         total = np.float32(0)
-        start = place
+        start = index
         for cell in range(NUM_CELLS):
             for k in range(first, first + bins[kind]):
-                sums[place] = patch[cell, k] + np.float32(EPSILON)
-                total += sums[place]
-                place += 1
-        totals[start:place] = total
+                sums[index] = patch[cell, k] + np.float32(EPSILON)
+                total += sums[index]
+                index += 1
+        totals[start:index] = total
         first += bins[kind]
     for k in range(len(histogram)):
         histogram[k] += np.sqrt(sums[k] / totals[k]) / steps_per_cell
@@ -380,17 +380,17 @@ def _describe(
 
 @compiled()
 def _alive(ages: IntArray, length: int) -> IntArray:
-    """Places of the tracks that have not ended; gaps are closed with tracks from the end."""
-    places = np.arange(len(ages))
+    """Return the indices of active tracks, filling gaps with tracks from the end."""
+    indices = np.arange(len(ages))
     count = len(ages)
     i = 0
     while i < count:
-        if 0 <= ages[places[i]] < length:
+        if 0 <= ages[indices[i]] < length:
             i += 1
         else:
             count -= 1
-            places[i] = places[count]
-    return places[:count]
+            indices[i] = indices[count]
+    return indices[:count]
 
 
 def select_tracks(
@@ -400,34 +400,34 @@ def select_tracks(
     last_frame: int,
     num_frames: int | None,
 ) -> TrackBatch:
-    """Leave out static, erratic and camera tracks and put the others into rows.
+    """Prune static, erratic and camera-induced tracks, and build the rows of the rest.
 
-    They are those `by_level` at each of some levels and ended in frame `last_frame`; `frame` is the
-    level of the whole frame, `num_frames` None if that is not known.
+    `by_level` holds, for each of `levels`, the tracks that ended in `last_frame`. `frame` is the
+    full-resolution level. `num_frames` is None if the video's length is unknown.
     """
     tracks = FinishedTracks(*map(np.concatenate, zip(*by_level, strict=True)))
     counts = [len(finished.points) for finished in by_level]
     scales = np.repeat(np.array([level.scale for level in levels], np.float32), counts)
     points = tracks.points * scales[:, None, None]
-    kept = _is_wanted(points, tracks.steps * scales[:, None, None])
-    points = points[kept]
+    is_valid = _is_valid(points, tracks.steps * scales[:, None, None])
+    points = points[is_valid]
     info = np.empty((len(points), NUM_INFO), np.float32)
     mean = points.mean(axis=1)
     info[:, 0] = last_frame
     info[:, 1:3] = mean
     info[:, 3:5] = points.std(axis=1)
     info[:, 5] = _lengths(np.diff(points, axis=1)).sum(axis=1)
-    info[:, 6] = scales[kept]
-    info[:, 7] = np.clip(mean[:, 0] / frame.width, 0, MAX_RELATIVE_PLACE)
-    info[:, 8] = np.clip(mean[:, 1] / frame.height, 0, MAX_RELATIVE_PLACE)
+    info[:, 6] = scales[is_valid]
+    info[:, 7] = np.clip(mean[:, 0] / frame.width, 0, MAX_RELATIVE_POSITION)
+    info[:, 8] = np.clip(mean[:, 1] / frame.height, 0, MAX_RELATIVE_POSITION)
     middle = last_frame - LENGTH / 2
-    info[:, 9] = np.nan if num_frames is None else min(middle / num_frames, MAX_RELATIVE_PLACE)
-    descriptors = _descriptors(tracks.steps[kept], tracks.histograms[kept])
+    info[:, 9] = np.nan if num_frames is None else min(middle / num_frames, MAX_RELATIVE_POSITION)
+    descriptors = _descriptors(tracks.steps[is_valid], tracks.histograms[is_valid])
     return TrackBatch(info, descriptors, points)
 
 
-def _is_wanted(points: FloatArray, steps: FloatArray) -> BoolArray:
-    """Whether tracks ``(N, 16, 2)`` with steady steps ``(N, 15, 2)`` are kept; px of the frame."""
+def _is_valid(points: FloatArray, steps: FloatArray) -> BoolArray:
+    """Return which tracks ``(N, 16, 2)`` survive pruning, given compensated steps in frame px."""
     spread = points.std(axis=1)
     moves = _lengths(np.diff(points, axis=1))
     longest = moves.max(axis=1)
@@ -439,7 +439,7 @@ def _is_wanted(points: FloatArray, steps: FloatArray) -> BoolArray:
 
 
 def _descriptors(steps: FloatArray, histograms: FloatArray) -> FloatArray:
-    """Shape (N, 426): the normalised steps, then each kind's three temporal cells."""
+    """Concatenate the normalised trajectory shape, HOG, HOF, MBHx and MBHy into (N, 426)."""
     shape = steps / _lengths(steps).sum(axis=1)[:, None, None]
     kinds = np.split(histograms, np.cumsum(BINS_PER_KIND * NUM_CELLS)[:-1], axis=2)
     flat = [values.reshape(len(steps), np.prod(values.shape[1:])) for values in (shape, *kinds)]

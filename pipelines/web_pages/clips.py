@@ -15,7 +15,7 @@ import msgspec
 import numpy as np
 
 from pipelines.data.manifest import ProbedVideo, read_manifest
-from pipelines.figures.motion_rows import draw_courses, flow_colours, flow_limit
+from pipelines.figures.motion_rows import draw_trails, flow_colours, flow_limit
 from pipelines.settings.target_names import plain_name
 from pipelines.video.decoding import FlowArray
 from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, first_frames, spread
@@ -50,7 +50,7 @@ def motion_strips(path: Path, size: tuple[int, int]) -> dict[str, bytes]:
         "frames": pictures,
         "flow": [flow_colours(field, limit * field.shape[2]) for field in fields],
         "tracks": [
-            draw_courses(picture, courses(steps[max(0, moment - TRACK_STEPS) : moment]))
+            draw_trails(picture, courses(steps[max(0, moment - TRACK_STEPS) : moment]))
             for picture, moment in zip(pictures, moments, strict=True)
         ],
     }

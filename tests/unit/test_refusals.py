@@ -66,7 +66,7 @@ REFUSED = [
     (import_weights.load_weights, CLASSIFIER.backbone, "r2plus1d-tiny", {}, "nope"),
     (clip_sources.long_enough, ["a"], {"a": 9}, ClipConfig(**CLIPS), 3, 0, "gap"),
     (select_source.read_classes, Path("absent")),
-    (detect_actions.read_given_boxes, Path("absent"), "ava", 0.0),
+    (detect_actions.read_person_boxes, Path("absent"), "ava", 0.0),
     (import_weights.read_checkpoint, Path("absent")),
     (heads.take_backbone, CLASSIFIER, heads.build_classifier("r2plus1d-tiny", 2, 2, 0.0, 0)),
     (classify_vectors.svm_margins, rows(2, 2), [0, 0], rows(2, 2), 2, 1.0, 0),

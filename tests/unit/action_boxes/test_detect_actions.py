@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 
 from pipelines.action_boxes import detect_actions
-from pipelines.action_boxes.detect_actions import read_given_boxes
+from pipelines.action_boxes.detect_actions import read_person_boxes
 from pipelines.action_boxes.detection_store import average_precisions, read_detections
 from pipelines.data.listing import ActionBox, write_action_boxes
 from pipelines.io.errors import DatasetError
@@ -100,13 +100,13 @@ def test_boxes_are_read_by_frame_from_a_score_on(tmp_path):
     path = tmp_path / "people.csv"
     path.write_text(ROWS)
 
-    found = read_given_boxes(path, "ava", 0.9)
+    found = read_person_boxes(path, "ava", 0.9)
 
     assert list(found) == [("ava/1j20qq1JyX4", 902)]
     np.testing.assert_array_equal(
         found["ava/1j20qq1JyX4", 902], [(0.1, 0.2, 0.3, 0.4), (0.5, 0.2, 1.0, 0.4)]
     )
-    assert len(read_given_boxes(path, "ava", 0.0)) == 2
+    assert len(read_person_boxes(path, "ava", 0.0)) == 2
 
 
 @pytest.mark.parametrize("row", ["x,0902,0.1,0.2,0.3,0.4,0.9", "x,soon,0.1,0.2,0.3,0.4,,0.9"])
@@ -115,4 +115,4 @@ def test_rows_of_another_form_are_refused(tmp_path, row):
     path.write_text(f"{ROWS}{row}\n")
 
     with pytest.raises(DatasetError, match="line 4: expected video,timestamp,x1"):
-        read_given_boxes(path, "ava", 0.9)
+        read_person_boxes(path, "ava", 0.9)

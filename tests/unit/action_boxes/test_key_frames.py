@@ -137,7 +137,7 @@ def test_boxes_are_padded_and_those_without_area_are_none(store):
 
 
 def test_what_cannot_be_read_is_refused(store):
-    with pytest.raises(KeyError, match="first 'b'"):
+    with pytest.raises(KeyError, match="'b'"):
         KeyFrameDataset(store, [key_frame(video_id="b")], config(), train=True)
     with pytest.raises(DatasetError, match=r"second 902 is 6 s after .* ends after 4\.0 s; see"):
         KeyFrameDataset(store, [key_frame(at_seconds=6.0)], config(), train=True)

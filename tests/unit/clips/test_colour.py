@@ -16,8 +16,8 @@ from pipelines.clips.colour import (
     draw_colours,
     network_input,
     recoloured,
-    recoloured_one_by_one,
-    recoloured_together,
+    recoloured_batched,
+    recoloured_per_frame,
 )
 from pipelines.settings.clips import ColourConfig
 
@@ -85,7 +85,7 @@ def test_each_operation_is_torchvisions(name, ours, amounts):
     torch.testing.assert_close(found, torch.stack(expected), atol=2e-6, rtol=0)
 
 
-@pytest.mark.parametrize("change", [recoloured_one_by_one, recoloured_together])
+@pytest.mark.parametrize("change", [recoloured_per_frame, recoloured_batched])
 @pytest.mark.parametrize("grey_first", [True, False])
 def test_a_batch_is_what_the_loop_gives(change, grey_first):
     frames = pictures(30)

@@ -146,7 +146,7 @@ def test_neighbours_are_those_of_literal_loops(distance, k):
     found = nearest(queries, [gallery[:4], gallery[4:5], gallery[5:]], distance, k)
 
     expected = literal_nearest(queries, gallery, distance, k)
-    assert found.places.tolist() == [[place for _, place in row] for row in expected]
+    assert found.indices.tolist() == [[place for _, place in row] for row in expected]
     values = [[value for value, _ in row] for row in expected]
     np.testing.assert_allclose(found.distances, values, rtol=1e-4, atol=1e-6)
 
@@ -155,7 +155,7 @@ def test_neighbours_are_those_of_literal_loops(distance, k):
 def test_the_earlier_of_equal_ones_comes_first(distance):
     gallery = np.ones((9, 4), np.float32)
 
-    assert nearest(gallery[:1], [gallery[:2], gallery[2:]], distance, 3).places.tolist() == [
+    assert nearest(gallery[:1], [gallery[:2], gallery[2:]], distance, 3).indices.tolist() == [
         [0, 1, 2]
     ]
 
@@ -163,7 +163,7 @@ def test_the_earlier_of_equal_ones_comes_first(distance):
 def test_a_feature_of_length_zero_is_no_neighbour_of_anyone():
     gallery = np.array([[0, 0], [1, 0]], np.float32)
 
-    assert nearest(gallery[1:], [gallery], "cosine", 2).places.tolist() == [[1, 0]]
+    assert nearest(gallery[1:], [gallery], "cosine", 2).indices.tolist() == [[1, 0]]
 
 
 def test_pooling_of_vcops_map():

@@ -27,8 +27,8 @@ def test_every_outcome_that_occurs_has_its_videos():
 
     # Evenly spread, at most two.
     assert found == {
-        "a\nalone right": ["v0", "v4"],
-        "b\nalone right": ["v5"],
+        "only a\ncorrect": ["v0", "v4"],
+        "only b\ncorrect": ["v5"],
         "both wrong": ["v6"],
     }
 

@@ -85,15 +85,15 @@ def sheet(tmp_path, make_video):
 
 
 def test_moments_count_what_the_file_holds(sheet):
-    assert sheet(num_pictures=3).moments == [5, 22, 38]
-    assert sheet(num_pictures=3, max_frames=20).moments == [5, 12, 18]
-    assert sheet({"max_frames": 10}, max_frames=20).moments == [5, 8]
+    assert sheet(num_pictures=3).frame_indices == [5, 22, 38]
+    assert sheet(num_pictures=3, max_frames=20).frame_indices == [5, 12, 18]
+    assert sheet({"max_frames": 10}, max_frames=20).frame_indices == [5, 8]
 
 
 def test_thinned_frames_are_those_of_the_file(sheet):
     thinned = sheet({"target_fps": 4.0}, num_pictures=1, gap=2)
 
-    assert thinned.moments == [2]
+    assert thinned.frame_indices == [2]
     stored = thinned.stored_frames((96, 128), {2})
     file_frame = sheet().stored_frames((96, 128), {6})[6]
     assert (stored[2] == file_frame).all()
@@ -118,7 +118,7 @@ def test_people_are_looked_for_until_the_tracks_end(sheet, monkeypatch):
     monkeypatch.setattr(draw_motion, "build_detector", build)
     found = sheet(max_frames=9, people={"detector": "hog", "every_frames": 1})
 
-    assert found.moments == [5, 7]
+    assert found.frame_indices == [5, 7]
     assert len(found.boxes.boxes_of("set/a")) == 7 + 15 + 1
     assert len(looks) == 7 + 15 + 2
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from pipelines.clips.clip_dataset import ViewDataset
-from pipelines.figures.draw_pretext import Look, agreement, flow_length, grid_rows
+from pipelines.figures.draw_pretext import Saliency, agreement, flow_magnitude, grid_rows
 from pipelines.flow.extract_flow import FlowStore
 from pipelines.settings.clips import ClipConfig
 from tests.tiny_dataset import CLIPS, TEST
@@ -12,7 +12,7 @@ from tests.tiny_dataset import CLIPS, TEST
 
 def look(agreement, name="v"):
     heat = np.eye(4, dtype=np.float32)
-    return Look(agreement, name, np.zeros((4, 4, 3), np.uint8), heat, heat, "stands still")
+    return Saliency(agreement, name, np.zeros((4, 4, 3), np.uint8), heat, heat, "stands still")
 
 
 def test_both_ends_are_shown_and_what_cannot_be_compared_is_not():
@@ -39,7 +39,7 @@ def test_the_flow_is_that_of_the_same_clip_and_window(tiny_dataset):
     store = FlowStore([tiny_dataset.folder / "flow.h5"])
     [view] = ViewDataset([TEST[0]], None, store, config, num_clips=1)[0]["flow"].numpy()
 
-    found = flow_length(TEST[0], store, config)
+    found = flow_magnitude(TEST[0], store, config)
 
     expected = 4.0 * np.sqrt(view[0] ** 2 + view[1] ** 2).mean(0)
     np.testing.assert_allclose(found, expected, rtol=1e-5)

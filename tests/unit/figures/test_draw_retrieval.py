@@ -2,7 +2,7 @@ import numpy as np
 import pandas as pd
 
 from pipelines.evaluation.prediction_store import Retrieved
-from pipelines.figures.draw_retrieval import chosen_queries, retrieval_rows
+from pipelines.figures.draw_retrieval import retrieval_rows, select_queries
 
 
 def retrieved(*nearest):
@@ -17,8 +17,8 @@ def retrieved(*nearest):
 def test_right_ones_come_first_and_both_are_spread_evenly():
     table = retrieved("run", "sit", "run", "run", "sit", "run", "run")
 
-    assert chosen_queries(table, 4)["video_id"].tolist() == ["q0", "q6", "q1", "q4"]
-    assert chosen_queries(retrieved("sit", "sit", "sit"), 4)["video_id"].tolist() == ["q0", "q2"]
+    assert select_queries(table, 4)["video_id"].tolist() == ["q0", "q6", "q1", "q4"]
+    assert select_queries(retrieved("sit", "sit", "sit"), 4)["video_id"].tolist() == ["q0", "q2"]
 
 
 def test_a_row_shows_the_query_and_its_neighbours():
@@ -29,7 +29,7 @@ def test_a_row_shows_the_query_and_its_neighbours():
     [row] = retrieval_rows(retrieved("run"), pictures, 2)
 
     assert [picture.max() for picture in row.pictures] == [0, 1, 2]
-    assert row.heading == "nearest\nright"
-    assert row.captions == ["run", "right: run\ndistance 0.125", "wrong: sit\ndistance 0.500"]
+    assert row.heading == "nearest\ncorrect"
+    assert row.captions == ["run", "correct: run\ndistance 0.125", "wrong: sit\ndistance 0.500"]
     [shorter] = retrieval_rows(retrieved("sit"), pictures, 1)
     assert (shorter.heading, len(shorter.pictures)) == ("nearest\nwrong", 2)

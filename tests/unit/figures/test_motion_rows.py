@@ -10,15 +10,15 @@ from pipelines.figures.motion_rows import (
     HEAD,
     MIN_LIMIT_SHARE,
     Tracks,
-    courses_until,
-    draw_courses,
+    active_tracks,
+    draw_trails,
     edges_row,
     flow_colours,
     flow_limit,
     forward_flow,
     people_row,
     tracks_row,
-    tracks_seen,
+    trails_until,
 )
 from pipelines.settings.motion import EdgeParameters
 from pipelines.trajectories.tracks import TrackBatch
@@ -84,7 +84,7 @@ def test_tracks_through_the_moments_are_kept_and_reading_ends_with_them():
             read.append(last)
             yield batch(last, (last, 0))
 
-    tracks = tracks_seen(batches(), [20, 42])
+    tracks = active_tracks(batches(), [20, 42])
 
     assert tracks.last_frames.tolist() == [20, 25, 30, 35, 45, 50, 55]
     assert tracks.points.shape == (7, 16, 2)
@@ -123,8 +123,8 @@ def test_courses_end_in_the_frame_asked_for():
     points = np.stack([straight((0, 0), (1, 0)), straight((50, 0), (0, 2))])
     lasts = np.array([20, 27])
 
-    [first] = courses_until(points, lasts, 10)
-    both = courses_until(points, lasts, 20)
+    [first] = trails_until(points, lasts, 10)
+    both = trails_until(points, lasts, 20)
 
     assert first.tolist() == straight((0, 0), (1, 0), 6).tolist()
     assert [len(course) for course in both] == [16, 9]
@@ -134,13 +134,13 @@ def test_courses_end_in_the_frame_asked_for():
 def test_tracks_that_begin_or_have_ended_are_not_shown():
     points, lasts = straight((0, 0), (1, 0))[None], np.array([20])
 
-    assert [len(courses_until(points, lasts, n)) for n in (4, 5, 6, 20, 21)] == [0, 0, 1, 1, 0]
+    assert [len(trails_until(points, lasts, n)) for n in (4, 5, 6, 20, 21)] == [0, 0, 1, 1, 0]
 
 
 def test_a_course_is_a_line_of_its_direction_with_a_dot_at_its_end():
     picture = np.full((60, 80, 3), 100, np.uint8)
 
-    drawn = draw_courses(picture, [straight((20, 30), (2, 0)), straight((70, 20), (-1, 0), 9)])
+    drawn = draw_trails(picture, [straight((20, 30), (2, 0)), straight((70, 20), (-1, 0), 9)])
 
     assert drawn[30, 50].tolist() == list(HEAD)
     red, green, blue = drawn[30, 35].tolist()

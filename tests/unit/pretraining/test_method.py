@@ -10,12 +10,12 @@ from pipelines.models.heads import build_classifier
 from pipelines.models.weights import load_stored_model
 from pipelines.pretraining import pretrain_clip_order
 from pipelines.pretraining.method import (
-    ASKED_SHARE,
+    QUERY_FRACTION,
     SEED,
     Context,
     build_model,
+    knn_monitor,
     neighbour_top1,
-    neighbour_watch,
 )
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import NeighbourConfig
@@ -78,7 +78,7 @@ def train(pretrain, tiny_dataset):
 def test_training_videos_alone_vote_and_ask_by_the_means_of_their_clips(tiny_dataset):
     model = build_classifier("r2plus1d-tiny", 3, 2, 0.5, seed=0)
     frames = open_clip_source(tiny_dataset.index, tiny_dataset.frames).frames
-    known = read_labelled_videos(tiny_dataset.manifest, SPLIT, TRAIN, ASKED_SHARE, SEED)
+    known = read_labelled_videos(tiny_dataset.manifest, SPLIT, TRAIN, QUERY_FRACTION, SEED)
     expected = []
     for videos in (known.train, known.validation):
         views = ViewDataset(videos, frames, None, CONFIG, num_clips=VALIDATION_CLIPS)
@@ -92,7 +92,7 @@ def test_training_videos_alone_vote_and_ask_by_the_means_of_their_clips(tiny_dat
         watched_index=tiny_dataset.index,
         watched_frames=tiny_dataset.frames,
     )
-    score = neighbour_watch(arguments)["neighbour_top1"]
+    score = knn_monitor(arguments)["neighbour_top1"]
 
     assert score(Classification(model.train(), "rgb")) == neighbour_top1(*expected)
 

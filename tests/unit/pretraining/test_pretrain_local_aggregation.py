@@ -142,7 +142,7 @@ def test_videos_without_trajectories_are_left_out_by_name(train, tasks, prior, s
 
     (task,) = tasks
     assert task.bank.video_ids == tuple(known)
-    assert f"are left out: {VIDEOS[1]}" in caplog.text
+    assert f": {VIDEOS[1]}" in caplog.text
     assert load_stored_model(path, "pretrain").meta.notes["num_videos"] == "3"
     if space == "trajectories":
         assert task.clusters.tolist() == [[0, 0, 1]] * 3

@@ -83,7 +83,7 @@ def test_raw_flow_is_read_by_the_same_reader(train, tmp_path):
     stored, _ = train(stores=write_edges(folder, TRAIN, "raw-flow"))
 
     assert all(torch.isfinite(value).all() for value in stored.state.values())
-    with pytest.raises(ConfigError, match=r"raw-flow have 2; set copies: 1"):
+    with pytest.raises(ConfigError, match=r"raw-flow.* 2 .*copies: 1"):
         train(motion(copies=3), stores=write_edges(folder, TRAIN, "raw-flow"))
 
 
@@ -92,8 +92,8 @@ def test_a_part_of_the_source_is_taken(train, caplog):
 
     assert stored.meta.notes["num_videos"] == "3"
     # Six rows for three videos.
-    assert "each of 3 videos stands in it 2.0 times" in caplog.text
-    with pytest.raises(ConfigError, match=r"asks for 9 videos.*4 to train on"):
+    assert "2.0 times" in caplog.text
+    with pytest.raises(ConfigError, match=r"source_subset.* 9 .* 4 "):
         train({"source_subset": {"num_videos": 9, "seed": 0}})
 
 

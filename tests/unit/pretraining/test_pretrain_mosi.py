@@ -14,8 +14,8 @@ from pipelines.models.heads import build_classifier
 from pipelines.models.weights import load_classifier
 from pipelines.pretraining import pretrain_mosi
 from pipelines.pretraining.pretrain_mosi import (
+    FrameDataset,
     MotionClassification,
-    PictureDataset,
     PseudoMotion,
     crop_positions,
     draw_starts,
@@ -117,7 +117,7 @@ def task():
 def batch(seeds=(3, 2**63 - 1), indices=(0, 1)):
     pictures = np.random.default_rng(0).integers(0, 256, (len(seeds), 1, 3, 16, 16), np.uint8)
     return {
-        "picture": torch.from_numpy(pictures),
+        "image": torch.from_numpy(pictures),
         "seed": torch.tensor(seeds),
         "index": torch.tensor(indices),
         "video_id": [f"v{index}" for index in indices],
@@ -126,7 +126,7 @@ def batch(seeds=(3, 2**63 - 1), indices=(0, 1)):
 
 def test_the_loss_is_the_mean_over_all_sequences(task):
     task.eval()
-    clips, labels = task.motion.generate(batch()["picture"], sample_seeds(batch()))
+    clips, labels = task.motion.generate(batch()["image"], sample_seeds(batch()))
     log_share = task.model(clips).log_softmax(-1)
     losses = [-log_share[row, label].item() for row, label in enumerate(labels.tolist())]
 
@@ -368,25 +368,25 @@ def store(tmp_path_factory):
 
 
 def test_a_picture_is_one_frame_of_the_video(store):
-    dataset = PictureDataset(["long", "image"], store, 16)
+    dataset = FrameDataset(["long", "image"], store, 16)
     found = set()
 
     for seed in range(60):
         item = dataset[SampleKey(0, seed)]
         found.add(int(item["frame_index"]))
-        assert (item["picture"].shape, item["picture"].dtype) == ((1, 3, 16, 16), torch.uint8)
-        assert abs(item["picture"].max().item() - 20 * int(item["frame_index"])) <= 2
+        assert (item["image"].shape, item["image"].dtype) == ((1, 3, 16, 16), torch.uint8)
+        assert abs(item["image"].max().item() - 20 * int(item["frame_index"])) <= 2
         assert (item["video_id"], int(item["index"]), int(item["seed"])) == ("long", 0, seed >> 1)
     assert found == set(range(10))
     assert int(dataset[SampleKey(1, 3)]["frame_index"]) == 0
 
 
 def test_squares_are_places_of_the_resized_picture(store):
-    crops = PictureDataset(["long"], store, 12, num_crops=30)[SampleKey(0, 1)]
+    crops = FrameDataset(["long"], store, 12, num_crops=30)[SampleKey(0, 1)]
     frame = store.read("long", np.array([int(crops["frame_index"])]))[0]
     whole = cv2.resize(frame, (15, 12), interpolation=cv2.INTER_AREA)
 
-    assert crops["picture"].shape == (30, 3, 12, 12)
+    assert crops["image"].shape == (30, 3, 12, 12)
     known = {whole[:, left : left + 12].tobytes() for left in range(4)}
-    found = {np.ascontiguousarray(one.permute(1, 2, 0)).tobytes() for one in crops["picture"]}
+    found = {np.ascontiguousarray(one.permute(1, 2, 0)).tobytes() for one in crops["image"]}
     assert found == known

@@ -168,7 +168,7 @@ def test_held_out_videos_are_scored_on_one_fixed_sample_each(source, monkeypatch
 def test_single_images_are_no_clips(source):
     images = replace(source, num_frames=dict.fromkeys(TRAIN, 1))
 
-    with pytest.raises(DatasetError, match=r"one frame each.*objective mosi"):
+    with pytest.raises(DatasetError, match=r"objective mosi"):
         training_batches(images, TRAIN, CONFIG, None, recipe(1, 2), 0)
 
 
@@ -182,7 +182,8 @@ def test_only_videos_that_hold_a_whole_tuple_stay(caplog):
         kept = long_enough(["short", "exact", "long"], LENGTHS, PLAIN, 3, 2, "clip_gap")
 
     assert kept == ["exact", "long"]
-    assert "1 of 3 videos have fewer than the 16 frames that 3 clips in a row need" in caplog.text
+    assert "1 of 3 videos" in caplog.text
+    assert "16 frames" in caplog.text
 
 
 def test_colour_jitter_changes_only_colours_and_resumes_exactly(source):

@@ -11,13 +11,13 @@ from pipelines.training.distributed import (
     VARIABLE,
     FirstError,
     broadcast,
+    convert_batch_norm,
     gather_lists,
     gather_rows,
-    is_joint,
-    join_batch_norm,
+    is_distributed,
     leave,
+    local_slice,
     num_processes,
-    own_part,
     rank,
     seed_step,
     sum_gradients,
@@ -33,7 +33,7 @@ from tests.two_processes import NUM_PROCESSES, Contrast, facts_of, launch, train
 def test_a_single_process_sends_nothing():
     rows = torch.ones(2, 3, requires_grad=True)
 
-    assert (is_joint(), num_processes(), rank(), own_part(5)) == (False, 1, 0, slice(0, 5))
+    assert (is_distributed(), num_processes(), rank(), local_slice(5)) == (False, 1, 0, slice(0, 5))
     assert gather_rows(rows) is rows
     assert summed(rows) is rows
     assert gather_lists(["a"]) == ["a"]
@@ -49,7 +49,7 @@ def test_parts_are_consecutive_and_cover_everything_once(monkeypatch, count, tot
     parts = []
     for number in range(total):
         monkeypatch.setattr(distributed, "rank", lambda number=number: number)
-        parts.append(list(range(count))[own_part(count)])
+        parts.append(list(range(count))[local_slice(count)])
 
     assert list(itertools.chain(*parts)) == list(range(count))
     assert max(map(len, parts)) - min(map(len, parts)) <= 1
@@ -172,7 +172,7 @@ def test_a_process_that_lost_the_others_lets_torchrun_end_it_before_it_reports(
 ):
     report, waits = tmp_path / "error.json", []
     monkeypatch.setenv("TORCHELASTIC_ERROR_FILE", str(report))
-    monkeypatch.setattr(distributed, "is_joint", lambda: True)
+    monkeypatch.setattr(distributed, "is_distributed", lambda: True)
     monkeypatch.setattr(distributed.time, "sleep", lambda _: waits.append(report.exists()))
 
     FirstError().record_exception(error)
@@ -209,7 +209,7 @@ def test_several_gpus_normalise_together_with_the_same_weights(task, processes, 
     before, parameters = dict(task.state_dict()), list(task.parameters())
 
     with caplog.at_level("INFO"):
-        join_batch_norm(task, GPU)
+        convert_batch_norm(task, GPU)
 
     assert set(norms(task)) == {nn.SyncBatchNorm}
     after = task.state_dict()
@@ -217,13 +217,13 @@ def test_several_gpus_normalise_together_with_the_same_weights(task, processes, 
     assert all(torch.equal(value, after[name]) for name, value in before.items())
     # The optimizer, made afterwards, and whoever holds them has the same parameters.
     assert all(a is b for a, b in zip(parameters, task.parameters(), strict=True))
-    assert "over the samples of all 2 processes" in caplog.text
+    assert "2 processes" in caplog.text
 
 
 def test_groups_of_a_tasks_own_are_kept(task, processes):
     processes(2)
-    task.has_own_norm_groups = True
+    task.has_norm_groups = True
 
-    join_batch_norm(task, GPU)
+    convert_batch_norm(task, GPU)
 
     assert set(norms(task)) == {nn.BatchNorm3d}

@@ -154,7 +154,7 @@ def test_a_killed_and_resumed_run_ends_bit_identical(tmp_path, optimizer, last_s
     run_through(again, folder)
 
     assert_equal_state(again.state(), whole.state())
-    assert_equal_state(again.chosen(), whole.chosen())
+    assert_equal_state(again.final_weights(), whole.final_weights())
     assert whole.step == NUM_STEPS
 
 
@@ -177,7 +177,7 @@ def test_so_does_one_with_a_plateau_or_a_limit(tmp_path, chosen, last_step):
 
 
 def test_so_does_one_of_several_processes(tmp_path, monkeypatch):
-    monkeypatch.setattr(engine, "is_joint", lambda: True)
+    monkeypatch.setattr(engine, "is_distributed", lambda: True)
     whole = run_through(guess_run(), CheckpointFolder(tmp_path / "a", IDENTITY, []))
     folder = CheckpointFolder(tmp_path / "b", IDENTITY, [])
 
@@ -257,7 +257,7 @@ def test_the_best_weights_are_published_and_the_later_of_equals(checkpoints, sco
     score = (lambda task: next(left)) if scores else None
     run = run_through(descent_run(keep), checkpoints, offsets(0, 0, 0, 0, 0), score)
 
-    weights, chosen = run.chosen()
+    weights, chosen = run.final_weights()
 
     assert chosen == step
     assert weights["weight"].item() == pytest.approx(5 - 0.5 * step)
@@ -497,7 +497,7 @@ def test_a_damaged_state_is_reported_and_set_aside(folder, caplog, damage):
         assert folder.load() is None
     (record,) = caplog.records
     assert f"{folder.path} cannot be read" in record.getMessage()
-    assert "starts afresh" in record.getMessage()
+    assert "last.pt.damaged" in record.getMessage()
     assert [path.name for path in folder.folder.iterdir()] == ["last.pt.damaged"]
 
 

@@ -7,12 +7,12 @@ from pipelines.trajectories.camera import (
     NUM_FEATURES,
     NUM_KEYPOINTS,
     CameraMotion,
+    background_mask,
     fit_homography,
-    followed_features,
-    ground_mask,
-    matched_bits,
-    steadied,
+    match_hamming,
+    stabilised,
     strongest_keypoints,
+    tracked_corners,
 )
 from tests.unit.trajectories.conftest import texture
 
@@ -59,7 +59,7 @@ def test_a_pan_is_found_and_undone(keypoints):
     found = camera.estimate(second, NOBODY, np.broadcast_to([4.0, 2.0], (140, 180, 2)))
 
     assert found == pytest.approx(SHIFT, abs=0.05)
-    assert np.abs(steadied(first, second, found).astype(int) - first).mean() < 3
+    assert np.abs(stabilised(first, second, found).astype(int) - first).mean() < 3
 
 
 @pytest.mark.parametrize("homography", [np.eye(3), SHIFT, TILT])
@@ -70,13 +70,13 @@ def test_what_the_second_frame_does_not_show_is_the_first_frames(homography):
     x, y = np.moveaxis(cv2.perspectiveTransform(points, homography), 2, 0)
 
     is_seen = (x > 5) & (x < width - 6) & (y > 5) & (y < height - 6)
-    assert np.array_equal(steadied(first, second, homography), np.where(is_seen, 200, 7))
+    assert np.array_equal(stabilised(first, second, homography), np.where(is_seen, 200, 7))
 
 
 def test_a_mask_leaves_out_boxes_with_their_edges():
     boxes = np.array([[-5, 1, 1, 2], [3.5, 0, 9, 0.5], [20, 20, 30, 30]], np.float32)
 
-    assert (ground_mask((4, 6), boxes) == 0).astype(int).tolist() == [
+    assert (background_mask((4, 6), boxes) == 0).astype(int).tolist() == [
         [0, 0, 0, 0, 1, 1],
         [1, 1, 0, 0, 0, 0],
         [1, 1, 0, 0, 0, 0],
@@ -88,7 +88,7 @@ def beside_people():
     """A picture of 400 px whose left half has the strongest texture, and a mask of people there."""
     picture = texture(320, 400)
     picture[:, 200:] = 128 + 0.7 * (picture[:, 200:].astype(float) - 128)
-    return picture, ground_mask(picture.shape, np.array([[0, 0, 199.5, 320]], np.float32))
+    return picture, background_mask(picture.shape, np.array([[0, 0, 199.5, 320]], np.float32))
 
 
 @pytest.mark.parametrize("keypoints", sorted(KEYPOINTS))
@@ -98,15 +98,15 @@ def test_people_take_no_keypoints_from_the_ground(keypoints):
     found = strongest_keypoints(KEYPOINTS[keypoints][0](), picture, mask)
 
     # ORB has a share of points for each of its scales, and may miss a few.
-    assert 0.95 * NUM_KEYPOINTS <= len(found.places) <= NUM_KEYPOINTS
-    assert len(found.descriptors) == len(found.places)
-    assert found.places[:, 0].min() > 199.5
+    assert 0.95 * NUM_KEYPOINTS <= len(found.positions) <= NUM_KEYPOINTS
+    assert len(found.descriptors) == len(found.positions)
+    assert found.positions[:, 0].min() > 199.5
 
 
 def test_people_take_no_features_from_the_ground():
     picture, mask = beside_people()
 
-    starts, ends = followed_features(picture, mask, np.ones((320, 400, 2), np.float32))
+    starts, ends = tracked_corners(picture, mask, np.ones((320, 400, 2), np.float32))
 
     assert len(starts) == NUM_FEATURES
     assert starts[:, 0].min() >= 200
@@ -125,7 +125,7 @@ def test_bits_are_matched_as_by_opencv():
     # Few bits, so that many distances are equal.
     first, second = (rng.integers(0, 256, (num, 32), np.uint8) & 17 for num in (90, 70))
 
-    found = matched_bits(first, second)
+    found = match_hamming(first, second)
 
     matches = cv2.BFMatcher(cv2.NORM_HAMMING, crossCheck=True).match(first, second)
     assert len(matches) > 20

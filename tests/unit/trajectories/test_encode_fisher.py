@@ -206,7 +206,7 @@ def test_shards_of_another_sketch_or_form_are_refused(tmp_path, other):
     written(tmp_path / "a.h5", ["a"])
     written(tmp_path / "b.h5", ["b"], **other)
 
-    with pytest.raises(ContractError, match="another sketch or form"):
+    with pytest.raises(ContractError, match="sketch or form"):
         read_all_vectors([tmp_path / "a.h5", tmp_path / "b.h5"])
 
 

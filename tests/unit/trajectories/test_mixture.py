@@ -7,8 +7,8 @@ from pipelines.trajectories import mixture as module
 from pipelines.trajectories.mixture import (
     DiagonalMixture,
     MixtureStatistics,
-    draw_start,
     fit_mixture,
+    initial_mixture,
     maximise,
 )
 
@@ -114,7 +114,7 @@ def peer_fit(rows, start, config):
 def test_equals_scikit_learn_from_the_same_start(num_iterations, spread):
     rows, _ = planted(spread=spread)
     config = GmmConfig(4, 1, num_iterations, 1e-4, 1e-6)
-    start = draw_start(rows, config, np.random.default_rng(1))
+    start = initial_mixture(rows, config, np.random.default_rng(1))
     peer = peer_fit(rows, start, config)
 
     found = maximise(rows, start, config)

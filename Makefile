@@ -1,4 +1,4 @@
-# The two commands: `make demo` and `make test`. Both set up .venv first, once.
+# Start with `make demo` or `make test`. Both create .venv on first use.
 SHELL := bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DELETE_ON_ERROR:
@@ -10,8 +10,8 @@ UV := $(BIN)/uv
 MKDOCS := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs
 
 export PATH := $(CURDIR)/$(BIN):$(PATH)
-# One thread per process: two training processes side by side use two cores best, and busy
-# waiting threads slow each other down up to tenfold.
+# One thread per process: two parallel trainings use two cores best, and busy-waiting threads
+# slow each other down up to tenfold.
 export OMP_NUM_THREADS := 1
 export MKL_NUM_THREADS := 1
 export OMP_WAIT_POLICY := passive
@@ -21,22 +21,22 @@ export OMP_WAIT_POLICY := passive
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
 
-setup: .venv/.complete ## make .venv with the pinned packages (download, then about two minutes)
+setup: .venv/.complete ## create .venv with the pinned packages (download, then about two minutes)
 
-# A set-up that was killed leaves .installing behind; the next one starts from nothing.
+# An interrupted setup leaves .installing behind, so the next one starts from scratch.
 .venv/.complete: envs/requirements.txt pyproject.toml
-	@$(PYTHON) -c 'import sys; v = sys.version_info; ok = (3, 11) <= v[:2] <= (3, 14); ok or sys.exit(f"Python 3.11 to 3.14 is needed, {sys.executable} is {v[0]}.{v[1]}; name another one: make PYTHON=python3.12 $(MAKECMDGOALS)")'
+	@$(PYTHON) -c 'import sys; v = sys.version_info; ok = (3, 11) <= v[:2] <= (3, 14); ok or sys.exit(f"Python 3.11 to 3.14 is needed, {sys.executable} is {v[0]}.{v[1]}; choose another: make PYTHON=python3.12 $(MAKECMDGOALS)")'
 	@if [ -e .venv/.installing ] || ! [ -x $(BIN)/python ]; then $(PYTHON) -m venv --clear .venv; fi
 	@rm -f $@; touch .venv/.installing
 	@[ -x $(BIN)/pip ] || $(BIN)/python -m ensurepip --upgrade --default-pip
 	$(BIN)/python -m pip install --quiet "$$(grep '^uv==' envs/requirements.txt)"
-	@echo 'Installing into .venv: 8 GB, which takes some minutes, half of them for compiling in silence'
+	@echo 'Installing into .venv: 8 GB and several minutes, half of them without output'
 	$(UV) pip sync --python $(BIN)/python --compile-bytecode envs/requirements.txt
 	$(UV) pip install --python $(BIN)/python --no-deps --no-build-isolation --editable .
 	@mv .venv/.installing $@
 	@echo 'Installed. For the commands `motion` and `snakemake`: . .venv/bin/activate'
 
-demo: setup ## generated videos to results/demo.html, a page to look at
+demo: setup ## run on synthetic videos and write the report results/demo.html
 	@$(BIN)/snakemake --cores all results/demo.html
 
 test: lint ## all checks and the whole test suite
@@ -60,7 +60,7 @@ docs: setup ## build the documentation site, site/index.html
 bench: setup ## every benchmark, to results/benchmarks.csv (about 30 minutes on 2 cores)
 	$(BIN)/python -m tests.benchmarks.run
 
-pins: setup ## compile envs/requirements.txt anew from pyproject.toml
+pins: setup ## regenerate envs/requirements.txt from pyproject.toml
 	$(UV) pip compile --universal --no-header --no-emit-index-url --no-annotate \
 		--override envs/overrides.txt --python-version 3.11 \
 		--extra train --group dev pyproject.toml -o envs/requirements.txt

@@ -1,6 +1,6 @@
-"""What pyproject.toml cannot say: the workflow's folders lie in the installed package, too.
+"""Install the workflow's folders inside the package, which pyproject.toml can't express.
 
-`pipelines.io.provenance` says where they are, here and there.
+`pipelines.io.provenance.project_folder` locates them in a clone and in an installation.
 """
 
 import tempfile
@@ -8,13 +8,13 @@ import tempfile
 from setuptools import find_packages, setup
 
 FOLDERS = ("workflow", "rules", "envs")
-# Kept in build/, a preset that is gone here would come back with the next `pip install .`
+# With a persistent build/, a deleted preset would come back with the next `pip install .`
 BUILD = tempfile.TemporaryDirectory()
 
 setup(
     packages=[*find_packages(include=["pipelines*"]), *(f"pipelines.{name}" for name in FOLDERS)],
     package_dir={f"pipelines.{name}": name for name in FOLDERS},
-    # Pages and tables lie beside the modules that read them.
+    # Templates and tables are stored beside the modules that read them.
     package_data={"pipelines": ["*/*"], **{f"pipelines.{name}": ["**/*"] for name in FOLDERS}},
     options={"build": {"build_base": BUILD.name}},
 )

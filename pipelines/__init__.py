@@ -1,9 +1,9 @@
-"""Learn what happens in videos from a few labelled clips and many unlabelled ones.
+"""Train video classifiers from a few labelled clips and many unlabelled ones.
 
->>> from pipelines import train  # a folder of clips to a trained model
->>> from pipelines import load_model  # a trained model, on new videos
+>>> from pipelines import train  # train a model on a folder of clips
+>>> from pipelines import load_model  # apply a trained model to new videos
 
-These names are for programs of users; all others may move.
+The names in `__all__` are the public API.
 """
 
 import importlib
@@ -30,8 +30,8 @@ __all__ = [
     "load_model",
     "train",
 ]
-# Found when they are asked for: some import PyTorch.
-_PLACES = {
+# Imported lazily, since some of these modules are slow to load.
+_MODULES = {
     "Model": "inference.model",
     "PipelineError": "io.errors",
     "Prediction": "inference.model",
@@ -42,18 +42,18 @@ _PLACES = {
 
 moved.install()
 
-# Some network drives have no locks, without which HDF5 opens no file. Artifacts need none: they
-# appear whole, and nobody changes them. HDF5 reads this when it is imported.
+# HDF5 opens no file on network drives without locking. Artifacts need no locks: they are written
+# atomically and never modified. This must be set before HDF5 is imported.
 os.environ.setdefault("HDF5_USE_FILE_LOCKING", "FALSE")
 
 if "PIPELINE_IMPORT_SERVER" in os.environ:
-    # This is a job of `motion train`, and no library has been imported yet.
+    # In a job of `motion train`, hand over to the fork server before importing any library.
     importlib.import_module("pipelines.io.shared_imports").hand_over()
 
 
 def __getattr__(name: str) -> object:
     if name == "__version__":
         return importlib.metadata.version("motion-pipelines")
-    if name not in _PLACES:
+    if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(importlib.import_module(f"pipelines.{_PLACES[name]}"), name)
+    return getattr(importlib.import_module(f"pipelines.{_MODULES[name]}"), name)

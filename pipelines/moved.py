@@ -1,4 +1,4 @@
-"""Legacy (0.1): modules that have moved still import under their former names.
+"""Legacy (0.1 to 0.3): keep moved modules importable under their former names.
 
 >>> import pipelines.motion.edge_store  # is pipelines.flow.edge_store
 """
@@ -11,7 +11,7 @@ from importlib.abc import InspectLoader, MetaPathFinder
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from types import CodeType, ModuleType
 
-# These folders were renamed, and their modules kept their names.
+# Renamed packages, whose modules kept their names.
 FOLDERS = {
     "descriptors": "classifiers",
     "detection": "action_boxes",
@@ -21,7 +21,7 @@ FOLDERS = {
     "motion": "flow",
     "page": "web_pages",
 }
-# This maps a module's former name to today's, or to several names if the module was split.
+# Former module name -> current name, or several names if the module was split.
 MODULES = {
     "annotations.track_alignment": "tracks.track_alignment",
     "annotations.track_files": "tracks.track_files",
@@ -136,7 +136,7 @@ MODULES = {
 
 
 def names_today(name: str) -> list[str]:
-    """Dotted names of the modules that now hold the contents of a former module."""
+    """Return the current names of the modules that hold the contents of a former module."""
     package, _, rest = name.partition(".")
     folder, _, module = rest.partition(".")
     if package != "pipelines" or not module:
@@ -147,12 +147,12 @@ def names_today(name: str) -> list[str]:
 
 
 class MovedModules(MetaPathFinder):
-    """Finds a module under its name in version 0.1, for `import` and for `python -m`."""
+    """Import hook that resolves former module names, for `import` and for `python -m`."""
 
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """See `importlib.abc.MetaPathFinder`."""
+        """Return the spec of an alias, or None if `name` has not moved."""
         package, _, rest = name.partition(".")
         if package != "pipelines" or not rest:
             return None
@@ -166,13 +166,13 @@ class MovedModules(MetaPathFinder):
 
 
 class _Alias(InspectLoader):
-    """Loads a former module as today's, or as the union of several."""
+    """Loader that returns the current module, or the union of several if it was split."""
 
     def __init__(self, names: list[str]) -> None:
         self._name, *self._more_names = names
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        """Return today's module itself, so that its classes exist only once."""
+        """Return the current module itself, so that its classes exist only once."""
         module = importlib.import_module(self._name)
         if self._more_names:
             parts = [vars(importlib.import_module(name)) for name in self._more_names]
@@ -187,16 +187,16 @@ class _Alias(InspectLoader):
         module.__spec__ = self._spec
 
     def get_code(self, fullname: str) -> CodeType | None:
-        """Give `python -m` the code of today's module."""
+        """Return the current module's code, for `python -m`."""
         spec = importlib.util.find_spec(self._name)
         loader = spec and spec.loader
         return loader.get_code(self._name) if isinstance(loader, SourceFileLoader) else None
 
     def get_source(self, fullname: str) -> str | None:
-        """Tracebacks ask for this; an alias has no source."""
+        """Return None: an alias has no source for tracebacks."""
         return None
 
 
 def install() -> None:
-    """Let imports find moved modules when every other finder has failed."""
+    """Register the import hook after all other finders."""
     sys.meta_path.append(MovedModules())

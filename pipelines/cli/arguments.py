@@ -1,4 +1,4 @@
-"""Argument types and output that the commands of `motion` share."""
+"""Argument types and output shared by the `motion` commands."""
 
 import argparse
 import re
@@ -19,11 +19,11 @@ def seconds(text: str) -> float:
 
 
 def output_file(endings: str = "") -> Callable[[str], Path]:
-    """Takes the name of a file to write; `endings` are those of such names, "" for any."""
+    """Return an argparse type for an output file with a suffix listed in `endings` ("" for any)."""
 
     def path(text: str) -> Path:
         if not text.endswith(tuple(re.findall(r"\.\w+", endings)) or ""):
-            raise argparse.ArgumentTypeError(f"expected a name with {endings}, found {text}")
+            raise argparse.ArgumentTypeError(f"expected a name ending in {endings}, found {text}")
         if short_name(Path(text).name) != Path(text).name:
             raise argparse.ArgumentTypeError(f"expected a shorter name, found {text}")
         if Path(text).is_dir():

@@ -1,4 +1,4 @@
-"""The command `motion download`."""
+"""`motion download`."""
 
 import argparse
 from pathlib import Path
@@ -13,14 +13,14 @@ PART = "kinetics400_part"
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
     parser = commands.add_parser(
         "download",
-        help="download and unpack a dataset of the papers",
-        description="Download and unpack a dataset. The same command continues after a stop.",
+        help="download and unpack a dataset used in the papers",
+        description="Download and unpack a dataset. Run the command again to resume.",
     )
     parser.set_defaults(command=_download)
     parser.add_argument("dataset", choices=SOURCES)
-    parser.add_argument("--root", type=Path, help="its folder; by default below data/")
+    parser.add_argument("--root", type=Path, help="destination (default: a folder in data/)")
     parser.add_argument(
-        "--archives", type=int, metavar="N", help=f"for {PART}: the first N archives; 1 by default"
+        "--archives", type=int, metavar="N", help=f"for {PART}: the first N archives (default: 1)"
     )
     parser.add_argument("-n", "--dry-run", action="store_true", help="only show the size")
 

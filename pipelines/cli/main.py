@@ -1,19 +1,19 @@
-"""Learn to tell your video clips apart, and use the model on new videos.
+"""Train classifiers for video clips and event detectors for recordings, and apply them.
 
 motion train clips/                                       clips/wave/1.mp4, clips/point/2.mp4 ...
-motion predict results/clips_model new_clips/             what is seen in each video
-motion find results/clips_model day.mp4 -o events.csv     a recording: events with start and end
-motion predict results/clips_model day.mp4 --every 1s     or the probabilities of every second
-motion ask results/recordings_model recordings/ groom     is this rare class here? yes or no
-motion budget corrected.boris --bin 5min                  counts and durations of marked events
-motion compare first.boris second.boris                   how well two observers agree
-motion embed results/clips_model clips/ -o clips.parquet  vectors that can be compared
+motion predict results/clips_model new_clips/             classify each video
+motion find results/clips_model day.mp4 -o events.csv     detect events in a recording
+motion predict results/clips_model day.mp4 --every 1s     class probabilities for each second
+motion ask results/recordings_model recordings/ groom     review candidates for a rare class
+motion budget corrected.boris --bin 5min                  time budget of annotated events
+motion compare first.boris second.boris                   inter-observer agreement
+motion embed results/clips_model clips/ -o clips.parquet  embeddings for similarity search
 motion search results/clips_model query.mp4 --in clips.parquet
 motion label clips/ --unlabelled others/                  label clips in the browser
-motion label mine_labels.csv --into clips                 take labels from a table
+motion label mine_labels.csv --into clips                 import labels from a table
 motion export results/network_model --format onnx         for networks only, not the default model
 motion export model.pt --format torchvision -o net.pth    a pretrained backbone
-motion download ucf101                                    a dataset of the papers
+motion download ucf101                                    a dataset used in the papers
 motion make results/demo.html                             any other result of the workflow
 """
 
@@ -38,7 +38,7 @@ from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.exiting import exit_quickly
 from pipelines.runner import launch
 
-# PyTorch is imported by the commands that need it: `motion --help` answers at once.
+# Slow libraries are imported inside the commands, to keep `motion --help` fast.
 if TYPE_CHECKING:
     from pipelines.inference.model import Model, Prediction
     from pipelines.io.unfinished import Unfinished
@@ -49,17 +49,17 @@ log = logging.getLogger("pipelines")
 
 
 class _Parser(argparse.ArgumentParser):
-    def parse_known_args(  # type: ignore[override] # of its overloads one is used
+    def parse_known_args(  # type: ignore[override] # only one overload is used
         self, args: Sequence[str] | None = None, namespace: argparse.Namespace | None = None
     ) -> tuple[argparse.Namespace, list[str]]:
-        """Show the usage of the command whose argument is wrong, not that of all."""
+        """Report an unknown argument with its subcommand's usage, not the top-level usage."""
         parsed, unknown = super().parse_known_args(args, namespace)
         if unknown:
-            self.error(f"did not expect {unknown[0]}")
+            self.error(f"unrecognised argument {unknown[0]}")
         return parsed, unknown
 
     def error(self, message: str) -> NoReturn:
-        """Say that the model is missing, not the videos that were given."""
+        """Report a missing MODEL, which argparse would report as a missing VIDEO."""
         if message.endswith("required: VIDEO"):
             message = "expected a model such as results/clips_model, and then the videos"
         super().error(message)
@@ -77,19 +77,19 @@ def build_parser() -> argparse.ArgumentParser:
     predict.set_defaults(command=_predict)
     _add_videos(predict)
     predict.add_argument(
-        "-o", "--out", type=output_file(".csv or .parquet"), help="table to write, .csv or .parquet"
+        "-o", "--out", type=output_file(".csv or .parquet"), help="output table, .csv or .parquet"
     )
 
     recordings.add_commands(commands)
 
-    embed = commands.add_parser("embed", help="turn videos into vectors that can be compared")
+    embed = commands.add_parser("embed", help="compute video embeddings")
     embed.set_defaults(command=_embed)
     _add_videos(embed)
     embed.add_argument(
-        "-o", "--out", type=output_file(), required=True, help="file to write, .parquet"
+        "-o", "--out", type=output_file(), required=True, help="output file, .parquet"
     )
 
-    search = commands.add_parser("search", help="find videos that look like others")
+    search = commands.add_parser("search", help="find the videos most similar to a query")
     search.set_defaults(command=_search)
     _add_model(search)
     search.add_argument("videos", nargs="+", metavar="QUERY", help="files or folders")
@@ -98,32 +98,38 @@ def build_parser() -> argparse.ArgumentParser:
         dest="index",
         type=Path,
         required=True,
-        help="file that `motion embed` wrote, or results/predictions/TARGET/DATASET",
+        help="output of `motion embed`, or results/predictions/TARGET/DATASET",
     )
-    search.add_argument("-n", "--num", type=int, default=10, help="videos to find for each query")
     search.add_argument(
-        "-o", "--out", type=Path, default=Path("search.html"), help="page of pictures to write"
+        "-n", "--num", type=int, default=10, help="results per query (default: %(default)s)"
+    )
+    search.add_argument(
+        "-o",
+        "--out",
+        type=Path,
+        default=Path("search.html"),
+        help="HTML report (default: %(default)s)",
     )
 
-    export = commands.add_parser("export", help="write a model for use elsewhere")
+    export = commands.add_parser("export", help="export a model or a backbone")
     export.set_defaults(command=_export)
     export.add_argument(
         "models",
         nargs="+",
         metavar="MODEL",
-        help="model.pt of a run that trained a network; several become one model, which averages "
-        "them. For onnx also the folder of a model",
+        help="model.pt of a trained network; several are averaged as an ensemble. For onnx, also "
+        "a model folder",
     )
     export.add_argument(
         "--format",
         choices=["folder", "onnx", *BACKBONE_FORMATS],
-        help="onnx where -o ends in .onnx, else folder. ONNX needs a network, and the model that "
-        "`motion train` makes by default is none. The other formats hold the backbone of any "
-        "model.pt, also a pretrained one: a state dict for that library, or pt2 for torch.export",
+        help="default: onnx if -o ends in .onnx, else folder. ONNX needs a neural network, which "
+        "the default model of `motion train` is not. The other formats hold the backbone of any "
+        "model.pt, including pretrained ones: a state dict for that library, or pt2 (torch.export)",
     )
-    export.add_argument("-o", "--out", type=Path, help="the folder or file to write")
+    export.add_argument("-o", "--out", type=Path, help="output folder or file")
 
-    label = commands.add_parser("label", help="label clips in the browser, or by a table")
+    label = commands.add_parser("label", help="label videos in the browser, or import labels")
     label.set_defaults(command=_label)
     label.add_argument(
         "labels",
@@ -137,13 +143,15 @@ def build_parser() -> argparse.ArgumentParser:
         "--unlabeled",
         type=Path,
         metavar="FOLDER",
-        help="folder of more clips to label for the same model; known from `motion train`, if any",
+        help="more clips to label for the same model (default: the folder given to `motion train`)",
     )
-    label.add_argument("--into", type=Path, help="folder whose annotation table gets the labels")
+    label.add_argument("--into", type=Path, help="folder of clips to import the labels into")
     label.add_argument(
         "--new", action="store_true", help="accept new classes even if they look misspelt"
     )
-    label.add_argument("--table", type=Path, help="their annotation table, where it lies elsewhere")
+    label.add_argument(
+        "--table", type=Path, help="path of that folder's annotation table, if it is elsewhere"
+    )
     download.add_command(commands)
     make.add_command(commands)
     return parser
@@ -151,20 +159,20 @@ def build_parser() -> argparse.ArgumentParser:
 
 def _add_model(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("model", metavar="MODEL", help="model folder, or model.pt of a trained run")
-    parser.add_argument("--device", choices=["cpu", "cuda"], help="a GPU where there is one")
+    parser.add_argument("--device", choices=["cpu", "cuda"], help="default: cuda if available")
 
 
 def _add_videos(parser: argparse.ArgumentParser) -> None:
     _add_model(parser)
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="files or folders")
     parser.add_argument(
-        "--every", type=seconds, metavar="TIME", help="judge recordings part by part, such as 1s"
+        "--every", type=seconds, metavar="TIME", help="classify segments of this length, such as 1s"
     )
     parser.add_argument(
         "--shown",
         type=seconds,
         metavar="TIME",
-        help="how much around each part the model sees; as long as a training clip by default",
+        help="context window around each segment (default: a training clip's length)",
     )
 
 
@@ -173,7 +181,7 @@ def main(args: argparse.Namespace) -> None:
     if "model" in args:
         _check_order(args)
         check_model(Path(args.model))
-        # Videos get a thread each. Those of OpenBLAS would only wait, and they do that busily.
+        # Each video gets one thread; further OpenBLAS threads would only busy-wait.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     if "videos" in args:
         args.videos = video_paths(args.videos)
@@ -185,17 +193,17 @@ def _is_model(path: str) -> bool:
 
 
 def _check_order(args: argparse.Namespace) -> None:
-    """Refuse a model that stands among the videos."""
+    """Raise a ConfigError if the model was given after the videos."""
     for video in args.videos:
         if _is_model(video) and not _is_model(args.model):
             raise ConfigError(
                 f"expected the model first and then the videos, found {args.model} before the "
-                f"model {video}; exchange them"
+                f"model {video}; swap them"
             )
 
 
 def _predict(args: argparse.Namespace) -> None:
-    """Without -o a line per video as it comes, else a table and its sum."""
+    """Print one line per video or, with -o, write a table and print the class counts."""
     from pipelines.inference.model_folder import load_model
 
     if args.out is None:
@@ -212,8 +220,8 @@ def _predict(args: argparse.Namespace) -> None:
             print_line(f"{count:6} {name}")
         remarks = Counter(row.remark for row in predictions if row.remark and row.answer)
         for remark, count in remarks.items():
-            print_line(f"Of these, {count} without a real answer: {remark}")
-        print_line(f"{args.out} has all probabilities")
+            print_line(f"Of these, {count} without a reliable prediction: {remark}")
+        print_line(f"{args.out} has the probabilities of all classes")
 
 
 def _embed(args: argparse.Namespace) -> None:
@@ -226,7 +234,7 @@ def _embed(args: argparse.Namespace) -> None:
 
 @contextmanager
 def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Prediction"]]]:
-    """What a model says of all videos; kept until it is written, or for the same command."""
+    """Predict all videos, saving progress so that an interrupted command can resume."""
     from pipelines.inference.model import Prediction
     from pipelines.inference.model_folder import load_model
     from pipelines.io.unfinished import Unfinished
@@ -243,16 +251,16 @@ def _search(args: argparse.Namespace) -> None:
     from pipelines.inference.search import caption, nearest, search_page
     from pipelines.io.atomic import write_bytes
 
-    asked = {os.path.abspath(video): video for video in args.videos}  # noqa: PTH100
+    query_paths = {os.path.abspath(video): video for video in args.videos}  # noqa: PTH100
     model = load_model(args.model, args.device)
     indexed = read_results(args.index, model)
-    seen = {
-        os.path.abspath(entry.video): entry  # noqa: PTH100 - without ..
+    indexed_by_path = {
+        os.path.abspath(entry.video): entry  # noqa: PTH100 - normalises ".."
         for entry in indexed
         if entry.start is None
     }
-    new = [video for path, video in asked.items() if path not in seen]
-    queries = [seen[path] for path in asked if path in seen]
+    new = [video for path, video in query_paths.items() if path not in indexed_by_path]
+    queries = [indexed_by_path[path] for path in query_paths if path in indexed_by_path]
     queries += _results(model, new) if new else []
     matches = [(query, nearest(query, indexed, args.num)) for query in queries]
     for query, neighbours in matches:
@@ -260,7 +268,7 @@ def _search(args: argparse.Namespace) -> None:
         for entry in neighbours:
             print_line(f"  {entry.similarity:.3f}  {caption(entry.video)}")
     write_bytes(args.out, search_page(matches).encode())
-    print_line(f"{args.out} shows them")
+    print_line(f"Report: {args.out}")
 
 
 def _export_backbone(args: argparse.Namespace) -> None:
@@ -268,13 +276,13 @@ def _export_backbone(args: argparse.Namespace) -> None:
     path = path / "model.pt" if path.is_dir() else path
     if len(args.models) > 1 or not path.is_file() or args.out is None:
         raise ConfigError(
-            f"--format {args.format}: expected one model.pt of results/ and -o with the file to "
-            f"write, found {shlex.join(args.models)}{'' if args.out else ' and no -o'}"
+            f"--format {args.format}: expected one model.pt from results/ and -o with the output "
+            f"file, found {shlex.join(args.models)}{'' if args.out else ' and no -o'}"
         )
     from pipelines.inference.export_backbone import export_backbone
 
     description = export_backbone(path, args.format, args.out)
-    print_line(f"{args.out}: {description} says how to build the network and normalise its input")
+    print_line(f"{args.out}: {description} describes the architecture and its input")
 
 
 def _export(args: argparse.Namespace) -> None:
@@ -290,7 +298,7 @@ def _export(args: argparse.Namespace) -> None:
         model = Path(args.models[0])
         out = args.out or (model if model.is_dir() else model.parent) / ONNX
         loaded = load_model(args.models[0], "cpu")
-        # Nobody should install PyTorch only to hear that the model is no network.
+        # Check this before the import, which would ask the user to install PyTorch.
         loaded.only_network()
         from pipelines.inference.export_onnx import export_onnx
 
@@ -298,13 +306,13 @@ def _export(args: argparse.Namespace) -> None:
         print_line(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
         return
     if args.out is None:
-        raise ConfigError("expected -o with the folder to write")
+        raise ConfigError("expected -o with the output folder")
     for model in args.models:
         if (Path(model) / CONFIG).is_file():
-            raise ConfigError(f"{model} is the folder of a model already: copy it")
+            raise ConfigError(f"{model} is already a model folder; copy it instead")
     runs = [read_run(Path(path)) for path in args.models]
     write_model(args.out, *joined(runs), model_card(args.out.name, runs, test_score(runs)))
-    print_line(f"{args.out}: README.md says how to use it")
+    print_line(f"{args.out}: see its README.md for usage")
 
 
 def _label(args: argparse.Namespace) -> None:
@@ -314,12 +322,12 @@ def _label(args: argparse.Namespace) -> None:
 
     if not args.labels.is_file():
         raise ConfigError(
-            f"{args.labels}: expected the table that you saved from the page, found none there; "
-            "browsers save to the folder Downloads"
+            f"{args.labels}: expected the table saved from the labelling interface, found no such "
+            "file; check your Downloads folder"
         )
     for line in add_labels(args.labels, args.into, args.table, may_look_alike=args.new):
         print_line(line)
-    print_line(f"To make a model from these labels: motion train {shlex.quote(str(args.into))}")
+    print_line(f"To train a model on these labels: motion train {shlex.quote(str(args.into))}")
 
 
 def _results(
@@ -330,28 +338,28 @@ def _results(
     is_printing: bool = False,
     unfinished: "Unfinished[Prediction] | None" = None,
 ) -> list["Prediction"]:
-    """Judge all videos that `unfinished` does not know, and say at the end which are unusable."""
+    """Predict the videos that `unfinished` lacks, and report the unreadable ones at the end."""
     from pipelines.inference.event_member import Events
     from pipelines.inference.model import Unusable, num_parts
     from pipelines.io.progress import Progress
 
     if not every and any(isinstance(member, Events) for member in model.members):
         log.warning(
-            "the model finds events in recordings, and takes each video for a single one; "
-            "`motion find` says what happens when"
+            "this model is an event detector, and will classify each video as a single event; "
+            "use `motion find` to locate events"
         )
-    about = {"model": model.config.weights_sha256, "every": every, "shown": shown}
-    finished = unfinished.begin(videos, **about) if unfinished else {}
+    identity = {"model": model.config.weights_sha256, "every": every, "shown": shown}
+    finished = unfinished.begin(videos, **identity) if unfinished else {}
     by_video = {video: finished.get(video, []) for video in videos}
-    num_known = {video: len(results) for video, results in by_video.items()}
+    num_finished = {video: len(results) for video, results in by_video.items()}
     totals = {video: num_parts(Path(video), every) for video in videos}
-    unseen = [video for video in videos if num_known[video] < totals[video]]
-    total, done = sum(totals[video] for video in videos), sum(num_known.values())
+    pending = [video for video in videos if num_finished[video] < totals[video]]
+    total, done = sum(totals[video] for video in videos), sum(num_finished.values())
     width = max(map(len, videos))
     problems = []
-    unit = "parts" if every else "videos"
+    unit = "segments" if every else "videos"
     with Progress("videos", total, unit, done, is_shown=not is_printing) as bar:
-        for result in model.results(unseen, every, shown, num_known=num_known):
+        for result in model.results(pending, every, shown, num_known=num_finished):
             bar.advance()
             if isinstance(result, Unusable):
                 problems.append(result)
@@ -371,11 +379,11 @@ def _results(
 def _answer_line(result: "Prediction") -> str:
     from pipelines.classifiers.calibration import stated_percent
 
-    place = "" if result.start is None else f"{result.start:8.1f} {result.end:8.1f}  "
+    interval = "" if result.start is None else f"{result.start:8.1f} {result.end:8.1f}  "
     if result.is_unfamiliar:
-        return f"{place}{'':7}({result.remark}; closest to {result.predicted})"
+        return f"{interval}{'':7}({result.remark}; closest to {result.predicted})"
     remark = f"  ({result.remark})" if result.remark else ""
-    return f"{place}{stated_percent(result.probability):3} %  {result.predicted}{remark}"
+    return f"{interval}{stated_percent(result.probability):3} %  {result.predicted}{remark}"
 
 
 def motion() -> None:
@@ -387,7 +395,7 @@ def motion() -> None:
     args = parser.parse_args()
     logging.basicConfig(level=logging.INFO, format="%(message)s", stream=sys.stderr)
     if isinstance(sys.stdout, io.TextIOWrapper):
-        # Names on old disks may hold bytes that are no text.
+        # File names may contain undecodable bytes.
         sys.stdout.reconfigure(errors="surrogateescape")
     try:
         with explained_full_disk():
@@ -397,11 +405,11 @@ def motion() -> None:
     except ModuleNotFoundError as error:
         sys.exit(f"motion: {launch.missing_packages(error)}")
     except KeyboardInterrupt:
-        # Python would wait for threads that still look at videos.
+        # A normal exit would wait for the threads that are still decoding.
         sys.stdout.flush()
         os._exit(130)
     except BrokenPipeError:
-        # `motion ... | head` has read enough.
+        # The reader has closed the pipe, as in `motion ... | head`.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     except Exception:
         if unfit := launch.unfit_packages():

@@ -8,26 +8,26 @@ from pipelines.runner.launch import run_here
 HELP = """\
 usage: motion make [FILE ...] [OPTION ...]
 
-Makes files, such as results/demo.html, which tries the tool on built-in videos. It is `snakemake`
-with this project's workflow and takes all its options:
+Build result files, such as results/demo.html, a demo on synthetic videos. This runs `snakemake`
+with the project's workflow and accepts all of its options:
 
-  --configfile FILE            settings, such as those that `motion train` writes
-  -n                           only say what would be done
-  --cores N                    use so many cores, not all
-  --workflow-profile slurm     run on a cluster
+  --configfile FILE            configuration file, such as the one that `motion train` writes
+  -n                           dry run: list the jobs without running them
+  --cores N                    number of cores to use (default: all)
+  --workflow-profile slurm     run on a Slurm cluster
 
 `python -m snakemake --help` lists the others.
 """
 
 
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
-    # With a prefix that nobody types, snakemake's options are arguments like others.
+    # An impossible prefix character makes argparse pass Snakemake's options through.
     parser = commands.add_parser(
-        "make", help="make any result of the workflow", prefix_chars="\0", add_help=False
+        "make", help="build any result of the workflow", prefix_chars="\0", add_help=False
     )
     parser.set_defaults(command=_make)
     parser.add_argument("options", nargs="*")
-    clean = commands.add_parser("clean", help="show or remove results that are no longer used")
+    clean = commands.add_parser("clean", help="list or remove unused results")
     clean.set_defaults(command=_clean)
     clean.add_argument("--remove", action="store_true", help="delete the listed folders")
 

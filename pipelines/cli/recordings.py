@@ -1,4 +1,4 @@
-"""The commands of `motion` for recordings with events."""
+"""`motion find`, `ask`, `compare` and `budget`: the commands for recordings."""
 
 import argparse
 import logging
@@ -16,13 +16,13 @@ from pipelines.io.errors import ConfigError
 if TYPE_CHECKING:
     from pipelines.events.find_events import Searched
 
-LEAST_BIN_SECONDS = 1.0
+MIN_BIN_SECONDS = 1.0
 
 log = logging.getLogger("pipelines")
 
 
 def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
-    find = commands.add_parser("find", help="find out what happens when in recordings")
+    find = commands.add_parser("find", help="detect events in recordings")
     find.set_defaults(command=_find)
     find.add_argument("model", metavar="MODEL", help="model folder")
     find.add_argument("videos", nargs="+", metavar="VIDEO", help="files or folders")
@@ -30,8 +30,8 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         "-o",
         "--out",
         type=output_file(".csv, .boris, .eaf, .json"),
-        help="file to write: .csv, .boris for BORIS, .eaf for ELAN, which has one per recording, "
-        "or .json for FERAL. NAME_budget.csv and NAME_budget.html beside it get the time budget",
+        help="output file: .csv, .boris (BORIS), .eaf (ELAN, one file per recording) or .json "
+        "(FERAL). The time budget is written beside it, as NAME_budget.csv and NAME_budget.html",
     )
     _add_bin(find)
     find.add_argument(
@@ -39,21 +39,24 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         type=_positive,
         default=1.0,
         metavar="FACTOR",
-        help="above 1, such as 1.3, misses fewer events; below 1, such as 0.8, invents fewer",
+        help="above 1, such as 1.3, for fewer false negatives; below 1, such as 0.8, for fewer "
+        "false positives",
     )
 
     ask = commands.add_parser(
-        "ask", help="answer yes or no to the likeliest moments of a rare class"
+        "ask", help="confirm or reject candidates for a rare class (active learning)"
     )
     ask.set_defaults(command=_ask)
     ask.add_argument("model_folder", type=Path, metavar="MODEL", help="model folder")
     ask.add_argument(
-        "root", type=Path, metavar="RECORDINGS", help="the folder that it has learned from"
+        "root", type=Path, metavar="RECORDINGS", help="folder that the model was trained on"
     )
-    ask.add_argument("label", nargs="?", default="", metavar="CLASS", help="the rarest by default")
-    ask.add_argument("--table", default="", help="`annotations` of the settings, if they have it")
+    ask.add_argument(
+        "label", nargs="?", default="", metavar="CLASS", help="default: the rarest class"
+    )
+    ask.add_argument("--table", default="", help="the dataset's `annotations` setting, if any")
 
-    compare = commands.add_parser("compare", help="how well two files of events agree")
+    compare = commands.add_parser("compare", help="measure the agreement of two annotation files")
     compare.set_defaults(command=_compare)
     compare.add_argument(
         "first", type=Path, help="events of one observer: .boris, .eaf, .csv ..., or a folder"
@@ -62,14 +65,14 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         "second",
         type=Path,
         nargs="?",
-        help="those of another one, or of `motion find` (default: the first file)",
+        help="events of another observer, or of `motion find` (default: the first file)",
     )
     _add_observations(compare, "--first-observations")
     _add_observations(compare, "--second-observations")
     _add_reading(compare)
-    compare.add_argument("-o", "--out", type=output_file(".csv"), help="table to write, .csv")
+    compare.add_argument("-o", "--out", type=output_file(".csv"), help="output table, .csv")
 
-    budget = commands.add_parser("budget", help="the time budget of marked or corrected events")
+    budget = commands.add_parser("budget", help="compute the time budget of annotated events")
     budget.set_defaults(command=_budget)
     budget.add_argument("events", type=Path, help=".boris, .eaf, .csv ..., or a folder of them")
     _add_bin(budget)
@@ -79,7 +82,7 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         "-o",
         "--out",
         type=output_file(".csv"),
-        help="table to write, with a page beside it (default: NAME_budget.csv beside the events)",
+        help="output table, with a report beside it (default: NAME_budget.csv beside the events)",
     )
 
 
@@ -89,7 +92,7 @@ def _add_bin(parser: argparse.ArgumentParser) -> None:
         type=_bin_seconds,
         default="10min",
         metavar="TIME",
-        help="length of the time bins of the budget (default: %(default)s)",
+        help="bin length of the time budget (default: %(default)s)",
     )
 
 
@@ -99,7 +102,7 @@ def _add_observations(parser: argparse.ArgumentParser, option: str) -> None:
         nargs="+",
         default=(),
         metavar="NAME",
-        help="the observations to read, by their names in BORIS; * stands for any text",
+        help="names of the BORIS observations to read; * is a wildcard",
     )
 
 
@@ -107,25 +110,25 @@ def _add_reading(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--modifiers",
         action="store_true",
-        help="count each modifier of a behaviour in BORIS as a class of its own",
+        help="treat each BORIS modifier of a behaviour as a separate class",
     )
     parser.add_argument(
         "--videos",
         dest="video_folders",
         nargs="+",
         metavar="FOLDER",
-        help="the recordings, for their lengths, if they are not where the files say",
+        help="location of the recordings, if they have moved; needed for their durations",
     )
     parser.add_argument(
         "--frame-rate",
         type=_positive,
         default=24.0,
-        help="of a project in Label Studio (default: %(default)s)",
+        help="frame rate of a Label Studio project (default: %(default)s)",
     )
 
 
 def _bin_seconds(text: str) -> float:
-    if seconds(text) < LEAST_BIN_SECONDS:
+    if seconds(text) < MIN_BIN_SECONDS:
         raise argparse.ArgumentTypeError(f"expected a second or more, such as 5min, found {text}")
     return seconds(text)
 
@@ -138,7 +141,7 @@ def _positive(text: str) -> float:
 
 
 def _find(args: argparse.Namespace) -> None:
-    """Events by a model of recordings, or by one of clips that judges part by part."""
+    """Detect events with an event detector, or with a clip classifier in a sliding window."""
     from pipelines.annotations.timed_events import NOTHING
     from pipelines.events import find_events
     from pipelines.events.finder import Found
@@ -150,27 +153,28 @@ def _find(args: argparse.Namespace) -> None:
         find_events.check_free(args.out, args.videos)
     model = load_model(args.model, "cpu")
     member = next((member for member in model.members if isinstance(member, Events)), None)
-    searcher, about = None, {"model": model.config.weights_sha256}
+    searcher, identity = None, {"model": model.config.weights_sha256}
     if member:
         finder = member.finder.with_sensitivity(args.sensitivity)
         searcher = find_events.Searcher(finder, member.encoder, member.cutting, args.videos)
         files = searcher.tracks.values()
-        about["search"] = str([args.sensitivity, *(path.stat().st_mtime_ns for path in files)])
+        identity["search"] = str([args.sensitivity, *(path.stat().st_mtime_ns for path in files)])
     elif args.sensitivity != 1:
-        raise ConfigError(f"--sensitivity needs a model of recordings; {args.model} is of clips")
+        raise ConfigError(f"--sensitivity needs an event detector; {args.model} classifies clips")
     elif NOTHING not in model.classes:
         log.warning(
-            f"{args.model} has learned from clips, none of them of class {NOTHING}: expect events "
-            "where nothing happens. Clips of such a class teach it, or recordings with a table of "
-            "events"
+            f"{args.model} was trained on clips without a background class: expect false "
+            f"positives. Add clips of the class {NOTHING}, or train on annotated recordings"
         )
 
-    def judge(video: str) -> Iterator[Found]:
+    def classify_segments(video: str) -> Iterator[Found]:
         for part in map(usable, model.results([video], find_events.PART_SECONDS)):
             yield Found(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
 
     classes = [name for name in model.classes if name != NOTHING]
-    searched = find_events.find_events(args.videos, args.out, searcher or judge, classes, **about)
+    searched = find_events.find_events(
+        args.videos, args.out, searcher or classify_segments, classes, **identity
+    )
     if args.out:
         _write_budget(_budget_beside(args.out), searched, classes, args.bin)
 
@@ -208,7 +212,7 @@ def _check_has_no_events(out: Path) -> None:
     from pipelines.annotations.event_files import has_answers, is_event_file
 
     if out.is_file() and (has_answers(out) or is_event_file(out)):
-        raise ConfigError(f"{out} has events, which would be lost. Name another file after -o")
+        raise ConfigError(f"{out} contains events that would be overwritten; choose another -o")
 
 
 def _budget_beside(events: Path) -> Path:
@@ -236,8 +240,8 @@ def _write_budget(
 def _ask(args: argparse.Namespace) -> None:
     check_model(args.model_folder)
     if not args.root.is_dir():
-        there = "a file" if args.root.exists() else "nothing there"
-        raise ConfigError(f"{args.root}: expected a folder of recordings, found {there}")
+        actual = "a file" if args.root.exists() else "no such path"
+        raise ConfigError(f"{args.root}: expected a folder of recordings, found {actual}")
     from pipelines.labelling.ask_about_recordings import ask_in_browser
 
     ask_in_browser(args.model_folder, args.root, args.label, args.table)
@@ -268,7 +272,7 @@ def _compare(args: argparse.Namespace) -> None:
         )
         for row in compare(pairs)
     ]
-    titles = "", "kappa", "F1 of time", "F1 of events", "matched", "only first", "only second"
+    titles = "", "kappa", "time F1", "event F1", "matched", "only first", "only second"
     widths = [max(map(len, column)) for column in zip(titles, *rows, strict=True)]
     for label, *numbers in (titles, *rows):
         print_line("  ".join([label.ljust(widths[0]), *map(str.rjust, numbers, widths[1:])]))

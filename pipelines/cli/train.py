@@ -1,4 +1,4 @@
-"""Learn to tell one's own clips apart: `motion train`, and `train` in Python."""
+"""`motion train` and `pipelines.train`: configure and run the workflow for a folder of videos."""
 
 import argparse
 import subprocess
@@ -17,35 +17,34 @@ from pipelines.settings.target_names import plain_name
 if TYPE_CHECKING:
     from pipelines.inference.model import Model
 
-# Ends the name of the dataset with a model's unlabelled clips.
+# Suffix of the name of the unlabelled dataset.
 POOL = "_unlabelled"
-# At the head of the settings.
 HEADER = """\
-# What `motion train` does here; it keeps what you change. Other results and options:
+# Settings of `motion train`, which keeps your edits. For other results and options:
 # motion make results/{name}.html --configfile {name}.yaml
 """
 
-# The user's environment may say "0" instead.
+# The user's environment may override this with "0".
 SHARED_IMPORTS = {shared_imports.WANTED: "1"}
 
 
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
-    parser = commands.add_parser("train", help="learn from your clips or recordings")
+    parser = commands.add_parser("train", help="train a model on your clips or recordings")
     parser.set_defaults(command=_train)
     parser.add_argument(
         "clips",
         type=Path,
         metavar="CLIPS",
-        help="folder with a folder of videos for each class, or recordings with a table of events",
+        help="folder with one subfolder of clips per class, or with annotated recordings",
     )
     parser.add_argument(
         "--unlabelled",
         "--unlabeled",
         type=Path,
         metavar="FOLDER",
-        help="folder of videos without labels, which help to learn",
+        help="folder of unlabelled clips for self-training",
     )
-    parser.add_argument("--name", help="what the results are called; like the folder by default")
+    parser.add_argument("--name", help="name of the results (default: the folder's name)")
 
 
 def _train(args: argparse.Namespace) -> None:
@@ -56,24 +55,25 @@ def _train(args: argparse.Namespace) -> None:
 def train(
     clips: str | Path, unlabelled: str | Path | None = None, name: str | None = None
 ) -> "Model":
-    """Learn to tell clips apart, test how well that works, and load the model.
+    """Train a model on a folder of videos, evaluate it, and load it.
 
-    The present folder gets `NAME.yaml`, the settings; `results/NAME.html`, a page that shows how
-    good the model is; and `results/NAME_model`. A second call does only what new clips and labels
-    need.
-
-    >>> model = train("clips")  # doctest: +SKIP
-    >>> model.predict("new_clip.mp4")  # doctest: +SKIP
-    Prediction(video='new_clip.mp4', predicted='kick', probabilities={'kick': 0.93, 'punch': 0.07})
+    Writes the configuration `NAME.yaml`, the report `results/NAME.html` and the model
+    `results/NAME_model` to the working directory. A later call recomputes only what new videos or
+    labels affect.
 
     Args:
-        clips: Folder with a folder of videos for each class.
-        unlabelled: Folder of more videos, anywhere below.
-        name: What the results are called; like the folder of clips if absent.
+        clips: Folder with one subfolder of clips per class, or with annotated recordings.
+        unlabelled: Folder of unlabelled clips for self-training, searched recursively.
+        name: Name of the results. Defaults to the name of the folder `clips`.
 
     Raises:
-        ConfigError: If a folder or packages are missing.
-        PipelineError: If the run fails; it has said why.
+        ConfigError: If a folder or a required package is missing.
+        PipelineError: If the workflow fails. The cause is printed to standard error.
+
+    Examples:
+        >>> model = train("clips")  # doctest: +SKIP
+        >>> model.predict("new_clip.mp4").probabilities  # doctest: +SKIP
+        {'kick': 0.93, 'punch': 0.07}
     """
     name, options = write_settings(Path(clips), Path(unlabelled) if unlabelled else None, name)
     _run(launch.command(options))
@@ -87,10 +87,10 @@ def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
     from pipelines.io.csv_rows import TABLE_ENDINGS
 
     if not clips.exists() or clips.suffix.lower() in TABLE_ENDINGS:
-        there = "a table" if clips.exists() else "nothing there"
+        actual = "a table" if clips.exists() else "no such path"
         raise ConfigError(
-            f"{clips}: expected a folder of clips or a recording, found {there}. For a table of "
-            "labels add --into and the folder of its clips"
+            f"{clips}: expected a folder of clips or a recording, found {actual}. To import a "
+            "table of labels, add --into and the folder of its clips"
         )
     if unlabelled:
         _check_folders(clips, unlabelled)
@@ -99,14 +99,14 @@ def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
 
     table = None
     if clips.is_dir():
-        labelled, pool, table = _labelled_together(clips)
+        labelled, pool, table = _configured_folders(clips)
         if not unlabelled:
             clips, unlabelled = labelled, pool
         table = table if labelled.samefile(clips) else None
     label_in_browser(clips, unlabelled, table)
 
 
-def _labelled_together(folder: Path) -> tuple[Path, Path | None, str | None]:
+def _configured_folders(folder: Path) -> tuple[Path, Path | None, str | None]:
     """Find the configuration file in the working directory that uses `folder`.
 
     Returns:
@@ -126,20 +126,20 @@ def _labelled_together(folder: Path) -> tuple[Path, Path | None, str | None]:
                 table = datasets[path.stem].get("annotations")
                 return clips, next(iter(pool), None), str(table) if table else None
         except (OSError, KeyError, TypeError, ValueError, AttributeError, yaml.YAMLError):
-            # It is about other things.
+            # Not one of our configuration files.
             continue
     return folder, None, None
 
 
 def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tuple[str, list[str]]:
-    """Write down what `motion train` is to do; what stands there already is kept.
+    """Create or extend the configuration file `NAME.yaml`, keeping its existing settings.
 
     Returns:
-        The name of the results, and the options of `motion make` for them: the page, with which
-        comes the model, and where there are unlabelled videos the page to label some.
+        The name of the results, and the `motion make` arguments that build the report and the
+        model and, if there are unlabelled videos, the list of clips to label next.
 
     Raises:
-        ConfigError: If a folder or packages are missing, or the file is about something else.
+        ConfigError: If a folder or package is missing, or the file belongs to another dataset.
     """
     _check_folders(clips, unlabelled)
     launch.check_packages()
@@ -151,7 +151,7 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
 
         if marked_recordings(CsvOptions(root=str(clips))):
             raise ConfigError(
-                f"{clips} has recordings, and --unlabelled is for clips: leave it out"
+                f"{clips} contains recordings, but --unlabelled is only for clips; omit it"
             )
 
     name = plain_name(name or clips.resolve().name)
@@ -165,10 +165,12 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
     if unlabelled:
         pool = f"{name}{POOL}"
         source = [*dict.fromkeys([*source, pool])]
-        more = {pool: {"root": _root(unlabelled), "labels": "none"}}
-        settings = merged(settings, {"datasets": more, "targets": {name: {"source": source}}})
+        pool_dataset = {pool: {"root": _root(unlabelled), "labels": "none"}}
+        settings = merged(
+            settings, {"datasets": pool_dataset, "targets": {name: {"source": source}}}
+        )
     if settings != written:
-        # A key a line: somebody may add others below.
+        # Block style, so that users can append keys.
         text = yaml.safe_dump(settings, allow_unicode=True, sort_keys=False)
         write_bytes(path, (HEADER.format(name=name) + text).encode())
     pages = [name, f"{name}_label_next"] if len(source) > 1 else [name]
@@ -178,21 +180,21 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
 def _check_folders(*folders: Path | None) -> None:
     for folder in filter(None, folders):
         if not folder.is_dir() or not any(folder.iterdir()):
-            there = "nothing there"
+            actual = "no such path"
             if folder.exists():
-                there = "an empty folder" if folder.is_dir() else "a file"
-            raise ConfigError(f"{folder}: expected a folder of videos, found {there}")
+                actual = "an empty folder" if folder.is_dir() else "a file"
+            raise ConfigError(f"{folder}: expected a folder of videos, found {actual}")
 
 
 def _settings(name: str, root: str) -> Section:
-    """Those of a first training."""
+    """Return the settings for a first training."""
     return {"datasets": {name: {"root": root}}, "targets": {name: {"final_labels": "all"}}}
 
 
 def _read_settings(path: Path, name: str, clips: Path) -> Section:
-    """Settings that are there, if any; a ConfigError if they are about something else.
+    """Read the existing settings, if any.
 
-    The results of other clips must not take the place of those that they are about.
+    Raises a ConfigError if they belong to other clips, whose results would be overwritten.
     """
     if not path.exists():
         return {}
@@ -201,7 +203,7 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
     from pipelines.settings.config_file import check_config_file
 
     check_config_file(path)
-    # With all its entries commented out a section is nothing.
+    # A section whose entries are all commented out loads as None.
     loaded = yaml.safe_load(path.read_bytes()) or {}
     written = {key: section for key, section in loaded.items() if section is not None}
     try:
@@ -209,33 +211,33 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
         written_root = str(written["datasets"][name]["root"])
     except (AttributeError, KeyError, TypeError) as error:
         raise ConfigError(
-            f"{path} is there already and not about these clips; choose another name by --name"
+            f"{path} exists and is not for these clips; choose another name with --name"
         ) from error
     root = Path(written_root).expanduser()
     if root.is_dir() and root.samefile(clips):
         return written
     if written != _settings(name, written_root) or Path(f"results/{name}.html").exists():
         raise ConfigError(
-            f"{path} is about the clips in {root}, not {clips}: choose another name by --name, or, "
-            "if you have moved them, change `root` there"
+            f"{path} is for the clips in {root}, not {clips}; choose another name with --name or, "
+            "if you have moved the clips, edit `root` in that file"
         )
-    # Left by a try with another folder that made nothing.
+    # Left over from an attempt with another folder that produced no results.
     return {}
 
 
 def _root(folder: Path) -> str:
-    """A folder as settings have it, where ~ is somebody's home."""
+    """Format a folder for the configuration file, where a leading ~ would be expanded."""
     return str(folder.absolute() if str(folder).startswith("~") else folder)
 
 
 def _run(command: list[str]) -> None:
-    """Run the workflow; a notebook shows what Python writes, not what other processes do."""
-    is_seen = sys.stderr.isatty()
+    """Run the workflow, relaying its output, since notebooks don't show that of subprocesses."""
+    is_terminal = sys.stderr.isatty()
     with subprocess.Popen(
         command,
         env=SHARED_IMPORTS | launch.environment(),
-        stdout=None if is_seen else subprocess.PIPE,
-        stderr=None if is_seen else subprocess.STDOUT,
+        stdout=None if is_terminal else subprocess.PIPE,
+        stderr=None if is_terminal else subprocess.STDOUT,
         text=True,
     ) as process:
         try:
@@ -246,4 +248,4 @@ def _run(command: list[str]) -> None:
             process.terminate()
             raise
     if code:
-        raise PipelineError("the training has failed; the reason stands above")
+        raise PipelineError("training failed; see the error above")

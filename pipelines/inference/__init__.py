@@ -1,1 +1,1 @@
-"""A trained model in use: on new videos, in other programs, on whole datasets."""
+"""Load, apply and export trained models."""

@@ -1,4 +1,4 @@
-"""The member of a model that finds events in recordings."""
+"""The model member that detects events in recordings."""
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -22,26 +22,27 @@ from pipelines.video.decoding import VideoReader
 
 
 class EventsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="events"):
-    """Finds events in recordings; only the weight may be changed."""
+    """An event detector. `weight` is the only field that may be edited."""
 
-    # Height and width of the frames between which motion is found, px.
+    # Height and width of the frames used for optical flow, in px.
     frame_size: tuple[int, int] = frame_size(MOTION_HEIGHT)
-    step_seconds: float = STEP_SECONDS  # of which each has a score
-    weight: float = 1.0  # of its probabilities in the model's
-    cutting: Cutting = "whole"  # anything else needs tracks beside each recording
-    encoder: str = ""  # where the weights come from with which it sees looks, if it does
-    num_heads: int = 0  # of that encoder's attention
+    step_seconds: float = STEP_SECONDS  # length of a time step
+    weight: float = 1.0  # in the ensemble
+    cutting: Cutting = "whole"  # cropping mode; other values need tracks for each recording
+    encoder: str = ""  # source of the appearance encoder's weights; empty for motion only
+    num_heads: int = 0  # attention heads of that encoder
 
 
 class Events(Member):
-    """Finds events in recordings; a clip is judged as one event, or nothing."""
+    """An event detector. It classifies a whole clip as one event or as background."""
 
     def __init__(self, config: EventsConfig, classes: Sequence[str], arrays: Arrays) -> None:
-        usual = EventsConfig()
+        defaults = EventsConfig()
         check_same(
-            config, replace(config, frame_size=usual.frame_size, step_seconds=usual.step_seconds)
+            config,
+            replace(config, frame_size=defaults.frame_size, step_seconds=defaults.step_seconds),
         )
-        # The last class is nothing.
+        # The last class is the background.
         self.finder = EventFinder.restore(arrays, classes[:-1])
         self.cutting = config.cutting
         encoder = PictureEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
@@ -51,5 +52,5 @@ class Events(Member):
         return open_motion(path, frame_size(MOTION_HEIGHT), part_seconds)
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
-        probabilities, place = self.finder.judge(motion_summary(frames, fps))
-        return Score(probabilities, unit(place))
+        probabilities, embedding = self.finder.judge(motion_summary(frames, fps))
+        return Score(probabilities, unit(embedding))

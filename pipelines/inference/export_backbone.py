@@ -16,7 +16,7 @@ from pipelines.models.frameworks import COUNTERPARTS
 from pipelines.models.weights import StoredModel, load_classifier, load_stored_model
 from pipelines.settings.clips import ClipConfig
 
-# A program of torch.export, which holds the architecture too.
+# A torch.export program, which includes the architecture.
 PROGRAM = "pt2"
 RULE = "that trained it"
 
@@ -73,7 +73,7 @@ def _checkpoint(library: str, state: dict[str, torch.Tensor]) -> dict[str, Any]:
 def _program(backbone: Backbone, modality: str, clips: ClipConfig) -> torch.export.ExportedProgram:
     """Trace a backbone in evaluation mode, for any number of clips of the training's size."""
     shape = NUM_CHANNELS[modality], clips.num_frames, clips.crop_px, clips.crop_px
-    # torch.export.save takes channels-last weights for slices of other tensors.
+    # torch.export.save mistakes channels-last weights for slices of other tensors.
     backbone.to(memory_format=torch.contiguous_format)
     program = torch.export.export(
         backbone, (torch.zeros(2, *shape),), dynamic_shapes=({0: torch.export.Dim.DYNAMIC},)
@@ -107,7 +107,7 @@ def _describe_input(clips: ClipConfig, modality: str) -> dict[str, Any]:
 
 
 def _stored_frames(path: Path, stored: StoredModel) -> dict[str, Any]:
-    """Return the size and rate of the frames that clips were cut from, if the project has them."""
+    """Return the size and rate of the training frames, if the project still records them."""
     projects = [folder.parent for folder in path.resolve().parents if folder.name == "results"]
     for name in json.loads(stored.stamp.get("inputs", "[]")):
         if projects and name.startswith("results/frames/"):

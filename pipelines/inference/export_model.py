@@ -1,4 +1,4 @@
-"""Command: write the folder of the model that a target's validation clips chose."""
+"""Command: write the model folder of the method with the best validation score."""
 
 import tempfile
 import time
@@ -19,7 +19,7 @@ from pipelines.tables.compare_methods import best_method, read_comparison
 class ExportModel(Arguments, kw_only=True):
     runs: dict[str, str]  # method -> predictions of its first run; the preferred method first
     comparison: Path
-    retrained: Files = ()  # the chosen model, taught all labels
+    retrained: Files = ()  # weights of the selected method, refitted on all labels
     model: Output
 
 
@@ -35,21 +35,21 @@ def main(args: ExportModel) -> None:
     write_model(args.model, config, arrays, card)
 
 
-# Longer clips take longer in proportion.
-MOST_SECONDS = 10.0
+# Time grows linearly with length, so longer clips need not be measured.
+MAX_SECONDS = 10.0
 FPS = 30
 
 
 def measured_speed(model: Model) -> Speed:
-    """Time on this computer for a made-up clip, as long as the usual one of its training."""
-    length = min(model.config.clip_seconds, MOST_SECONDS)
+    """Measure the processor time for a synthetic clip of the median training length."""
+    length = min(model.config.clip_seconds, MAX_SECONDS)
     blobs = np.random.default_rng(0).integers(0, 256, (12, 16, 3), np.uint8)
-    picture = cv2.resize(blobs, (320, 240))
+    image = cv2.resize(blobs, (320, 240))
     with tempfile.TemporaryDirectory() as folder:
-        # The answer for the first, very short clip loads code and weights.
+        # The first, short clip is a warm-up.
         for num_frames in (10, max(2, round(length * FPS))):
             path = Path(folder) / f"{num_frames}.avi"
-            frames = [np.roll(picture, 2 * number, axis=1) for number in range(num_frames)]
+            frames = [np.roll(image, 2 * number, axis=1) for number in range(num_frames)]
             write_video(path, np.stack(frames), FPS, "")
             started = time.process_time()
             list(model.results([path], num_threads=1))

@@ -1,8 +1,8 @@
-"""A model as an ONNX file that any program can run, from RGB frames to probabilities.
+"""Export a network with its preprocessing to ONNX, from RGB frames to probabilities.
 
-Input `frames`: uint8 (R, T, H, W, 3), the R clips of one video, each T frames in the size that
-the file declares. Outputs `probabilities` (K,) and `embedding` (D,) of the video. The file's
-metadata hold the names of the classes and the model's config.
+The input `frames` is uint8 (R, T, H, W, 3): R clips of one video, each with T frames of the size
+that the file declares. The outputs are the video's `probabilities` (K,) and `embedding` (D,). The
+metadata hold the class names and the model's config.
 """
 
 import json
@@ -21,12 +21,12 @@ from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import PipelineError
 from pipelines.models.heads import average_clips
 
-# Largest difference of a probability or a part of an embedding between the two programs.
+# Largest accepted absolute difference between the outputs of onnxruntime and PyTorch.
 TOLERANCE = 1e-3
 
 
 class VideoClassifier(nn.Module):
-    """Frames of a video's clips to its prediction, in one graph."""
+    """Preprocessing, network and averaging over clips, in one graph."""
 
     def __init__(self, model: Model) -> None:
         super().__init__()
@@ -36,18 +36,18 @@ class VideoClassifier(nn.Module):
         self._average = member.config.test.average
 
     def forward(self, frames: Tensor) -> tuple[Tensor, Tensor]:
-        """(R, T, H, W, 3) -> probabilities (K,) and embedding (D,)."""
-        features = self.network.features(torch.cat([to(frames) for to in self.transforms]))
+        """Map frames (R, T, H, W, 3) to probabilities (K,) and an embedding (D,)."""
+        features = self.network.features(torch.cat([crop(frames) for crop in self.transforms]))
         probabilities = average_clips(self.network.classify(features), self._average)
         return probabilities, functional.normalize(features.mean(dim=0), dim=0)
 
 
 def export_onnx(model: Model, path: Path) -> float:
-    """Write a model of one network; gives by how much onnxruntime and PyTorch differ at most."""
+    """Export a single-network model; return the largest difference to its PyTorch outputs."""
     classifier = VideoClassifier(model).cpu().eval()
     member, rng = model.only_network(), np.random.default_rng(0)
     shape = member.config.clips.num_frames, *member.frame_size(), 3
-    # Traced with two clips, checked with three.
+    # Trace with two clips and verify with three, to test the dynamic axis.
     two, three = (
         torch.from_numpy(rng.integers(0, 256, (count, *shape), np.uint8)) for count in (2, 3)
     )
@@ -62,7 +62,7 @@ def export_onnx(model: Model, path: Path) -> float:
             verbose=False,
         )
     if program is None:
-        raise PipelineError(f"{path}: PyTorch made no graph of this network")
+        raise PipelineError(f"{path}: PyTorch could not export this network")
     program.model.metadata_props["classes"] = json.dumps(model.classes)
     program.model.metadata_props["config"] = msgspec.json.encode(model.config).decode()
     with atomic_path(path) as partial:
@@ -78,6 +78,6 @@ def export_onnx(model: Model, path: Path) -> float:
         if not difference <= TOLERANCE:
             raise PipelineError(
                 f"{path}: expected outputs of onnxruntime within {TOLERANCE} of PyTorch's, "
-                f"found {difference:.2g}; these versions of both cannot export this network"
+                f"found {difference:.2g}; the installed versions cannot export this network"
             )
     return difference

@@ -1,4 +1,4 @@
-"""Command: put a dataset's predictions into one table with a column per class."""
+"""Command: merge a dataset's predictions into one table with a column per class."""
 
 from pipelines.inference.predict_videos import class_table, read_results, write_class_table
 from pipelines.io.command import Arguments, Files, Output, run

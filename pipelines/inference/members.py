@@ -1,9 +1,8 @@
-"""The members of a model: each looks at a video in its own way, and says what it sees.
+"""The members of a model's ensemble, each with its own decoding and preprocessing.
 
-A member is shown a video exactly as the workflow's test showed it, so that the answers are the same
-to the last digit.
+Preprocessing is exactly that of the workflow's test, so that predictions reproduce it.
 
-K classes, E columns of an embedding.
+Shapes: K classes, E embedding dimensions.
 """
 
 import logging
@@ -51,77 +50,74 @@ from pipelines.video.decoding import FrameArray, TimedFrame, VideoReader
 
 log = logging.getLogger(__name__)
 
-# How names of an encoder's tensors begin among those of its member.
+# Prefix of the encoder's tensors among a member's weights.
 ENCODER = "encoder."
-# For a closer look at longer parts of a recording, frames are read again: keeping them would take
-# too much memory.
-MOST_PICTURED = 20.0
-# Motion from a frame to an equal one.
-STILL = np.zeros(SHAPE[1:], np.float32)
+# Frames of longer windows are decoded again for the motion crop, to limit memory.
+MAX_BUFFERED_SECONDS = 20.0
+ZERO_MOTION = np.zeros(SHAPE[1:], np.float32)
 
 
 class NetworkConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="network"):
-    """A network and what it must be shown."""
+    """A neural network and its preprocessing."""
 
     backbone: str  # name in `pipelines.models.backbones.BACKBONES`, or a published encoder's
-    frames: FramesConfig  # size and rate of the frames that clips are cut from
-    clips: ClipConfig  # frames, stride, crop and normalisation of a clip
-    test: ViewsConfig  # number and place of a video's clips, and how their scores are averaged
-    weight: float = 1.0  # of its probabilities in the model's
-    # Of a published encoder, as in its config.json: its files need not be there.
+    frames: FramesConfig  # size and rate of the frames that clips are sampled from
+    clips: ClipConfig  # length, stride, crop and normalisation of a clip
+    test: ViewsConfig  # number and position of a video's clips, and how scores are averaged
+    weight: float = 1.0  # in the ensemble
+    # A published encoder's config.json, so that the model loads without the encoder's files.
     architecture: dict[str, object] = {}
 
 
 class MotionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="motion"):
-    """A classifier of motion and what it is shown; the frames may be smaller."""
+    """A classifier of motion volumes and its preprocessing."""
 
-    method: str  # a row of the comparison, see `pipelines.classifiers.methods.fit`
-    # Height and width of the frames between which motion is found, px.
+    method: str  # see `pipelines.classifiers.methods.fit`
+    # Height and width of the frames used for optical flow, in px.
     frame_size: tuple[int, int] = FRAME_SIZE
-    frames_per_second: float = FRAMES_PER_SECOND  # at most about so many
-    # Parts of time, rows, columns and directions in which it is added up.
+    frames_per_second: float = FRAMES_PER_SECOND  # approximate maximum
+    # Histogram shape: temporal cells, rows, columns and direction bins.
     cells: tuple[int, int, int, int] = SHAPE
-    weight: float = 1.0  # of its probabilities in the model's
-    # Whether it is shown the motion of the part where something moves, too.
+    weight: float = 1.0  # in the ensemble
+    # Whether a second volume is computed on a crop around the region with most motion.
     moving_part: bool = False
-    # Whether parts of a recording share pictures for that; earlier each read the file again.
+    # Whether overlapping windows share decoded frames for that crop. False in older models.
     shared_pictures: bool = False
 
 
 class EncoderConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="encoder"):
-    """A published encoder, which is not kept here, with a classifier of its features."""
+    """A probe on a published encoder, whose weights are not stored in the model."""
 
     method: str  # name in `pipelines.classifiers.encoder_probes.PROBES`
     encoder: str  # its folder, or its name on huggingface.co
-    weight: float = 1.0  # of the classifier's probabilities in the model's
-    encoder_frames: int | None = None  # frames of a clip; None for the publisher's
-    encoder_px: int | None = None  # their side
+    weight: float = 1.0  # in the ensemble
+    encoder_frames: int | None = None  # frames per clip; None for the encoder's default
+    encoder_px: int | None = None  # side of the input frames; None likewise
 
 
 class LooksConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="looks"):
-    """A linear layer on what an encoder of pictures sees; its weights are kept here."""
+    """A linear probe on an image encoder, whose weights are stored in the model."""
 
-    encoder: str  # where they come from
-    num_heads: int  # of its attention
-    # Frames that it is shown, and the side of the square in their middle, px.
+    encoder: str  # source of the weights
+    num_heads: int  # attention heads
+    # Number of sampled frames, and the side of their centre crop in px.
     num_frames: int = NUM_FRAMES
     side_px: int = SIDE_PX
-    weight: float = 1.0  # of its probabilities in the model's
+    weight: float = 1.0  # in the ensemble
 
 
 class Window(NamedTuple):
-    """A part of a recording, in seconds."""
+    """A segment of a recording and its context window, in seconds."""
 
-    start: float  # where the part begins that is judged
-    end: float  # where it ends
-    # Where the part begins that the model is shown; it is as long as a training clip and has the
-    # judged part in its middle.
+    start: float
+    end: float
+    # The model's input: by default as long as a training clip, and centred on the segment.
     shown_from: float
-    shown_to: float  # where it ends
+    shown_to: float
 
 
 class Part(NamedTuple):
-    """What a member keeps of each frame of a part of a recording, and their rate."""
+    """A member's per-frame data for one window of a recording."""
 
     frames: Sequence[Any]
     fps: float
@@ -129,81 +125,81 @@ class Part(NamedTuple):
     window: Window
 
 
-class Moved(NamedTuple):
-    """What a classifier of motion keeps of a frame."""
+class FrameMotion(NamedTuple):
+    """The per-frame data of the motion member."""
 
-    motion: FloatArray  # that leads to it
-    picture: FrameArray | None  # grey, of `READ_SIZE`, to look closer
+    motion: FloatArray  # from the previous frame to this one
+    grey: FrameArray | None  # the frame at `READ_SIZE`, for the motion crop
 
 
 class Member(ABC):
-    """Looks at frames of a video and says what it sees."""
+    """A classifier that maps decoded frames to probabilities and an embedding."""
 
     @abstractmethod
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
-        """Reader of a video at the size and rate that it looks at.
+        """Open a video at the frame size and rate that this member needs.
 
-        With `part_seconds` a recording is looked at in parts of that length.
+        `part_seconds` is the window length if a recording is classified in segments.
         """
 
-    def kept(self, frame: FrameArray) -> NDArray[np.uint8]:
-        """A frame as it waits in memory: as it comes, unless a member says otherwise."""
+    def to_buffered(self, frame: FrameArray) -> NDArray[np.uint8]:
+        """Convert a frame to the form in which it is buffered; unchanged by default."""
         return frame
 
     @abstractmethod
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
-        """Probabilities (K,) and embedding (E,) of frames as they are kept."""
+        """Return the probabilities (K,) and embedding (E,) of buffered frames."""
 
     def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, Any]]:
-        """Time and `kept` form of each frame of a recording; its parts are `seconds` long."""
-        return ((frame.seconds, self.kept(frame.pixels)) for frame in reader.timed())
+        """Yield each frame's time and per-frame data; `seconds` is the window length."""
+        return ((frame.seconds, self.to_buffered(frame.pixels)) for frame in reader.timed())
 
     def score_part(self, part: Part) -> Score:
-        """Probabilities and embedding of a part; in a single picture nothing moves."""
+        """Score one window. A single frame is repeated, which means zero motion."""
         return self.score(part.frames if len(part.frames) > 1 else [*part.frames] * 2, part.fps)
 
     def score_file(self, path: Path) -> Score:
-        """Probabilities and embedding of a whole video."""
+        """Score a whole video."""
         with self.open(path) as reader:
-            return self.score((self.kept(frame) for frame in reader), reader.fps)
+            return self.score((self.to_buffered(frame) for frame in reader), reader.fps)
 
     def parts(self, path: Path, windows: Sequence[Window]) -> Iterator[Part]:
-        """The frames of each window; those of one window are in memory at a time.
+        """Yield the frames of each window, holding only one window in memory.
 
         Raises:
-            UnreadableVideoError: As `score_file`, after the windows that could be read.
+            UnreadableVideoError: After the last window that could be read.
         """
-        waiting: deque[tuple[float, Any]] = deque()
+        buffer: deque[tuple[float, Any]] = deque()
         length = windows[0].shown_to - windows[0].shown_from
         with self.open(path, length) as reader:
-            coming = self.stream(reader, length)
+            upcoming = self.stream(reader, length)
             for window in windows:
-                while not waiting or waiting[-1][0] < window.shown_to:
-                    following = next(coming, None)
-                    if following is None:
+                while not buffer or buffer[-1][0] < window.shown_to:
+                    next_frame = next(upcoming, None)
+                    if next_frame is None:
                         break
-                    waiting.append(following)
-                # The frame that is on the screen when the window begins belongs to it.
-                while len(waiting) > 1 and waiting[1][0] <= window.shown_from:
-                    waiting.popleft()
-                if waiting[-1][0] + 1 / reader.fps <= window.start:
-                    return  # The file declares more than it holds.
-                shown = [frame for time, frame in waiting if time < window.shown_to]
-                yield Part(shown, reader.fps, path, window)
+                    buffer.append(next_frame)
+                # Keep the frame that is displayed at the start of the window.
+                while len(buffer) > 1 and buffer[1][0] <= window.shown_from:
+                    buffer.popleft()
+                if buffer[-1][0] + 1 / reader.fps <= window.start:
+                    return  # The file is shorter than its header states.
+                frames = [frame for time, frame in buffer if time < window.shown_to]
+                yield Part(frames, reader.fps, path, window)
 
 
 class FeatureMember(Member):
-    """A classifier of features. They can be stored, so that a video is read only once."""
+    """A classifier of features, which can be cached so that a video is decoded only once."""
 
     _classifier: TrainedClassifier
 
     def score_features(self, features: NDArray[np.floating]) -> Score:
-        """Probabilities (K,) and embedding (E,) of a video's features."""
+        """Return the probabilities (K,) and embedding (E,) for precomputed features."""
         return self._classifier.score(features)
 
 
 class Motion(FeatureMember):
-    """A classifier that sees only what moves where, when and in which direction."""
+    """A classifier of motion volumes: flow histograms on a space-time grid."""
 
     def __init__(self, config: MotionConfig, num_classes: int, arrays: Arrays) -> None:
         from pipelines.classifiers.methods import restore
@@ -230,43 +226,43 @@ class Motion(FeatureMember):
             _warn_of_few_frames(path, reader, reader.seconds + 1 / reader.recorded_fps)
         return score
 
-    def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, Moved]]:
-        """See `Member`: the motion that leads to a frame, found once for all parts that show it."""
-        pictures: deque[FrameArray | None] = deque()
-        is_kept = self._config.shared_pictures and seconds <= MOST_PICTURED
+    def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, FrameMotion]]:
+        """Yield the motion into each frame, computed once for all overlapping windows."""
+        grey_frames: deque[FrameArray | None] = deque()
+        is_buffered = self._config.shared_pictures and seconds <= MAX_BUFFERED_SECONDS
 
         def frames() -> Iterator[TimedFrame]:
             for frame in reader.timed():
-                pictures.append(reader.grey(READ_SIZE) if is_kept else None)
+                grey_frames.append(reader.grey(READ_SIZE) if is_buffered else None)
                 yield frame
 
-        coming = frames()
-        first = next(coming)
-        yield 0.0, Moved(STILL, pictures.popleft())
-        for time, motion in timed_motion(chain([first], coming), reader.fps, num_processors()):
-            yield time, Moved(motion, pictures.popleft())
+        upcoming = frames()
+        first = next(upcoming)
+        yield 0.0, FrameMotion(ZERO_MOTION, grey_frames.popleft())
+        for time, motion in timed_motion(chain([first], upcoming), reader.fps, num_processors()):
+            yield time, FrameMotion(motion, grey_frames.popleft())
 
     def score_part(self, part: Part) -> Score:
-        """See `Member`. What leads to the first frame is not seen."""
-        motion = [frame.motion for frame in part.frames[1:]] or [STILL]
+        """Score one window, ignoring the motion into its first frame."""
+        motion = [frame.motion for frame in part.frames[1:]] or [ZERO_MOTION]
         whole = volume_of(motion)
         if not self._config.moving_part:
             return self.score_features(whole)
-        pictures = [frame.picture for frame in part.frames if frame.picture is not None]
-        closer: FloatArray | None
-        if len(pictures) > 1:
-            closer = part_volume(pictures, part.fps, moving_part(np.sum(motion, axis=0)))
+        grey_frames = [frame.grey for frame in part.frames if frame.grey is not None]
+        crop_volume: FloatArray | None
+        if len(grey_frames) > 1:
+            crop_volume = part_volume(grey_frames, part.fps, moving_part(np.sum(motion, axis=0)))
         else:
             from pipelines.events.close_look import look_closely
 
-            closer = look_closely(part.path, part.window.shown_from, part.window.shown_to)
-        return self.score_features(np.stack([whole, whole if closer is None else closer]))
+            crop_volume = look_closely(part.path, part.window.shown_from, part.window.shown_to)
+        return self.score_features(np.stack([whole, whole if crop_volume is None else crop_volume]))
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
         return self.score_features(motion_volume(frames, usual_fps(fps)))
 
     def score_features(self, features: NDArray[np.floating]) -> Score:
-        """See `FeatureMember`. Stored features have one row for each part of time."""
+        """Score motion volumes; cached ones are flattened to one row per temporal cell."""
         return super().score_features(features.reshape(-1, *SHAPE))
 
 
@@ -283,16 +279,16 @@ class LooksMember(FeatureMember):
         return open_frames(path, part_seconds)
 
     def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, NDArray[Any]]]:
-        """See `Member`: a frame is looked at once for all parts that show it."""
+        """Yield the features of each frame, computed once for all overlapping windows."""
 
-        def look(frames: Sequence[TimedFrame]) -> list[tuple[float, NDArray[Any]]]:
-            seen = self._looks.encode_frames([frame.pixels for frame in frames])
-            # The order in memory decides the last digit of a part's mean.
-            pictures = map(np.asfortranarray, seen)
-            return [(frame.seconds, pixels) for frame, pixels in zip(frames, pictures, strict=True)]
+        def encode(frames: Sequence[TimedFrame]) -> list[tuple[float, NDArray[Any]]]:
+            encoded = self._looks.encode_frames([frame.pixels for frame in frames])
+            # Memory order affects the rounding of a window's mean.
+            features = map(np.asfortranarray, encoded)
+            return [(frame.seconds, array) for frame, array in zip(frames, features, strict=True)]
 
         chunks = in_chunks(reader.timed(), NUM_FRAMES)
-        return chain.from_iterable(in_order(look, chunks, num_processors()))
+        return chain.from_iterable(in_order(encode, chunks, num_processors()))
 
     def score_part(self, part: Part) -> Score:
         return self.score_features(np.concatenate(spread(part.frames, NUM_FRAMES)))
@@ -301,24 +297,24 @@ class LooksMember(FeatureMember):
         return self.score_features(self._looks.encode(frames))
 
 
-def knows_moving_part(arrays: Arrays) -> bool:
-    """Whether a classifier of motion has learned from that of a part of the picture, too."""
+def uses_motion_crop(arrays: Arrays) -> bool:
+    """Return whether a motion classifier was also trained on the motion crop."""
     volumes = arrays.get("known")
     return volumes is not None and volumes.ndim == 1 + 1 + len(SHAPE) and volumes.shape[1] > 1
 
 
 def check_same(config: msgspec.Struct, supported: msgspec.Struct) -> None:
-    """Refuse what only another version of this program can show a member."""
+    """Raise a ContractError if a member needs preprocessing that this version lacks."""
     if config != supported:
         raise ContractError(
-            f"expected {supported}, found {config}; use the version of this program that made it"
+            f"expected {supported}, found {config}; use the version of this program that trained it"
         )
 
 
 def _warn_of_few_frames(path: Path, reader: VideoReader, seconds: float) -> None:
     if are_few_frames(reader.recorded_fps, seconds):
-        length = f"{seconds:.2g} seconds with {reader.recorded_fps:.3g} frames a second"
+        length = f"{seconds:.2g} seconds with {reader.recorded_fps:.3g} frames per second"
         log.warning(
-            f"{path}: expected {LEAST_FRAMES} frames or more to see motion, found {length}; "
-            "the answer means little"
+            f"{path}: expected {LEAST_FRAMES} frames or more to measure motion, found {length}; "
+            "the prediction is unreliable"
         )

@@ -1,11 +1,10 @@
-"""A trained model: show it videos, and it says what it sees.
+"""Classify videos with a trained model.
 
-A model has one or several members, whose probabilities are averaged. So that the answers are those
-of the workflow's test to the last digit, the number of a video's clips that are computed together
-and the number of PyTorch's threads are the test's: several videos are looked at side by side, each
-in one thread.
+A model is an ensemble of one or more members, whose probabilities are averaged. Inference uses the
+batch size and the number of PyTorch threads of the workflow's test, and so reproduces it exactly.
+Several videos are processed in parallel, each in one thread.
 
-K classes, E columns of an embedding.
+Shapes: V videos, K classes, E embedding dimensions.
 """
 
 import sys
@@ -25,7 +24,7 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 from pipelines.classifiers.feature_classifier import Score, raised
 from pipelines.inference.event_member import Events, EventsConfig
 
-# Those that are named twice are here for users' programs.
+# The redundant aliases are re-exports for users' programs.
 from pipelines.inference.members import EncoderConfig as EncoderConfig
 from pipelines.inference.members import (
     FeatureMember,
@@ -44,84 +43,92 @@ from pipelines.io.errors import ConfigError, MachineError, UnreadableVideoError
 from pipelines.io.threads import in_order, num_processors
 from pipelines.video.container import video_seconds
 
-# PyTorch takes seconds to import, and the default's models do without.
+# PyTorch takes seconds to import, and default models don't need it.
 if TYPE_CHECKING:
     from pipelines.clips.transforms import Transform
     from pipelines.inference.networks import Network
     from pipelines.models.heads import Classifier
 
-# A video's clips take up to a GB while a large network computes.
+# A large network needs up to 1 GB for the clips of one video.
 MAX_THREADS = 8
 
 MemberConfig = NetworkConfig | MotionConfig | EncoderConfig | EventsConfig | LooksConfig
 
 
 class ModelConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A model's `config.json` holds all that is needed to feed it."""
+    """A model's `config.json`: its classes, its members and their preprocessing."""
 
     classes: tuple[str, ...]  # Class names, in the order of the probabilities.
-    # Median length of the labelled clips, in seconds. The model sees so much of a long recording at
-    # once.
+    # Median length of the training clips in seconds; the default window length for recordings.
     clip_seconds: float
     members: tuple[MemberConfig, ...]  # The classifiers whose probabilities are averaged.
     weights_sha256: str = ""  # Checksum of `model.safetensors`.
-    power: float = 1.0  # The mean is raised to this power. More than 1 makes answers surer.
-    # A video that is less familiar than this gets no class, see `classifiers.familiarity`. With
-    # null every video gets one.
+    power: float = 1.0  # Inverse temperature of the mean probabilities; above 1 sharpens them.
+    # Novelty threshold: a video that scores lower is out of distribution and gets no class (see
+    # `classifiers.familiarity`). If null, every video gets a class.
     least_familiarity: float | None = None
 
 
 @dataclass(frozen=True)
 class Prediction:
-    """What a model sees in a video, or in a part of it."""
+    """The prediction for a video, or for a segment of a recording.
+
+    Attributes:
+        video: Path of the video.
+        predicted: The most probable class.
+        probabilities: Probability of each class; they sum to 1.
+        embedding: Unit vector of shape (E,). Similar videos have a large dot product.
+        start: Start of the segment in seconds; None for a whole video.
+        end: End of the segment in seconds; None for a whole video.
+        is_unfamiliar: Whether the video is out of distribution. `predicted` is then only the
+            closest class.
+    """
 
     video: str
     predicted: str
-    probabilities: Mapping[str, float]  # by class, sum 1
-    # Of length 1, shape (E,): similar videos have a large product.
+    probabilities: Mapping[str, float]
     embedding: FloatArray = field(repr=False, compare=False)
-    # Seconds from the begin of a recording to that of the part; None for whole videos.
     start: float | None = None
-    end: float | None = None  # likewise
-    # If set, the video is unlike anything that was learned, and `predicted` only the closest class.
+    end: float | None = None
     is_unfamiliar: bool = False
 
     @property
     def remark(self) -> str:
-        """Why the answer means little, if it does."""
+        """Why the prediction is unreliable, or "" if it is not."""
         if self.is_unfamiliar:
             return "unlike anything I learned"
-        # Only a model that sees motion alone gives an empty embedding.
+        # Only a motion-only model can return a zero embedding.
         return "" if self.embedding.any() else "nothing moves"
 
     @property
     def answer(self) -> str:
-        """The class as tables show it: "" for an unfamiliar video."""
+        """The class as written to tables: "" for an out-of-distribution video."""
         return "" if self.is_unfamiliar else self.predicted
 
     @property
     def probability(self) -> float:
+        """The probability of the predicted class."""
         return self.probabilities[self.predicted]
 
 
 @dataclass(frozen=True)
 class Unusable:
-    """A video that cannot be read, and why: it is damaged, or the machine cannot read it now."""
+    """A video that is damaged or can't be read at present, and the error."""
 
     video: str
     error: UnreadableVideoError | MachineError
 
 
 class Model:
-    """Says what is seen in videos; `pipelines.load_model` reads one from its folder.
+    """A trained video classifier. Create it with `pipelines.load_model` or `pipelines.train`.
 
     Attributes:
-        config: What the members are and what they are shown.
-        members: Whose probabilities are averaged.
+        config: The classes, and the type and preprocessing of each member.
+        members: The classifiers whose probabilities are averaged.
     """
 
     def __init__(self, config: ModelConfig, arrays: Arrays, device: str | None = None) -> None:
-        """Build it from its weights; `device` is where networks compute, see `load_model`."""
+        """Build the members from their weights; for `device` see `load_model`."""
         self.config = config
         self.members = [
             _build_member(member, config.classes, below(f"{number}.", arrays), device)
@@ -130,42 +137,49 @@ class Model:
 
     @property
     def classes(self) -> tuple[str, ...]:
-        """Names in the order of the network's outputs."""
+        """Class names, in the order of the probabilities."""
         return self.config.classes
 
     @property
     def network(self) -> "Classifier":
-        """The PyTorch module: clips (N, 3, T, S, S) to logits (N, K)."""
+        """The PyTorch module that maps clips (N, 3, T, S, S) to logits (N, K)."""
         return self.only_network().network
 
     @property
     def transform(self) -> "Transform":
-        """The PyTorch module that makes the network's input of RGB frames, (N, T, H, W, 3).
+        """The PyTorch module that maps RGB frames (N, T, H, W, 3) to the input of `network`.
 
-        The frames are `config.members[0].clips.stride` apart at `frames.target_fps` per second.
+        It expects every `clips.stride`-th frame of the video at `frames.target_fps`; both are
+        attributes of `config.members[0]`.
         """
         transforms = self.only_network().transforms()
         return transforms[len(transforms) // 2]
 
     def only_network(self) -> "Network":
-        """The one member, which must be a network."""
+        """Return the only member; raise a ConfigError unless it is a neural network."""
         if [type(member) for member in self.config.members] == [NetworkConfig]:
             return cast("Network", self.members[0])
         raise ConfigError(
-            "expected a model that is one network, found none or several. The default model has "
-            "none; `compare: [motionfit]` in the target of its settings trains one"
+            "expected a model with exactly one neural network, found none or several. The default "
+            "model has none; to train one, add `compare: [motionfit]` to the target's settings"
         )
 
-    # A text is a sequence of texts, too.
+    # A str is also an Iterable[str], so the overloads overlap.
     @overload
     def predict(self, videos: str | Path) -> Prediction: ...  # type: ignore[overload-overlap]
     @overload
     def predict(self, videos: Iterable[str | Path]) -> list[Prediction]: ...
     def predict(self, videos: str | Path | Iterable[str | Path]) -> Prediction | list[Prediction]:
-        """Classify one video, or several; the videos in a folder give a list, too.
+        """Classify one or more videos.
+
+        Args:
+            videos: A video file, a folder of videos, or an iterable of files and folders.
+
+        Returns:
+            A prediction for a single file, otherwise a list with one for each video.
 
         Raises:
-            UnreadableVideoError: If one cannot be read; `results` goes on with the next.
+            UnreadableVideoError: If a video can't be read. Use `results` to skip such videos.
         """
         if isinstance(videos, str | Path):
             predictions = self.predict([videos])
@@ -178,45 +192,45 @@ class Model:
         return [usable(result) for result in self.results(paths)]
 
     def of_features(self, video: str | Path, *features: NDArray[np.floating]) -> Prediction:
-        """Classify a video whose features are known.
+        """Classify a video from precomputed features.
 
         Args:
-            video: Its path, which is not opened.
-            features: For each member what it takes: from `FrozenEncoder.encode` for an encoder,
-                from `Looks.encode` for looks, else from `motion_volume`.
+            video: Path of the video, which is not opened.
+            *features: One array for each member: from `FrozenEncoder.encode` for an encoder, from
+                `Looks.encode` for appearance, and from `motion_volume` for motion.
         """
         members = [member for member in self.members if isinstance(member, FeatureMember)]
         if not self.takes_features or len(features) != len(members):
             raise ConfigError(
-                f"expected a model with {len(features)} classifiers of features alone, found "
+                f"expected a model with {len(features)} feature-based members only, found "
                 f"{', '.join(type(member).__name__.lower() for member in self.members)}"
             )
         pairs = zip(members, features, strict=True)
-        return self._combined(video, [member.score_features(array) for member, array in pairs])
+        return self._combine(video, [member.score_features(array) for member, array in pairs])
 
     @property
     def takes_features(self) -> bool:
-        """Whether `of_features` works for this model."""
+        """Whether this model supports `of_features`."""
         return all(isinstance(member, FeatureMember) for member in self.members)
 
     def timeline(
         self, video: str | Path, every: float, shown: float | None = None
     ) -> list[Prediction]:
-        """Classify a long recording part by part.
+        """Classify consecutive segments of a recording with a sliding window.
 
         Args:
-            video: Path.
-            every: Length of a part in seconds.
-            shown: Seconds around a part that the model is shown; as long as a training clip where
-                absent.
+            video: Path of the recording.
+            every: Length of a segment in seconds.
+            shown: Length of the window around each segment that the model receives, in seconds.
+                Defaults to the median length of the training clips.
 
         Raises:
-            UnreadableVideoError: If it cannot be read to the end.
+            UnreadableVideoError: If the recording can't be read to its end.
         """
         return [usable(result) for result in self.results([video], every, shown)]
 
     def embed(self, videos: str | Path | Iterable[str | Path]) -> FloatArray:
-        """Embeddings of length 1, shape (V, E), or (E,) of a single file."""
+        """Return unit-length embeddings of shape (V, E), or (E,) for a single file."""
         answers: Prediction | list[Prediction] = self.predict(videos)
         if isinstance(answers, Prediction):
             return answers.embedding
@@ -230,38 +244,38 @@ class Model:
         num_threads: int | None = None,
         num_known: Mapping[str, int] | None = None,
     ) -> Iterator[Prediction | Unusable]:
-        """Classify any number of videos or recordings, in their order.
+        """Yield predictions in input order, and an `Unusable` for each unreadable video.
 
         Args:
-            videos: Paths.
-            every: See `timeline`; whole videos where absent.
+            videos: Paths of video files.
+            every: See `timeline`. If None, each video is classified as a whole.
             shown: See `timeline`.
-            num_threads: Videos or parts that are looked at side by side; as many as there are
-                processors, up to 8, where absent.
-            num_known: By recording, how many of its first parts are left out.
+            num_threads: Number of videos or segments processed in parallel. Defaults to the number
+                of processors, at most 8.
+            num_known: Number of leading segments to skip for each recording, to resume a run.
         """
         threads = num_threads or min(MAX_THREADS, num_processors())
         if every is None:
-            yield from _in_order(self._whole, videos, threads)
+            yield from _in_order(self._predict_video, videos, threads)
             return
         if every <= 0 or (shown is not None and shown <= 0):
-            raise ConfigError(f"expected parts of more than 0 seconds, found {every}, {shown}")
+            raise ConfigError(f"expected positive `every` and `shown`, found {every} and {shown}")
         for video in videos:
             first = (num_known or {}).get(str(video), 0)
             parts = self._parts(video, every, max(every, shown or self.config.clip_seconds), first)
-            yield from _in_order(self._judged, parts, threads)
+            yield from _in_order(self._predict_part, parts, threads)
 
-    def _whole(self, video: str | Path) -> Prediction | Unusable:
+    def _predict_video(self, video: str | Path) -> Prediction | Unusable:
         try:
             scores = [member.score_file(Path(video)) for member in self.members]
         except (UnreadableVideoError, MachineError) as error:
             return Unusable(str(video), error)
-        return self._combined(video, scores)
+        return self._combine(video, scores)
 
     def _parts(
         self, video: str | Path, every: float, shown: float, first: int
     ) -> Iterator[tuple[str | Path, Sequence[Part]] | Unusable]:
-        """What the members are shown of each part; at last why the rest cannot be read."""
+        """Yield the members' inputs for each segment, then an `Unusable` if decoding fails."""
         path = Path(video)
         try:
             windows = list(split_recording(video_seconds(path), every, shown))
@@ -271,17 +285,19 @@ class Model:
         except (UnreadableVideoError, MachineError) as error:
             yield Unusable(str(video), error)
 
-    def _judged(self, shown: tuple[str | Path, Sequence[Part]] | Unusable) -> Prediction | Unusable:
-        if isinstance(shown, Unusable):
-            return shown
-        video, parts = shown
+    def _predict_part(
+        self, item: tuple[str | Path, Sequence[Part]] | Unusable
+    ) -> Prediction | Unusable:
+        if isinstance(item, Unusable):
+            return item
+        video, parts = item
         scores = [member.score_part(part) for member, part in zip(self.members, parts, strict=True)]
-        return self._combined(video, scores, parts[0].window)
+        return self._combine(video, scores, parts[0].window)
 
-    def _combined(
+    def _combine(
         self, video: str | Path, scores: Sequence[Score], window: Window | None = None
     ) -> Prediction:
-        """The members' probabilities averaged, their embeddings side by side."""
+        """Average the members' probabilities and concatenate their embeddings."""
         weights = np.array([member.weight for member in self.config.members], np.float32)
         pairs = list(zip(weights / weights.sum(), scores, strict=True))
         total = np.sum([weight * score.probabilities for weight, score in pairs], axis=0)
@@ -299,12 +315,16 @@ class Model:
 
     def _is_unfamiliar(self, scores: Sequence[Score]) -> bool:
         parts = [score.familiarity for score in scores if score.familiarity is not None]
-        least = self.config.least_familiarity
-        return least is not None and bool(parts) and float(np.sum(parts, axis=0).max()) < least
+        threshold = self.config.least_familiarity
+        return (
+            threshold is not None and bool(parts) and float(np.sum(parts, axis=0).max()) < threshold
+        )
 
 
 def split_recording(seconds: float, every: float, shown: float) -> Iterator[Window]:
-    """Parts side by side that cover a recording; the last is up to half a part longer or shorter.
+    """Split a recording into consecutive segments of `every` seconds, each with its context window.
+
+    The last segment absorbs the remainder, so it is up to half a segment longer or shorter.
 
     >>> [(part.start, part.end) for part in split_recording(3.2, every=1, shown=2)]
     [(0, 1), (1, 2), (2, 3.2)]
@@ -320,7 +340,7 @@ def split_recording(seconds: float, every: float, shown: float) -> Iterator[Wind
 
 
 def num_parts(path: Path, every: float | None) -> int:
-    """So many results `Model.results` has of a video that can be read."""
+    """Return the number of results that `Model.results` yields for a video."""
     if every is None:
         return 1
     try:
@@ -332,14 +352,14 @@ def num_parts(path: Path, every: float | None) -> int:
 def _in_order(
     function: Callable[[Any], Prediction | Unusable], items: Iterable[Any], num_threads: int
 ) -> Iterator[Prediction | Unusable]:
-    """See `in_order`; each thread computes alone."""
-    torch = sys.modules.get("torch")  # where a member needs it
+    """Run `in_order` with OpenCV, BLAS and PyTorch limited to one thread for each item."""
+    torch = sys.modules.get("torch")  # imported only if a member needs it
     threads_before = torch.get_num_threads() if torch else 1, cv2.getNumThreads()
     cv2.setNumThreads(1)
     try:
         with threadpool_limits(1, "blas"):
-            alone = partial(torch.set_num_threads, 1) if torch else None
-            yield from in_order(function, items, num_threads, alone)
+            init_thread = partial(torch.set_num_threads, 1) if torch else None
+            yield from in_order(function, items, num_threads, init_thread)
     finally:
         if torch:
             torch.set_num_threads(threads_before[0])
@@ -349,7 +369,6 @@ def _in_order(
 def _build_member(
     config: MemberConfig, classes: Sequence[str], arrays: Arrays, device: str | None
 ) -> Member:
-    """The member that a part of a model's config and weights describe."""
     if isinstance(config, EventsConfig):
         return Events(config, classes, arrays)
     if isinstance(config, MotionConfig):
@@ -364,6 +383,7 @@ def _build_member(
 
 
 def usable(result: Prediction | Unusable) -> Prediction:
+    """Return a prediction, or raise the error of an `Unusable`."""
     if isinstance(result, Unusable):
         raise result.error
     return result

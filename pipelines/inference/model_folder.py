@@ -1,8 +1,8 @@
-"""The folder of a model that can be taken away.
+"""Read and write self-contained model folders.
 
-- `config.json`: all that is needed to feed the model, see `ModelConfig`;
-- `model.safetensors`: its weights;
-- `README.md`: the model card: what it was taught, how good it is, how to use it.
+- `config.json`: classes and preprocessing, see `ModelConfig`.
+- `model.safetensors`: the weights.
+- `README.md`: the model card, with training data, accuracy and usage.
 """
 
 import hashlib
@@ -25,23 +25,24 @@ if TYPE_CHECKING:
     from pipelines.inference.trained_run import TrainedRun
 
 CONFIG, WEIGHTS, CARD = MODEL_CONFIG, "model.safetensors", "README.md"
-ONNX = "model.onnx"  # where `motion export` writes one
+ONNX = "model.onnx"  # default output of `motion export --format onnx`
 
 
 def load_model(path: str | Path, device: str | None = None) -> Model:
     """Load a trained model.
 
-    >>> model = load_model("results/mine_model")  # doctest: +SKIP
-    >>> model.predict("clip.mp4")  # doctest: +SKIP
-    Prediction(video='clip.mp4', predicted='kick', probabilities={'kick': 0.93, 'punch': 0.07})
-
     Args:
-        path: Its folder; or a `model.pt` where the workflow made it.
-        device: "cpu" or "cuda"; a GPU where there is one if absent.
+        path: A model folder, or a `model.pt` that is still in the project that trained it.
+        device: "cpu" or "cuda". Defaults to a GPU if one is available.
 
     Raises:
-        ConfigError: If there is no model.
-        ContractError: If it is damaged.
+        ConfigError: If there is no model at `path`.
+        ContractError: If the model is damaged.
+
+    Examples:
+        >>> model = load_model("results/mine_model")  # doctest: +SKIP
+        >>> model.predict("clip.mp4").probabilities  # doctest: +SKIP
+        {'kick': 0.93, 'punch': 0.07}
     """
     folder = Path(path)
     if (folder / CONFIG).is_file():
@@ -55,12 +56,12 @@ def load_model(path: str | Path, device: str | None = None) -> Model:
 
 
 def joined(runs: "Sequence[TrainedRun]") -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
-    """A model whose members are the classifiers of some runs, and its weights."""
+    """Combine the classifiers of runs into one ensemble; return its config and weights."""
     first = runs[0]
     for run in runs[1:]:
         if run.classes != first.classes:
             raise ConfigError(
-                f"expected models of the same classes, found {', '.join(first.classes)} in "
+                f"expected models with the same classes, found {', '.join(first.classes)} in "
                 f"{first.folder} and {', '.join(run.classes)} in {run.folder}"
             )
     members = [member for run in runs for member in run.members]
@@ -81,7 +82,7 @@ def joined(runs: "Sequence[TrainedRun]") -> tuple[ModelConfig, dict[str, NDArray
 
 
 def write_model(folder: Path, config: ModelConfig, arrays: Arrays, card: str) -> None:
-    """Write a folder; `config.json`, which makes it a model, comes last."""
+    """Write a model folder. `config.json` is written last, since it signals a complete model."""
     for name in (CONFIG, ONNX):
         (folder / name).unlink(missing_ok=True)
     weights = packed(arrays)
@@ -93,7 +94,7 @@ def write_model(folder: Path, config: ModelConfig, arrays: Arrays, card: str) ->
 
 
 def packed(arrays: Arrays) -> bytes:
-    """The file of some weights; equal ones give equal bytes."""
+    """Serialise weights as safetensors; equal weights give equal bytes."""
     whole = {name: np.asarray(array, order="C") for name, array in arrays.items()}
     return safetensors.numpy.save(whole, {"format": "pt"})
 
@@ -103,8 +104,8 @@ def _read(folder: Path) -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
         config = msgspec.json.decode((folder / CONFIG).read_bytes(), type=ModelConfig)
     except msgspec.DecodeError as error:
         raise ContractError(
-            f"{folder / CONFIG}: {error}; it is damaged, or of another version of this program: "
-            "make the folder again"
+            f"{folder / CONFIG}: {error}; it is damaged or was written by another version; "
+            "export the model again"
         ) from error
     try:
         with (folder / WEIGHTS).open("rb") as file:
@@ -114,6 +115,6 @@ def _read(folder: Path) -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
     if digest != config.weights_sha256:
         raise ContractError(
             f"{folder / WEIGHTS} is damaged or belongs to another {CONFIG}; copy the whole folder "
-            "or make it again"
+            "or export the model again"
         )
     return config, safetensors.numpy.load_file(folder / WEIGHTS)

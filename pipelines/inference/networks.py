@@ -1,4 +1,4 @@
-"""Members of a model that PyTorch computes: networks, and published encoders."""
+"""Model members that need PyTorch: neural networks and published encoders."""
 
 import contextlib
 import threading
@@ -30,7 +30,7 @@ from pipelines.video.frame_store import JpegFrames, to_jpeg
 
 
 class Network(Member):
-    """A network that is shown clips of a video as the workflow's test showed them."""
+    """A neural network, with the preprocessing of the workflow's test."""
 
     def __init__(
         self, config: NetworkConfig, num_classes: int, arrays: Arrays, device: str | None
@@ -44,21 +44,23 @@ class Network(Member):
         self.network.load_state_dict(
             {name: torch.from_numpy(np.array(array)) for name, array in arrays.items()}
         )
-        place = device_named(device)
-        self.network.eval().to(place)
-        # Threads decode side by side; a GPU has memory for one video.
-        self._turn = threading.Lock() if place.type == "cuda" else contextlib.nullcontext()
+        torch_device = device_named(device)
+        self.network.eval().to(torch_device)
+        # Threads decode in parallel, but take turns on the GPU to limit its memory use.
+        self._gpu_lock = (
+            threading.Lock() if torch_device.type == "cuda" else contextlib.nullcontext()
+        )
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         frames = self.config.frames
         return open_video(path, replace(frames, max_frames=None) if part_seconds else frames)
 
-    def kept(self, frame: FrameArray) -> NDArray[np.uint8]:
-        """JPEG, as the workflow stores frames: the network has never seen others."""
+    def to_buffered(self, frame: FrameArray) -> NDArray[np.uint8]:
+        """Compress a frame to JPEG, like the stored frames that the network was trained on."""
         return to_jpeg(frame, self.config.frames.jpeg_quality)
 
     def clips(self, frames: Iterable[NDArray[np.uint8]], fps: float = 30.0) -> Tensor:
-        """All views of a video as the network takes them, (R, 3, T, S, S)."""
+        """Return the R test views of a video as network input, shape (R, 3, T, S, S)."""
         config = self.config
         store = JpegFrames("video", list(frames), config.frames.size, fps)
         views = ViewDataset(["video"], store, None, config.clips, views=config.test)
@@ -66,22 +68,22 @@ class Network(Member):
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
         clips = self.clips(frames, fps)
-        with self._turn:
+        with self._gpu_lock:
             tensors = score_video(self.network, clips, self.config.test.average)
         return Score(*(tensor.numpy() for tensor in tensors))
 
     def frame_size(self) -> tuple[int, int]:
-        """Height and width of the frames that clips are cut from."""
+        """Return the height and width of the frames that clips are sampled from."""
         size = self.config.frames.size
         if isinstance(size, int):
             raise ConfigError(
-                "expected a network whose frames have one size, found one whose videos keep their "
-                "shape; let `predict` prepare them"
+                "expected a network with a fixed frame size, found one that preserves each "
+                "video's aspect ratio; use `predict`, which does the preprocessing"
             )
         return size
 
     def transforms(self) -> list[Transform]:
-        """One for each window of a clip."""
+        """Return one transform for each spatial crop of the test."""
         size, clips = self.frame_size(), self.config.clips
         return [
             Transform(size, crop, clips)
@@ -90,21 +92,21 @@ class Network(Member):
 
 
 class Encoder(FeatureMember):
-    """A published encoder and a classifier of its features."""
+    """A frozen published encoder with a probe on its features."""
 
     def __init__(
         self, config: EncoderConfig, num_classes: int, arrays: Arrays, device: str | None
     ) -> None:
         self._classifier = PROBES[config.method].restore(arrays, num_classes)
         self._name, self._device = config.encoder, device_named(device)
-        self._shown = EncoderInput(config.encoder_frames, config.encoder_px)
+        self._input = EncoderInput(config.encoder_frames, config.encoder_px)
         self._loading = threading.Lock()
         self._loaded: FrozenEncoder | None = None
 
     @property
     def _encoder(self) -> FrozenEncoder:
         with self._loading:
-            self._loaded = self._loaded or FrozenEncoder(self._name, self._device, self._shown)
+            self._loaded = self._loaded or FrozenEncoder(self._name, self._device, self._input)
         return self._loaded
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:

@@ -10,13 +10,13 @@ from pipelines.io.errors import ConfigError, listed
 
 log = logging.getLogger(__name__)
 
-MODEL_CONFIG = "config.json"  # what makes a folder a model
+MODEL_CONFIG = "config.json"  # identifies a model folder
 
 
 def predictions_of(run: Path) -> Path:
-    """The test predictions of a run's folder, results/evaluation/NAME/METHOD/SPLIT/SEED.
+    """Return the test predictions of the run in results/evaluation/NAME/METHOD/SPLIT/SEED.
 
-    If NAME is the address of a network, they lie at the address of its test.
+    If NAME is the content hash of a training, they are under the hash of the test that read it.
     """
     folder = run.absolute()
     if not (run / "test.parquet").exists() and "evaluation" in folder.parts[-5:-4]:
@@ -29,33 +29,33 @@ def predictions_of(run: Path) -> Path:
 
 
 def check_model(path: Path) -> None:
-    """Raise a ConfigError where there is no model; it names those that are near."""
+    """Raise a ConfigError that lists nearby models if `path` is not a model."""
     folder = path if path.is_dir() else path.parent
     is_run = path.exists() and predictions_of(folder).is_file()
     if is_run or (path / MODEL_CONFIG).is_file():
         return
-    near = [
+    nearby = [
         folder / f"{path.stem}_model",
         *folder.glob("*_model"),
         *Path("results").glob("*_model"),
     ]
-    models = sorted({str(model) for model in near if (model / MODEL_CONFIG).is_file()})
-    there = "another file" if path.is_file() else "a folder without one"
+    models = sorted({str(model) for model in nearby if (model / MODEL_CONFIG).is_file()})
+    actual = "another file" if path.is_file() else "a folder without one"
     raise ConfigError(
-        f"{path}: expected a model, found {there if path.exists() else 'nothing there'}; "
-        + (f"use {listed(models, 5)}" if models else "`motion train` makes one")
+        f"{path}: expected a model, found {actual if path.exists() else 'no such path'}; "
+        + (f"use {listed(models, 5)}" if models else "create one with `motion train`")
     )
 
 
 def video_paths(paths: Sequence[str]) -> list[str]:
-    """Files as given, and the videos in folders."""
+    """Expand folders into the videos that they contain, and check that files exist."""
     from pipelines.tracks.track_files import find_track_files
     from pipelines.video.frame_folders import frames_in
     from pipelines.video.video_files import find_video_files, is_overlay, told_left_out
 
     videos: list[str] = []
     remarks = []
-    stems = Counter(Path(path).stem.lower() for path in paths)  # as a shell expands *.mp4
+    stems = Counter(Path(path).stem.lower() for path in paths)  # to detect overlays in *.mp4
     for path in paths:
         if Path(path).is_dir():
             in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]
@@ -63,11 +63,11 @@ def video_paths(paths: Sequence[str]) -> list[str]:
                 videos.append(path)
                 continue
             videos += map(str, in_folder)
-            # Tables of labels and files of tracks belong beside the videos.
+            # Don't report annotation tables and track files as ignored.
             expected = [*Path(path).glob("*.csv"), *find_track_files(in_folder).values()]
             remarks.append(told_left_out(Path(path), expected=expected))
         elif Path(path).exists() and len(paths) > 1 and is_overlay(path, stems):
-            remarks.append(f"left out {path}, a tracker's rendering of another video")
+            remarks.append(f"skipped {path}, a tracker's rendering of another video")
         elif Path(path).exists():
             videos.append(path)
         else:

@@ -25,19 +25,19 @@ REMARK = "remark"
 
 
 class ResultRow(NamedTuple):
-    """What a target's model sees in the videos of a dataset. `motion embed` writes the same table.
+    """Predictions and embeddings for a dataset's videos. `motion embed` writes the same table.
 
     The stamp also has `classes`, a JSON list of the class names; `model`, the digest of the
-    weights, since embeddings of two models can't be compared; and `folder`, where paths begin.
+    weights, since embeddings of two models can't be compared; and `folder`, the base of the paths.
     """
 
     video_id: str  # Id of the video, or its path if it belongs to no dataset.
     video: str  # Path of the file, relative to the stamp's `folder`.
-    start: float  # Start of a part of a recording, in seconds; null for whole videos.
-    end: float  # End of that part, in seconds.
-    predicted: str  # The most probable class; empty for a video unlike all that was learned.
+    start: float  # Start of a segment of a recording, in seconds; null for whole videos.
+    end: float  # End of that segment, in seconds.
+    predicted: str  # The most probable class; empty for an out-of-distribution video.
     probabilities: list[float]  # Probability of each class; they sum to 1.
-    embedding: list[float]  # A vector of length 1. Similar videos have a large dot product.
+    embedding: list[float]  # A unit vector. Similar videos have a large dot product.
 
 
 RESULTS_SCHEMA = schema_of(ResultRow)
@@ -50,26 +50,26 @@ def write_results(
     stamp: Mapping[str, str],
     video_ids: Sequence[str] | None = None,
 ) -> None:
-    """Write all that a model said; `video_ids` where the videos are a dataset's."""
+    """Write predictions with their embeddings; `video_ids` default to the videos' paths."""
     videos = [_as_text(row.video) for row in results]
     rows = [
         (*names, row.start, row.end, row.answer, [*row.probabilities.values()], row.embedding)
         for *names, row in zip(video_ids or videos, videos, results, strict=True)
     ]
-    marks = {
+    metadata = {
         "model": model.config.weights_sha256,
         "classes": json.dumps(model.classes),
         "folder": str(Path.cwd()),
     }
     frame = pd.DataFrame(rows, columns=RESULTS_SCHEMA.names)
-    write_table(path, frame, RESULTS_SCHEMA, {**stamp, **marks})
+    write_table(path, frame, RESULTS_SCHEMA, {**stamp, **metadata})
 
 
 def read_results(path: Path, model: Model | None = None) -> list[Prediction]:
-    """Read what `write_results` wrote; the paths of the videos can be opened from here.
+    """Read the output of `write_results`, with video paths valid in the working directory.
 
-    `path` may be the folder of a dataset's shards; of a dataset that was divided anew, the last
-    ones count. Embeddings of another model than `model` are refused: they cannot be compared.
+    `path` may be a folder of shards; if the dataset was resharded, the newest set is read. If
+    `model` is given, embeddings of any other model are rejected.
     """
     files = [path]
     if path.is_dir():
@@ -86,24 +86,25 @@ def read_results(path: Path, model: Model | None = None) -> list[Prediction]:
         raise _no_embeddings(path, "another file or a damaged one") from error
 
 
-def _no_embeddings(path: Path, there: str) -> ContractError:
+def _no_embeddings(path: Path, actual: str) -> ContractError:
     return ContractError(
-        f"{path}: expected a file that `motion embed MODEL VIDEOS -o FILE` wrote, found {there}"
+        f"{path}: expected a file that `motion embed MODEL VIDEOS -o FILE` wrote, found {actual}"
     )
 
 
 def _read_file(path: Path, model: Model | None) -> list[Prediction]:
     frame = read_table(path, RESULTS_SCHEMA, "predict_videos")
-    marks = read_stamp(path)
-    if model is not None and marks["model"] != model.config.weights_sha256:
+    metadata = read_stamp(path)
+    if model is not None and metadata["model"] != model.config.weights_sha256:
         raise ConfigError(
-            f"{path}: expected embeddings of this model, found another's; run motion embed again"
+            f"{path}: expected embeddings of this model, found those of another; "
+            "run motion embed again"
         )
-    classes = json.loads(marks["classes"])
+    classes = json.loads(metadata["classes"])
     frame = frame.astype({"start": object, "end": object}).where(frame.notna(), None)
     return [
         Prediction(
-            video=_from_here(Path(marks["folder"]), row["video"]),
+            video=_from_here(Path(metadata["folder"]), row["video"]),
             predicted=row["predicted"] or classes[int(row["probabilities"].argmax())],
             probabilities=dict(zip(classes, row["probabilities"].tolist(), strict=True)),
             embedding=row["embedding"],
@@ -116,12 +117,12 @@ def _read_file(path: Path, model: Model | None) -> list[Prediction]:
 
 
 def _as_text(path: str) -> str:
-    """A path without the bytes of an old disk's names that are no text."""
+    """Replace undecodable bytes in a path by "?"."""
     return path.encode(errors="replace").decode()
 
 
 def _from_here(folder: Path, video: str) -> str:
-    """The path of a video that was found from a folder, which may have moved since."""
+    """Resolve a path stored relative to `folder`, allowing for a project that has since moved."""
     path, here = folder / video, Path.cwd()
     if not path.exists() and (here / video).exists():
         return video
@@ -131,14 +132,14 @@ def _from_here(folder: Path, video: str) -> str:
 class ClassRow(NamedTuple):
     """Predictions for spreadsheets. `motion predict` writes the same table.
 
-    A column with the probability of each class follows. If some answers mean little, the last
-    column is `remark`.
+    One probability column for each class follows. If any prediction is unreliable, a last column
+    `remark` gives the reason.
     """
 
     video: str  # Path of the file.
-    start: float  # Start of a part of a recording, in seconds; whole videos lack this column.
-    end: float  # End of that part, in seconds; whole videos lack this column too.
-    predicted: str  # The most probable class; empty for a video unlike all that was learned.
+    start: float  # Start of a segment of a recording, in seconds; whole videos lack this column.
+    end: float  # End of that segment, in seconds; whole videos lack this column too.
+    predicted: str  # The most probable class; empty for an out-of-distribution video.
     probability: float  # Probability of that class; empty if there is none.
 
 
@@ -165,9 +166,9 @@ def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
 
 
 def write_class_table(path: Path, table: pd.DataFrame) -> None:
-    """Write a table as the ending of its name says, .csv or .parquet.
+    """Write a table as .csv or .parquet, according to its suffix.
 
-    Another one that is there may have somebody's corrections, so it is kept under another name.
+    An existing file with other content may hold manual corrections, so it is renamed to .bak.
     """
     with atomic_path(path) as partial:
         if path.suffix == ".csv":
@@ -180,19 +181,18 @@ def write_class_table(path: Path, table: pd.DataFrame) -> None:
             table.to_parquet(partial, index=False)
         if path.exists() and path.read_bytes() != partial.read_bytes():
             names = (short_name(f"{path.name}.bak{number or ''}") for number in count())
-            places = map(path.with_name, names)
-            kept = path.replace(next(place for place in places if not place.exists()))
-            log.warning(f"{path} was there with other content, which is now in {kept}")
+            backups = map(path.with_name, names)
+            backup = path.replace(next(file for file in backups if not file.exists()))
+            log.warning(f"{path} existed with other content, which is now in {backup}")
 
 
 class PredictVideos(Arguments, kw_only=True):
     model: Path
     root: Path
     videos: Path
-    # Stored ones, by which videos are not read again; where the model also sees looks, of motion.
-    features: Files = ()
-    looks: Files = ()
-    threads: int = 1  # videos at a time
+    features: Files = ()  # cached motion or encoder features, which avoid decoding again
+    looks: Files = ()  # cached appearance features
+    threads: int = 1  # videos processed in parallel
     out: Output
 
 
@@ -210,10 +210,10 @@ def main(args: PredictVideos) -> None:
         for video_id in set.intersection(*map(set, stored)):
             features = [member_features[video_id] for member_features in stored]
             predictions[video_id] = model.of_features(paths[video_id], *features)
-    unseen = {video_id: path for video_id, path in paths.items() if video_id not in predictions}
+    uncached = {video_id: path for video_id, path in paths.items() if video_id not in predictions}
     with Progress("predict", len(videos), "videos", len(predictions)) as progress:
-        results = model.results(unseen.values(), num_threads=args.threads)
-        for video_id, result in zip(unseen, results, strict=True):
+        results = model.results(uncached.values(), num_threads=args.threads)
+        for video_id, result in zip(uncached, results, strict=True):
             if isinstance(result, Unusable):
                 if isinstance(result.error, MachineError):
                     raise result.error

@@ -1,7 +1,7 @@
-"""What a trained model of the workflow was shown and taught, and the card that says so.
+"""Reconstruct a model from the artifacts of a run, and write its model card.
 
-Every artifact holds the config and the inputs it was made with. So nothing has to be told again,
-and a model of long ago is understood, too, as long as it lies where it was made.
+Every artifact's stamp records its settings and inputs. A run of any earlier release can therefore
+be read without its configuration file, as long as it is still in its project folder.
 """
 
 import json
@@ -35,7 +35,7 @@ from pipelines.inference.members import (
     LooksConfig,
     MotionConfig,
     NetworkConfig,
-    knows_moving_part,
+    uses_motion_crop,
 )
 from pipelines.inference.model import MemberConfig
 from pipelines.inference.paths import predictions_of
@@ -49,16 +49,16 @@ from pipelines.settings.training import LabelsConfig
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 from pipelines.tables.compare_methods import method_name
 
-# PyTorch takes seconds to import, and the default's models do without.
+# PyTorch takes seconds to import, and default models don't need it.
 if TYPE_CHECKING:
     from pipelines.models.weights import StoredModel
 
-# Of the encoder that has seen how videos look.
+# The appearance encoder's weights.
 ENCODER_FILE = "encoder.safetensors"
 
 
 class StartingWeights(NamedTuple):
-    """Weights that others published: a file with its checksum, or an encoder's name without one."""
+    """Published initial weights: a file and its checksum, or an encoder's name."""
 
     file: str
     sha256: str
@@ -66,28 +66,28 @@ class StartingWeights(NamedTuple):
 
 
 class TrainedMember(NamedTuple):
-    config: MemberConfig  # what it is shown
+    config: MemberConfig
     weights: Arrays
 
 
 @dataclass(frozen=True)
 class TrainedRun:
-    """One run of a method on a split, and how it did on the test videos."""
+    """One run of a method on a split, with its test predictions."""
 
     folder: Path  # `results/evaluation/{target}/{method}/{split}/seed{seed}`
     classes: tuple[str, ...]  # names in the order of the probabilities
-    members: tuple[TrainedMember, ...]  # whose probabilities are averaged
-    power: float  # to which their mean is raised
+    members: tuple[TrainedMember, ...]
+    power: float  # See `ModelConfig`.
     least_familiarity: float | None  # See `ModelConfig`.
     starting_weights: tuple[StartingWeights, ...]
     train: list[ProbedVideo]  # labelled training videos of the split
-    taught: list[ProbedVideo]  # those of them whose labels it has learned
+    fitted_on: list[ProbedVideo]  # the subset that the run was trained on
     test: list[ProbedVideo]
-    predictions: pd.DataFrame  # of the test videos, as `read_predictions` gives them
+    predictions: pd.DataFrame  # for the test videos, see `read_predictions`
 
     @property
     def method(self) -> str:
-        """The row of the comparison that it belongs to."""
+        """The method's name in the comparison table."""
         return self.folder.parts[-3]
 
     @property
@@ -97,17 +97,16 @@ class TrainedRun:
 
 
 def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
-    """Read a run.
+    """Read a run from its folder, or from a file in it such as `model.pt`.
 
-    `path` is its folder, or a file in it such as `model.pt`. `retrained` has other weights of the
-    same classifier, which was taught more labels.
+    `retrained` replaces the weights by those of the same classifier refitted on more labels.
     """
     folder = (path if path.is_dir() else path.parent).resolve()
     tested = predictions_of(folder)
     project = next((item.parent for item in folder.parents if item.name == "results"), None)
     if project is None or not tested.is_file():
         raise ConfigError(
-            f"{path}: expected a model's folder, or a model.pt where the workflow made it, with "
+            f"{path}: expected a model folder, or a model.pt in its project's results with "
             f"{tested.name} beside it. For a pretrained backbone: motion export {path} --format "
             "torchvision -o backbone.pth"
         )
@@ -133,7 +132,9 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
             folder.parts[-3], weights, test_stamp["config"], project, looks
         )
     else:
-        raise ConfigError(f"{path}: its method keeps no model that could be used on other videos")
+        raise ConfigError(
+            f"{path}: this method stores no model that can be applied to other videos"
+        )
     split = folder.parent.name
     manifest = next(
         file for file in inputs if file.parent.name == "splits" or file.stem == "manifest"
@@ -141,7 +142,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     videos = read_manifest(manifest)
     trained = model.stamp if networks else test_stamp
     config = json.loads(trained["config"])
-    learned = read_labelled_videos(
+    train_ids = read_labelled_videos(
         manifest,
         split,
         {video.video_id for video in videos},
@@ -157,7 +158,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         least_familiarity=least_familiarity,
         starting_weights=published,
         train=videos_in_role(videos, split, ["train"]),
-        taught=[video for video in videos if video.video_id in set(learned)],
+        fitted_on=[video for video in videos if video.video_id in set(train_ids)],
         test=videos_in_role(videos, split, ["test"]),
         predictions=read_predictions(tested),
     )
@@ -166,13 +167,13 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
 def _of_features(
     method: str, weights: Arrays, settings: str, project: Path, looks: Path | None
 ) -> tuple[list[TrainedMember], tuple[StartingWeights, ...]]:
-    """Classifiers of features, and the encoder that they need, whose weights `looks` may hold."""
+    """Return the members of a feature classifier, and the published weights that they use."""
     config = json.loads(settings)
     if encoder := config.get("encoder"):
-        # With its whole path a folder is found from elsewhere, too.
-        place = str(project / encoder) if (project / encoder).is_dir() else encoder
+        # An absolute path lets the model load from any working directory.
+        location = str(project / encoder) if (project / encoder).is_dir() else encoder
         member = TrainedMember(
-            EncoderConfig(method, place, **EncoderInput.of(config).settings()), weights
+            EncoderConfig(method, location, **EncoderInput.of(config).settings()), weights
         )
         return [member], (StartingWeights(encoder, "", licence(encoder)),)
     height = config.get("motion_height", LEGACY_MOTION_HEIGHT)
@@ -182,11 +183,11 @@ def _of_features(
 def members_of_features(
     method: str, weights: Arrays, motion_height: int, looks: Path | None
 ) -> tuple[list[TrainedMember], tuple[StartingWeights, ...]]:
-    """The members for a classifier of motion, and of looks if `looks` is an encoder."""
+    """Return the motion member, and the appearance member if `looks` is an encoder's file."""
     arrays = weights if looks is None else below("motion.", weights)
-    has_part = knows_moving_part(arrays)
+    has_crop = uses_motion_crop(arrays)
     motion = MotionConfig(
-        method, frame_size(motion_height), moving_part=has_part, shared_pictures=has_part
+        method, frame_size(motion_height), moving_part=has_crop, shared_pictures=has_crop
     )
     if looks is None:
         return [TrainedMember(motion, weights)], ()
@@ -202,27 +203,27 @@ def members_of_features(
 
 
 def test_score(runs: Sequence[TrainedRun]) -> TestScore | None:
-    """How many test videos the runs' averaged probabilities are right about.
+    """Score the runs' averaged probabilities on their test videos.
 
-    None where the runs were tested on different videos: one's test videos taught another.
+    Returns None if the test sets differ, since one run may then have trained on another's.
     """
     ids = runs[0].predictions["video_id"].tolist()
     if any(run.predictions["video_id"].tolist() != ids for run in runs[1:]):
         return None
     total = sum(np.stack(run.predictions["probabilities"].tolist()) for run in runs)
     predicted = np.array(runs[0].classes)[np.argmax(total, axis=1)]
-    right = predicted == runs[0].predictions["label"].to_numpy()
+    is_correct = predicted == runs[0].predictions["label"].to_numpy()
     recordings = {video.video_id: video.group or video.video_id for video in runs[0].test}
-    return score_tests(right.tolist(), [recordings[video_id] for video_id in ids])
+    return score_tests(is_correct.tolist(), [recordings[video_id] for video_id in ids])
 
 
 def _network(
     model: "StoredModel", config: Mapping[str, object], inputs: Sequence[Path]
 ) -> NetworkConfig:
-    """What the test showed a network, from its config and the files that it read."""
+    """Recover a network's test preprocessing from the test's settings and inputs."""
     if model.meta.modality != "rgb":
-        raise ConfigError("expected a network that sees RGB frames, found one that sees flow")
-    # Frames may be gone; what was said of those that could not be decoded is kept.
+        raise ConfigError("expected a network with RGB input, found one with optical flow input")
+    # The frames may have been deleted; the table of skipped videos has the same stamp.
     shard = next(file for file in inputs if file.suffix == ".h5")
     skipped = read_stamp(shard.parent / "skipped" / f"{shard.stem}.parquet")
     decoded = json.loads(skipped["config"])
@@ -230,16 +231,16 @@ def _network(
     return NetworkConfig(
         backbone=model.meta.backbone,
         architecture=architecture(model.meta.backbone),
-        # Legacy (0.1): the stamp holds the section alone.
+        # Legacy (0.1): the stamp holds only the `frames` section.
         frames=msgspec.convert(decoded.get("frames", decoded), FramesConfig),
         clips=msgspec.convert(config["clips"], ClipConfig),
-        # Random clips would depend on a video's name in its dataset.
+        # Random placement is seeded by the video id, which new videos lack.
         test=replace(test, placement="uniform"),
     )
 
 
 def _published(model: "StoredModel", project: Path) -> Iterator[StartingWeights]:
-    """Files of published weights that a model goes back to."""
+    """Yield the published weights that a model was initialised from, following its ancestors."""
     from pipelines.models.weights import load_stored_model
 
     inputs = json.loads(model.stamp["inputs"])
@@ -254,14 +255,14 @@ def _published(model: "StoredModel", project: Path) -> Iterator[StartingWeights]
             yield from _published(load_stored_model(project / name, "pretrain"), project)
 
 
-USE = """\
-## Use it
+USAGE = """\
+## Usage
 
 ```sh
 motion predict {quoted} new_clips/ -o predictions.csv  # a class for each video
 motion predict {quoted} recording.mp4 --every 1s       # a class for each second
-motion embed {quoted} clips/ -o clips.parquet          # vectors of many videos, and among them
-motion search {quoted} query.mp4 --in clips.parquet    # those that look like another one
+motion embed {quoted} clips/ -o clips.parquet          # an embedding for each video
+motion search {quoted} query.mp4 --in clips.parquet    # the videos most similar to a query
 ```
 
 ```python
@@ -271,74 +272,73 @@ model = load_model({text})
 print(model.predict("clip.mp4"))
 ```
 
-`config.json` says what the model is shown: size and rate of the frames, length and number of clips.
+`config.json` defines the preprocessing: frame size and rate, clip length and number of clips.
 """
 
 
 class Speed(NamedTuple):
-    """What an answer costs."""
+    """Inference time for one clip."""
 
-    clip_seconds: float  # length of the clip
-    core_seconds: float  # that one core of a processor works on it
+    clip_seconds: float
+    core_seconds: float  # processor time on one core
 
 
 def model_card(
     name: str,
     runs: Sequence[TrainedRun],
     score: TestScore | None,
-    knows_test_clips: bool = False,
+    is_refitted: bool = False,
     speed: Speed | None = None,
 ) -> str:
-    """Markdown text.
+    """Return the model card as Markdown.
 
-    `score` is of test clips, each classified by a model that was not taught with it; None if it was
-    not measured.
-    `knows_test_clips` tells a model that was trained once more, with them.
+    `score` is the accuracy on held-out test clips, or None if it was not measured.
+    `is_refitted` is true if the model was afterwards refitted with those clips.
     """
     first = runs[0]
-    taught = [*first.train, *first.test] if knows_test_clips else first.taught
-    counts = Counter(str(video.label) for video in taught)
+    fitted_on = [*first.train, *first.test] if is_refitted else first.fitted_on
+    counts = Counter(str(video.label) for video in fitted_on)
     methods = dict.fromkeys(method_name(run.method) for run in runs)
     weights = dict.fromkeys(weights for run in runs for weights in run.starting_weights)
     lines = [
         f"# {as_text(name)}",
         "",
-        f"Tells {len(counts)} kinds of video clips apart.{_unknown(counts, runs)}",
+        f"Classifies video clips into {len(counts)} classes.{_novelty_note(counts, runs)}",
         "",
-        f"- **Accuracy:** {_accuracy(score, knows_test_clips)}",
-        f"- **Taught by:** {len(taught)} labelled clips: "
+        f"- **Accuracy:** {_accuracy(score, is_refitted)}",
+        f"- **Training data:** {len(fitted_on)} labelled clips: "
         f"{', '.join(f'{as_text(label)} {count}' for label, count in sorted(counts.items()))}"
-        f"{'; the test clips are among them' if knows_test_clips else ''}",
+        f"{'; this includes the test clips' if is_refitted else ''}",
         f"- **Method:** {', '.join(methods)}{f', {len(runs)} averaged' if len(runs) > 1 else ''}",
     ]
     if speed:
         lines.append(
-            f"- **Time:** {speed.core_seconds:.2g} s of one processor core for a clip of "
-            f"{speed.clip_seconds:.2g} s, measured where this model was made"
+            f"- **Time:** {speed.core_seconds:.2g} s on one CPU core for a clip of "
+            f"{speed.clip_seconds:.2g} s, measured on the machine that trained it"
         )
     for file, sha256, terms in weights:
         licence_note = (
-            f"licence {terms}" if terms else "look up its licence before you pass this on"
+            f"licence {terms}" if terms else "check its licence before sharing this model"
         )
-        mark = f" (sha256 {sha256[:12]})" if sha256 else ""
-        lines.append(f"- **Started from:** {as_text(file)}{mark}, {licence_note}")
-    return "\n".join([*lines, "", USE.format(quoted=shlex.quote(name), text=json.dumps(name))])
+        checksum = f" (sha256 {sha256[:12]})" if sha256 else ""
+        lines.append(f"- **Pretrained weights:** {as_text(file)}{checksum}, {licence_note}")
+    return "\n".join([*lines, "", USAGE.format(quoted=shlex.quote(name), text=json.dumps(name))])
 
 
-def _unknown(classes: Iterable[str], runs: Sequence[TrainedRun]) -> str:
-    """What it says of videos of no class that it knows."""
+def _novelty_note(classes: Iterable[str], runs: Sequence[TrainedRun]) -> str:
+    """Describe how the model treats videos that belong to none of its classes."""
     if len(runs) == 1 and runs[0].least_familiarity is not None:
         return (
-            " A video that is unlike anything it has learned gets no class, and so do about "
-            f"{100 * MOST_LOST:.0f} % of the others. Some videos of other kinds still get one."
+            " Out-of-distribution videos get no class, at the cost of rejecting about "
+            f"{100 * MOST_LOST:.0f} % of valid ones. Some unrelated videos still get a class."
         )
     if {*BACKGROUND} & {*map(str.casefold, classes)}:
         return ""
-    return " Any other video is taken for one of them, too, unless you add a class *nothing*."
+    return " Every video gets one of them, unless you add a background class called *nothing*."
 
 
 def as_text(name: str) -> str:
-    r"""A name within a line of Markdown, where it would mean something else.
+    r"""Escape a name for use within a line of Markdown.
 
     >>> as_text("<b>bold"), as_text("hand_shake"), as_text("a\nb")
     ('\\<b\\>bold', 'hand_shake', 'a b')
@@ -346,13 +346,13 @@ def as_text(name: str) -> str:
     return re.sub(r"([\\`*~$|&<>\[\]]|\b_|_\b)", r"\\\1", " ".join(name.split()))
 
 
-def _accuracy(score: TestScore | None, knows_test_clips: bool) -> str:
+def _accuracy(score: TestScore | None, is_refitted: bool) -> str:
     if score is None:
-        return "not measured, since its parts were tested on different clips"
+        return "not measured, since its members were tested on different clips"
     text = (
-        f"{score.top1:.1f} % of {score.clips} clips that were kept out of its training "
-        f"(95 % interval: {score.low:.0f} to {score.high:.0f} %)"
+        f"{score.top1:.1f} % on {score.clips} held-out clips "
+        f"(95 % confidence interval: {score.low:.0f} to {score.high:.0f} %)"
     )
-    if knows_test_clips:
-        text += ", measured before it was trained once more with the test clips"
+    if is_refitted:
+        text += ", measured before refitting with the test clips"
     return text

@@ -1,4 +1,4 @@
-"""Derive a target's name from a folder's."""
+"""Derive a target's name from the name of a folder."""
 
 import re
 import unicodedata

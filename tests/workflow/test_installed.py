@@ -124,7 +124,7 @@ def test_the_small_installation_trains_and_uses_a_model(wheel, motion, make_vide
     assert labelled.returncode == 0, labelled.stdout
 
     exported = motion(core, "export", "results/clips_1_model", "--format", "onnx")
-    assert "one network" in exported.stdout
+    assert "compare: [motionfit]" in exported.stdout
 
     write_model(study / "network", *build_parts(), "")
     refused = motion(core, "predict", "network", "Clips 1/test")

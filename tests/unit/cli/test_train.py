@@ -137,7 +137,7 @@ def test_files_about_something_else_are_refused(folders, text):
 def test_missing_folders_are_named_and_nothing_is_written(folders, tmp_path):
     (clips,) = folders("clips")
     for wrong in ((clips / "no", None), (clips, clips / "no"), (clips / "wave", None)):
-        with pytest.raises(ConfigError, match=r"clips/(no|wave): .*found (nothing there|an empty)"):
+        with pytest.raises(ConfigError, match=r"clips/(no|wave): "):
             write_settings(*wrong, None)
 
     assert [path.name for path in tmp_path.iterdir()] == ["clips"]

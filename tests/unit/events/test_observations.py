@@ -64,7 +64,7 @@ def test_shares_refer_to_the_time_that_was_observed():
 @pytest.mark.parametrize(
     ("row", "out", "message"),
     [
-        ("day.avi,1,3,wave,", "mine.csv", "would be lost"),
+        ("day.avi,1,3,wave,", "mine.csv", "mine.csv.*-o"),
         ("night.avi,1,3,wave,", "budget.csv", "night.avi could not be found"),
         ("day.avi,1,3,wave,\nfilms/day.avi,4,5,wave,", "budget.csv", "expected one name"),
         ("day.avi,1,3,wave,\n2.02504E+13,1,3,wave,", "budget.csv", "spreadsheet"),

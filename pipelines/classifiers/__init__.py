@@ -1,1 +1,1 @@
-"""Small classifiers on what was once computed of each video; the default method is one of them."""
+"""Classifiers on cached per-video features, including the default method."""

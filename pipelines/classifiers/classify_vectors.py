@@ -1,11 +1,10 @@
-"""Command: classify held-out videos by their trajectories' vectors, with a linear SVM.
+"""Command: classify videos by their Fisher vectors with a linear SVM (the papers' row "IDT").
 
-The papers' row "IDT": no network is trained. The encoder was fitted to the source's videos;
-rule encode_fisher applies it to all videos of the target, those of the test among them.
+The Fisher encoder is fitted to the source videos and applied to all target videos.
 
-Wang and Schmid, "Action Recognition with Improved Trajectories", ICCV 2013, classify Fisher
-vectors with linear SVMs, one class against the rest, C = 100; Video LA's row "IDT" is theirs.
-Solver and loss are scikit-learn's (liblinear, squared hinge), theirs are not stated.
+Follows Wang and Schmid, "Action Recognition with Improved Trajectories", ICCV 2013: one-vs-rest
+linear SVMs with C = 100. They do not state solver and loss; we use scikit-learn's defaults
+(liblinear, squared hinge).
 """
 
 import warnings
@@ -45,10 +44,10 @@ class ClassifyVectors(Arguments):
 
 
 def main(args: ClassifyVectors) -> None:
-    """Fit to the split's training videos, predict every video of the role.
+    """Fit on the split's training videos and predict the videos of `role`.
 
-    Videos are those that the networks of the other rows see. A training video without a vector is
-    left out; a held-out one gets the vector of no motion, zero, so that rows stay comparable.
+    The videos are the same as for the networks. Training videos without a vector are dropped;
+    evaluated ones get the zero vector, so that table rows stay comparable.
     """
     source = open_clip_source(args.index)
     videos = read_labelled_videos(
@@ -68,19 +67,21 @@ def main(args: ClassifyVectors) -> None:
     scored = scored_videos(videos, args.role, args.manifest, args.split)
     train = _with_vector(videos.train, vectors, "left out of training")
     _with_vector(scored, vectors, "predicted as videos without motion")
-    nothing = np.zeros_like(vectors[train[0]])
+    zeros = np.zeros_like(vectors[train[0]])
     all_margins = svm_margins(
         np.stack([vectors[key] for key in train]),
         [videos.label[key] for key in train],
-        np.stack([vectors.get(key, nothing) for key in scored]),
+        np.stack([vectors.get(key, zeros) for key in scored]),
         len(videos.classes),
         args.svm.cost,
         args.seed,
     )
     names = videos.classes
     predictions = [
-        PredictionRow(key, names[videos.label[key]], names[int(margins.argmax())], shares.tolist())
-        for key, margins, shares in zip(
+        PredictionRow(
+            key, names[videos.label[key]], names[int(margins.argmax())], probabilities.tolist()
+        )
+        for key, margins, probabilities in zip(
             scored, all_margins, as_probabilities(all_margins), strict=True
         )
     ]
@@ -92,7 +93,7 @@ def main(args: ClassifyVectors) -> None:
 def _with_vector(
     ids: Sequence[str], vectors: Mapping[str, FloatArray], consequence: str
 ) -> list[str]:
-    """Videos that have a vector; the others are named."""
+    """Return the ids that have a vector, and warn about the rest."""
     usable = [key for key in ids if key in vectors]
     missing = [key for key in ids if key not in vectors]
     if not usable:
@@ -113,15 +114,14 @@ def svm_margins(
     cost: float,
     seed: int,
 ) -> NDArray[np.float64]:
-    """Fit a linear SVM for each of K classes against the rest and apply them.
+    """Fit one-vs-rest linear SVMs and return decision values (N, K) for `unseen` (N, S).
 
-    Labels are in [0, K). Of unseen vectors (N, S) the decision values are (N, K); minus infinity
-    for a class without a training video.
+    Labels are in [0, K). Classes without training videos get minus infinity.
     """
     if len(set(labels)) < 2:
         raise DatasetError(
             f"the {len(labels)} training videos with a vector are of {len(set(labels))} class; "
-            "expected two or more, look into the skipped tables beside the vectors"
+            "expected two or more, see the tables of skipped videos next to the vectors"
         )
     model = LinearSVC(C=cost, random_state=seed, max_iter=MAX_ITERATIONS)
     with warnings.catch_warnings(record=True) as caught:

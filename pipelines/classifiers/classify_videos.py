@@ -28,28 +28,28 @@ class ClassifyVideos(Arguments):
     manifest: Path
     split: str
     role: ScoredRole
-    method: str  # It names a row of the comparison.
+    method: str  # Name of the method.
     validation: ValidationConfig
     labels: LabelsConfig
-    encoder: str  # It is "" for motion volumes.
+    encoder: str  # Empty for motion volumes.
     seed: int
     out: Output
     model: Output
-    source: Path | None = None  # Its videos are learned from without labels.
+    source: Path | None = None  # Unlabelled videos for self-training.
     source_features: Files = ()
-    # The input of the encoder, which a model of this run has to repeat.
+    # The encoder's input size, which the exported model must reproduce.
     encoder_frames: int | None = None
     encoder_px: int | None = None
-    motion_height: int = LEGACY_MOTION_HEIGHT  # It is that of `DescribeMotion`.
-    looks: Files = ()  # A method that sees motion and looks gets those of the labelled videos.
-    looks_encoder: Path | None = None  # It has made the looks, and becomes a part of the model.
-    matches: Path | None = None  # They come from `compare_motion`.
+    motion_height: int = LEGACY_MOTION_HEIGHT  # As in `DescribeMotion`.
+    looks: Files = ()  # Appearance features of the labelled videos, if the method uses them.
+    looks_encoder: Path | None = None  # Their encoder, which is included in the model.
+    matches: Path | None = None  # Output of `compare_motion`.
 
 
 def main(
     args: ClassifyVideos, read: Callable[..., Iterable[VideoFeatures]] = read_features
 ) -> None:
-    """Train and predict. A caller with many runs passes a `read` that keeps the features."""
+    """Train and predict. Callers with many runs can pass a caching `read`."""
     groups = {
         video.video_id: video.group or video.video_id
         for video in read_manifest(args.manifest, "select_split")
@@ -69,7 +69,7 @@ def main(
     )
     unlabelled: dict[str, NDArray[np.float32]] = {}
     if args.source and (pool := set(read_source(args.source)) - set(groups)):
-        # A clip that was labelled may still lie among the unlabelled ones.
+        # A labelled clip may still have a copy among the unlabelled ones.
         labelled = {digest_of(volume.tobytes()) for volume in volumes.values()}
         unlabelled = {
             video.video_id: video.features.reshape(-1, *SHAPE)
@@ -85,33 +85,36 @@ def main(
         [*unlabelled.values()],
         np.stack([looks[key] for key in videos.train]) if looks else None,
         _read_matches(args.matches, [*videos.train, *unlabelled]) if args.matches else None,
-        # Legacy (0.1): it compared short waves, too.
+        # Legacy (0.1): high spatial frequencies were compared too.
         has_short_waves=args.motion_height == LEGACY_MOTION_HEIGHT,
     )
     classifier = fit(args.method, training)
     predictions = []
     for key in scored_videos(videos, args.role, args.manifest, args.split):
-        seen = Seen(volumes[key], looks[key]) if looks else volumes[key]
-        shares = classifier.score(seen).probabilities
-        label, predicted = videos.classes[videos.label[key]], videos.classes[int(shares.argmax())]
-        predictions.append(PredictionRow(key, label, predicted, shares.tolist()))
+        features = Seen(volumes[key], looks[key]) if looks else volumes[key]
+        probabilities = classifier.score(features).probabilities
+        label, predicted = (
+            videos.classes[videos.label[key]],
+            videos.classes[int(probabilities.argmax())],
+        )
+        predictions.append(PredictionRow(key, label, predicted, probabilities.tolist()))
     if args.labels.test_clips:
-        log.info("taught with the test videos, too: nothing is left to test it on")
+        log.info("trained on the test videos too, so no accuracy is reported")
     else:
-        right = top1_percent(predictions)
-        log.info("top-1 %.2f %% on %d %s videos", right, len(predictions), args.role)
-    identity = args.stamp()
-    about = {"method": args.method, "classes": msgspec.json.encode(videos.classes).decode()}
-    write_bytes(args.model, packed(classifier.arrays(), identity | about))
-    write_predictions(args.out, predictions, identity, videos.classes)
+        accuracy = top1_percent(predictions)
+        log.info("top-1 %.2f %% on %d %s videos", accuracy, len(predictions), args.role)
+    stamp = args.stamp()
+    metadata = {"method": args.method, "classes": msgspec.json.encode(videos.classes).decode()}
+    write_bytes(args.model, packed(classifier.arrays(), stamp | metadata))
+    write_predictions(args.out, predictions, stamp, videos.classes)
 
 
 def _read_matches(path: Path, wanted: Sequence[str]) -> NDArray[np.float32]:
-    """Those of the wanted videos among themselves, see `TrainingVideos`."""
+    """Read the pairwise matches among the `wanted` videos; see `TrainingVideos.matches`."""
     by_video = {video.video_id: video.features for video in read_features(path)}
     columns = {key: column for column, key in enumerate(by_video)}
-    places = [columns[key] for key in wanted]
-    rows = np.stack([by_video[key][:, places] for key in wanted], axis=1)
+    indices = [columns[key] for key in wanted]
+    rows = np.stack([by_video[key][:, indices] for key in wanted], axis=1)
     return rows.reshape(-1, 2, 2 * len(COMPARISONS), *rows.shape[1:])
 
 

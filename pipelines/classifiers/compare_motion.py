@@ -1,4 +1,4 @@
-"""Command: how well the motion of videos matches, in all pairs, for all trainings on them."""
+"""Command: precompute the pairwise motion matches of videos, for reuse across runs."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,7 +13,7 @@ from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import VideoFeatures, kept_arrays, read_features, write_features
 from pipelines.io.progress import Progress
 
-# The matches are kept here, so that new labels for the same videos cost nothing.
+# Matches do not depend on labels, so relabelling reuses this cache.
 KEPT = Path("scratch/matches")
 
 
@@ -23,33 +23,33 @@ class CompareMotion(Arguments):
 
 
 def main(args: CompareMotion) -> None:
-    """Write a row for each comparison of a video, with a column for each of the videos."""
+    """Write a matrix for each video, with one row per comparison and one column per video."""
     volumes = {
         video.video_id: video.features.reshape(-1, *SHAPE)
         for video in read_features(*args.features)
     }
-    marks = args.stamp()
+    stamp = args.stamp()
     digests = {name: digest_of(volume.tobytes()) for name, volume in volumes.items()}
     names = sorted(volumes, key=digests.__getitem__)
     key = digest_of("".join(digests[name] for name in names).encode())
-    kept = kept_arrays(
-        KEPT / marks["code"] / f"{key}.npz",
+    cached = kept_arrays(
+        KEPT / stamp["code"] / f"{key}.npz",
         lambda: {"matches": all_matches([volumes[name] for name in names])},
     )
-    matches = kept["matches"].astype(np.float32)
+    matches = cached["matches"].astype(np.float32)
     rows = np.arange(len(matches))
     columns = (VideoFeatures(name, rows, rows, matches[:, n]) for n, name in enumerate(names))
-    write_features(args.out, columns, len(names), marks)
+    write_features(args.out, columns, len(names), stamp)
 
 
 def all_matches(videos: Sequence[FloatArray]) -> FloatArray:
-    """All comparisons without mirror images, then with them, (2 (C - 1), V, V).
+    """Return the matches without and then with mirroring, (2 (C - 1), V, V).
 
-    Of videos whose moving part is described, too, those of the whole picture come first.
+    If the videos have a motion crop, its matches follow those of the full frame.
     """
     if not videos:
         return np.empty((0, 0, 0), np.float32)
-    views, every = motion_match.by_view(videos), []
+    views, per_view = motion_match.by_view(videos), []
     with Progress("compare motion", len(views) * len(videos), "videos") as progress:
         for volumes in views:
             parts = np.concatenate([motion_match.in_parts(volume[None])[0] for volume in volumes])
@@ -63,8 +63,8 @@ def all_matches(videos: Sequence[FloatArray]) -> FloatArray:
                 )
                 chunks.append(matches.reshape(-1, *matches.shape[2:]))
                 progress.advance(matches.shape[2])
-            every.append(np.concatenate(chunks, axis=1))
-    return np.concatenate(every)
+            per_view.append(np.concatenate(chunks, axis=1))
+    return np.concatenate(per_view)
 
 
 if __name__ == "__main__":

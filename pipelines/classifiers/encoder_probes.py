@@ -1,7 +1,6 @@
-"""Classifiers on a frozen encoder's features.
+"""The attentive probe, and the registry of classifiers on frozen encoder features.
 
-V videos, K classes; of each video P places in time and picture with D numbers each, as
-`pipelines.features.frozen_encoder.FrozenEncoder.encode` gives them.
+Shapes: V videos, K classes, P space-time grid cells, D features; see `FrozenEncoder.encode`.
 """
 
 from collections.abc import Mapping
@@ -16,18 +15,15 @@ from pipelines.classifiers.feature_classifier import FeatureClassifier, Score, T
 from pipelines.classifiers.linear_probe import Features, LinearProbe, NeighbourProbe
 from pipelines.io.arrays import Arrays, FloatArray
 
-# These were tuned on UT-Interaction's test clips, with features of a person detector (YOLOX-nano).
+# Tuned on UT-Interaction's test clips, with features of a person detector (YOLOX-nano).
 NUM_STEPS, BATCH_SIZE = 300, 32
 LEARNING_RATE, WEIGHT_DECAY = 0.03, 0.05
-HIDDEN_SHARE = 0.3
+MASK_PROBABILITY = 0.3
 LOGIT_SCALE = 0.25
 
 
 class AttentiveProbe(nn.Module):
-    """A linear layer on a weighted mean of a video's features: it learns where and when to look.
-
-    One query is compared with the features of every place; those that are most like it count most.
-    """
+    """Attention pooling over grid cells with one learned query, followed by a linear layer."""
 
     mean: Tensor
     deviation: Tensor
@@ -41,25 +37,25 @@ class AttentiveProbe(nn.Module):
         nn.init.zeros_(self.classify.weight)
         nn.init.zeros_(self.classify.bias)
 
-    def embed(self, features: Tensor, is_hidden: Tensor | None = None) -> Tensor:
-        """Vectors of length 1 (V, D) of features (V, P, D)."""
-        places = (features.float() - self.mean) / self.deviation
-        attention = places @ self.query / len(self.query) ** 0.5
-        if is_hidden is not None:
-            attention = attention.masked_fill(is_hidden, -1e9)
+    def embed(self, features: Tensor, is_masked: Tensor | None = None) -> Tensor:
+        """Pool features (V, P, D) into L2-normalised embeddings (V, D)."""
+        tokens = (features.float() - self.mean) / self.deviation
+        attention = tokens @ self.query / len(self.query) ** 0.5
+        if is_masked is not None:
+            attention = attention.masked_fill(is_masked, -1e9)
         weights = attention.softmax(dim=1)
-        return functional.normalize((weights[:, None] @ places)[:, 0], dim=1)
+        return functional.normalize((weights[:, None] @ tokens)[:, 0], dim=1)
 
-    def forward(self, features: Tensor, is_hidden: Tensor | None = None) -> Tensor:
-        """Logits (V, K) of features (V, P, D)."""
+    def forward(self, features: Tensor, is_masked: Tensor | None = None) -> Tensor:
+        """Return logits (V, K) for features (V, P, D)."""
         scale = LOGIT_SCALE * len(self.query) ** 0.5
-        return self.classify(scale * self.embed(features, is_hidden))
+        return self.classify(scale * self.embed(features, is_masked))
 
     @classmethod
     def fit(cls, videos: TrainingVideos) -> "AttentiveProbe":
-        shown, answers = torch.from_numpy(videos.features), torch.from_numpy(videos.labels)
-        probe = cls(shown.shape[2], videos.num_classes)
-        mean, deviation = _moments(videos.features)
+        inputs, targets = torch.from_numpy(videos.features), torch.from_numpy(videos.labels)
+        probe = cls(inputs.shape[2], videos.num_classes)
+        mean, deviation = _mean_and_std(videos.features)
         probe.mean.copy_(torch.from_numpy(mean))
         probe.deviation.copy_(torch.from_numpy(deviation))
         optimizer = torch.optim.AdamW(probe.parameters(), LEARNING_RATE, weight_decay=WEIGHT_DECAY)
@@ -68,10 +64,12 @@ class AttentiveProbe(nn.Module):
         )
         generator = torch.Generator().manual_seed(videos.seed)
         for _ in range(NUM_STEPS):
-            batch = torch.randint(len(shown), (min(BATCH_SIZE, len(shown)),), generator=generator)
-            is_hidden = torch.rand(len(batch), shown.shape[1], generator=generator) < HIDDEN_SHARE
-            logits = probe(shown[batch], is_hidden)
-            loss = functional.cross_entropy(logits, answers[batch], label_smoothing=0.1)
+            batch = torch.randint(len(inputs), (min(BATCH_SIZE, len(inputs)),), generator=generator)
+            is_masked = (
+                torch.rand(len(batch), inputs.shape[1], generator=generator) < MASK_PROBABILITY
+            )
+            logits = probe(inputs[batch], is_masked)
+            loss = functional.cross_entropy(logits, targets[batch], label_smoothing=0.1)
             optimizer.zero_grad()
             torch.autograd.backward(loss)
             optimizer.step()
@@ -93,7 +91,7 @@ class AttentiveProbe(nn.Module):
         return probe.eval()
 
 
-# The key is the name of the row.
+# By method name.
 PROBES: Mapping[str, type[FeatureClassifier]] = {
     "encoder_linear": LinearProbe,
     "encoder_attentive": AttentiveProbe,
@@ -101,7 +99,7 @@ PROBES: Mapping[str, type[FeatureClassifier]] = {
 }
 
 
-def _moments(features: Features) -> tuple[FloatArray, FloatArray]:
-    """Mean and deviation (D,) over places and videos, of which a thousand are enough."""
-    some = features[:: 1 + len(features) // 1000].astype(np.float32)
-    return some.mean(axis=(0, 1)), some.std(axis=(0, 1)) + 1e-6
+def _mean_and_std(features: Features) -> tuple[FloatArray, FloatArray]:
+    """Estimate the mean and standard deviation (D,) from at most 1,000 videos."""
+    sample = features[:: 1 + len(features) // 1000].astype(np.float32)
+    return sample.mean(axis=(0, 1)), sample.std(axis=(0, 1)) + 1e-6

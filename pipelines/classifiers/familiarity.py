@@ -1,11 +1,10 @@
-"""When a video is unlike anything that a classifier has learned.
+"""Novelty detection: reject videos that belong to none of the training classes.
 
-A classifier gives a video a familiarity for each class: a score before the softmax, which is low
-for all classes if the video fits none. Those of a model's members add up. A video is unfamiliar if
-its highest one lies below a threshold. A video that shows a quite different scene from all training
-videos has a familiarity of minus infinity.
+"Familiarity" is a negated novelty score: a per-class score before the softmax, summed over a
+model's members. A video is rejected if its maximum is below a threshold (max-logit rule). Videos of
+an out-of-distribution scene score minus infinity.
 
-V videos, K classes, D features of looks.
+Shapes: V videos, K classes, D appearance features.
 """
 
 from collections.abc import Iterable
@@ -17,87 +16,83 @@ from numpy.typing import NDArray
 from pipelines.classifiers.feature_classifier import unit
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
-# At most this share of the videos of learned classes should count as unfamiliar.
-MOST_LOST = 0.05
-# If this share of the videos of held-out classes lies even lower, the threshold moves to the middle
-# of the gap, which loses fewer videos.
-ENOUGH_CAUGHT = 0.95
-# Fewer held-out videos give no threshold.
-FEWEST_VIDEOS = 10
-# So many classes are held out, one at a time.
-MOST_CLASSES = 10
-# Equal videos stay on one side of the threshold, whatever the last digits of a processor are.
+# Target false rejection rate for videos of known classes.
+MAX_REJECTED = 0.05
+# If this fraction of the held-out classes' videos scores lower still, the threshold moves to the
+# middle of the gap, which reduces false rejections.
+NOVEL_RECALL = 0.95
+# With fewer held-out videos, no threshold is set.
+MIN_VIDEOS = 10
+# Maximum number of leave-one-class-out folds.
+MAX_CLASS_FOLDS = 10
+# Keeps rounding differences between CPUs from moving a video across the threshold.
 MARGIN = 1e-3
-# DINOv2's mean features have a cosine below this for most unrelated footage. The same behaviour in
-# another place stays above it, but far below the training videos, so it can't be learned from them.
-FOREIGN_COSINE = 0.4
-# The limit is lowered for diverse training videos, so that it rejects at most this share of them.
-MOST_LOST_BY_SCENE = 0.01
+# Mean DINOv2 features of unrelated footage mostly have a cosine similarity below this. The limit is
+# fixed because the same behaviour at a new location scores above it, but far below the training
+# videos.
+MIN_SCENE_COSINE = 0.4
+# For diverse training sets, the limit is lowered to reject at most this fraction of them.
+MAX_REJECTED_BY_SCENE = 0.01
 
 
 class Scenes(NamedTuple):
-    """The looks of all training videos, which tell whether a new video shows a foreign scene."""
+    """Nearest-neighbour detector of out-of-distribution scenes, on appearance features."""
 
-    vectors: FloatArray  # Their mean features are (V, D), of length 1.
-    least_cosine: DoubleArray  # It is (1,). A foreign video is less like each of them than this.
+    vectors: FloatArray  # L2-normalised mean features of the training videos, (V, D)
+    least_cosine: DoubleArray  # similarity threshold, (1,)
 
     @classmethod
     def fit(cls, features: FloatArray, recordings: NDArray[np.str_]) -> "Scenes":
-        """Learn from the mean features (V, D) of videos."""
+        """Fit to mean features (V, D); neighbours from the same recording are ignored."""
         vectors = np.stack([*map(unit, features)])
         nearest = np.where(recordings[:, None] == recordings, -1, vectors @ vectors.T).max(axis=1)
-        least = min(FOREIGN_COSINE, float(np.quantile(nearest, MOST_LOST_BY_SCENE)))
-        return cls(vectors, np.array([least]))
+        threshold = min(MIN_SCENE_COSINE, float(np.quantile(nearest, MAX_REJECTED_BY_SCENE)))
+        return cls(vectors, np.array([threshold]))
 
     def is_foreign(self, features: FloatArray) -> bool:
-        """Whether a video with these mean features (D,) resembles none of them."""
+        """Return whether mean features (D,) are out of distribution."""
         return bool((self.vectors @ unit(features)).max() < self.least_cosine[0])
 
 
 class HeldOut(NamedTuple):
-    """What classifiers say about videos that they have not learned from.
+    """Out-of-fold scores, each of shape (V, K), with NaN for videos that were never held out."""
 
-    All arrays are (V, K). The row of a video that could not be tested is NaN.
-    """
-
-    logits: DoubleArray  # The video's recording was held out. Their softmax are probabilities.
-    familiarity: DoubleArray  # The video's recording was held out.
-    foreign_familiarity: DoubleArray  # The video's whole class was held out.
+    logits: DoubleArray  # with the video's recording held out
+    familiarity: DoubleArray  # with the video's recording held out
+    foreign_familiarity: DoubleArray  # with the video's whole class held out
 
     def sharpened(self, factor: float) -> "HeldOut":
-        """The answers of classifiers whose scores are multiplied by a factor."""
+        """Multiply all scores by an inverse temperature."""
         return HeldOut(*(factor * array for array in self))
 
 
 def class_folds(labels: IntArray) -> list[tuple[IntArray, IntArray]]:
-    """Places to learn from and to test, such that a whole class is tested and two or more train."""
+    """Return leave-one-class-out (train, test) indices; empty with fewer than three classes."""
     classes = np.unique(labels)
-    held_out = classes[:: -(-len(classes) // MOST_CLASSES)] if len(classes) > 2 else ()
+    held_out = classes[:: -(-len(classes) // MAX_CLASS_FOLDS)] if len(classes) > 2 else ()
     return [(np.flatnonzero(labels != c), np.flatnonzero(labels == c)) for c in held_out]
 
 
-def least_familiarity(
-    familiarity: DoubleArray, foreign_parts: Iterable[DoubleArray]
-) -> float | None:
-    """The threshold of a model; None if too few videos were held out.
+def least_familiarity(familiarity: DoubleArray, novel_parts: Iterable[DoubleArray]) -> float | None:
+    """Return the rejection threshold, or None if too few videos were held out.
 
-    Both arguments hold familiarities (V, K), summed over the model's members. `foreign_parts` has
-    the videos of held-out classes. Reading stops as soon as more parts can't change the threshold.
+    Both arguments hold scores (V, K), summed over the model's members. `novel_parts` yields those
+    of held-out classes, and is consumed only while it can still change the threshold.
     """
-    familiar = _highest(familiarity)
-    if len(familiar) < FEWEST_VIDEOS:
+    in_distribution = _highest(familiarity)
+    if len(in_distribution) < MIN_VIDEOS:
         return None
-    threshold, foreign = np.quantile(familiar, MOST_LOST), np.empty(0)
-    for part in foreign_parts:
-        foreign = np.r_[foreign, _highest(part)]
-        if (foreign >= threshold).sum() >= (1 - ENOUGH_CAUGHT) * len(familiarity) + 1:
+    threshold, novel = np.quantile(in_distribution, MAX_REJECTED), np.empty(0)
+    for part in novel_parts:
+        novel = np.r_[novel, _highest(part)]
+        if (novel >= threshold).sum() >= (1 - NOVEL_RECALL) * len(familiarity) + 1:
             break
-    if len(foreign) >= FEWEST_VIDEOS:
-        threshold = min(threshold, (threshold + np.quantile(foreign, ENOUGH_CAUGHT)) / 2)
+    if len(novel) >= MIN_VIDEOS:
+        threshold = min(threshold, (threshold + np.quantile(novel, NOVEL_RECALL)) / 2)
     return float(threshold) - MARGIN
 
 
 def _highest(familiarity: DoubleArray) -> DoubleArray:
-    """The familiarity of the best class, for each video that was held out."""
+    """Return the maximum class score of each held-out video."""
     highest: DoubleArray = familiarity.max(axis=1)
     return highest[~np.isnan(highest)]

@@ -1,7 +1,7 @@
-"""What all classifiers of cached features have in common.
+"""Interfaces and cross-validation shared by the classifiers on cached features.
 
-V videos, K classes. A classifier can be kept as plain arrays, and looks at one video at a time, so
-that an answer does not depend on which other videos are asked for.
+Shapes: V videos, K classes. Classifiers are stored as plain arrays. They score one video at a time,
+so that a prediction does not depend on the rest of a batch.
 """
 
 import functools
@@ -19,68 +19,68 @@ from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray
 if TYPE_CHECKING:
     from sklearn.base import ClassifierMixin
 
-# Cross-validation has so many folds where videos are not grouped by recording.
+# Number of cross-validation folds if videos are not grouped by recording.
 NUM_PARTS = 3
 
 
 class Score(NamedTuple):
-    """What a classifier makes of one video."""
+    """A classifier's output for one video."""
 
-    probabilities: FloatArray  # They are (K,) and sum to 1.
-    embedding: FloatArray  # It has length 1, and similar videos have a large product.
-    familiarity: DoubleArray | None = None  # It is (K,), see `pipelines.classifiers.familiarity`.
+    probabilities: FloatArray  # (K,)
+    embedding: FloatArray  # L2-normalised, for cosine similarity
+    familiarity: DoubleArray | None = None  # (K,), see `pipelines.classifiers.familiarity`
 
 
 class Seen(NamedTuple):
-    """One video's features, for a classifier that sees both."""
+    """Motion and appearance features of one video."""
 
-    motion: FloatArray  # It comes from `pipelines.features.motion_volume`.
-    looks: NDArray[np.floating]  # They are (P, D), see `pipelines.features.appearance`.
+    motion: FloatArray  # see `pipelines.features.motion_volume`
+    looks: NDArray[np.floating]  # (P, D), see `pipelines.features.appearance`
 
 
 class TrainingVideos(NamedTuple):
-    """What a classifier learns from."""
+    """A classifier's training data."""
 
-    features: NDArray[np.floating]  # The first axis is that of the videos.
-    labels: IntArray  # They lie in [0, K), and at least two differ.
-    groups: Sequence[str]  # They name the recordings. A video without one has its own name.
+    features: NDArray[np.floating]  # (V, ...)
+    labels: IntArray  # in [0, K), with at least two classes
+    groups: Sequence[str]  # recording of each video, or the video's id if unknown
     num_classes: int
     seed: int
-    unlabelled: Sequence[FloatArray] = ()  # These are features of videos without a label.
-    looks: NDArray[np.floating] | None = None  # The labelled videos have them, (V, P, D).
-    # They cover the labelled videos, then the others, see `motion_match.Compared`.
+    unlabelled: Sequence[FloatArray] = ()  # features of unlabelled videos
+    looks: NDArray[np.floating] | None = None  # appearance of the labelled videos, (V, P, D)
+    # Precomputed matches of the labelled, then the unlabelled videos; see `motion_match.Compared`.
     matches: FloatArray | None = None
-    has_short_waves: bool = False  # Legacy (0.1): it compared them, see `motion_match`.
+    has_short_waves: bool = False  # Legacy (0.1): also compare high spatial frequencies.
 
 
 class TrainedClassifier(Protocol):
-    """Tells videos apart by their features."""
+    """A fitted classifier of video features."""
 
     def score(self, features: Any, /) -> Score:  # noqa: ANN401 - an array or `Seen`
-        """Look at one video."""
+        """Classify one video."""
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
-        """All that is needed to build it again."""
+        """Return the arrays from which the classifier can be restored."""
 
 
 class FeatureClassifier(TrainedClassifier, Protocol):
-    """One that is trained, and built again, by itself."""
+    """A classifier that can be fitted and restored on its own."""
 
     @classmethod
     def fit(cls, videos: TrainingVideos, /) -> Self:
-        """Train one."""
+        """Fit a new classifier."""
 
     @classmethod
     def restore(cls, arrays: Arrays, num_classes: int, /) -> Self:
-        """Build it again from its arrays."""
+        """Rebuild a classifier from its `arrays`."""
 
 
 def class_margins(
     svm: "ClassifierMixin", features: NDArray[np.floating], num_classes: int
 ) -> NDArray[np.float64]:
-    """Decision values (V, K); minus infinity for a class without a training video."""
+    """Return decision values (V, K), with minus infinity for classes without training videos."""
     values = np.asarray(svm.decision_function(features))
-    if values.ndim == 1:  # For two classes there is one value, which is that of the second.
+    if values.ndim == 1:  # A binary SVM returns only the second class's value.
         values = np.stack([-values, values], axis=1)
     margins = np.full((len(features), num_classes), -np.inf)
     margins[:, svm.classes_] = values
@@ -88,22 +88,22 @@ def class_margins(
 
 
 def held_out_folds(
-    labels: Sequence[object], groups: Sequence[str], most: int
+    labels: Sequence[object], groups: Sequence[str], max_folds: int
 ) -> list[tuple[IntArray, IntArray]]:
-    """Places to learn from and, of other recordings, to test; none where nothing can be held out.
+    """Return (train, test) indices of up to `max_folds` stratified group folds, possibly none.
 
-    At most so many folds. Where no recording is known, neighbours are held out together: they are
-    in the order of their names, and often cut from one video.
+    Without groups, consecutive videos are held out together: they are sorted by name, and
+    neighbours often come from one recording.
     """
-    # Fewer videos are held out one by one.
+    # In very small datasets, each video stays its own group.
     if len({*groups}) == len(groups) > NUM_PARTS * len({*labels}):
         groups = _parts(labels)
-    num = min(most, max(Counter(labels).values()), len({*groups}))
+    num = min(max_folds, max(Counter(labels).values()), len({*groups}))
     return _folds(tuple(labels), tuple(groups), num) if num > 1 else []
 
 
 def _parts(labels: Sequence[object]) -> list[str]:
-    """Part of each video: the first of every class lie in one, the next in another."""
+    """Split each class into `NUM_PARTS` contiguous blocks; return each video's block."""
     totals, before = Counter(labels), Counter[object]()
     parts = []
     for label in labels:
@@ -112,7 +112,7 @@ def _parts(labels: Sequence[object]) -> list[str]:
     return parts
 
 
-# A training asks for the same ones again and again.
+# Training requests the same folds repeatedly.
 @functools.lru_cache(1)
 def _folds(
     labels: tuple[object, ...], groups: tuple[str, ...], num: int
@@ -120,19 +120,19 @@ def _folds(
     from sklearn.model_selection import StratifiedGroupKFold
 
     folds = StratifiedGroupKFold(num, shuffle=True, random_state=0)
-    # It warns of classes with fewer videos than folds, and may leave a fold empty.
+    # scikit-learn warns about classes with fewer videos than folds, and may leave a fold empty.
     with warnings.catch_warnings(action="ignore"):
         return [fold for fold in folds.split(labels, labels, groups) if all(map(len, fold))]
 
 
 def as_probabilities(margins: NDArray[np.float64]) -> FloatArray:
-    """Softmax of decision values (V, K): positive, sum 1, in the margins' order, not calibrated."""
+    """Return the softmax of decision values (V, K), without calibration."""
     weights = np.exp(margins - margins.max(axis=1, keepdims=True))
     return np.asarray(weights / weights.sum(axis=1, keepdims=True), np.float32)
 
 
 def raised(probabilities: NDArray[np.floating], power: float) -> FloatArray:
-    """Surer of the same classes with a power above 1, less sure below; they still sum to 1."""
+    """Raise probabilities to a power (an inverse temperature) and renormalise them."""
     if power == 1:
         return np.asarray(probabilities, np.float32)
     powers = probabilities**power
@@ -144,26 +144,26 @@ def unit(vector: FloatArray) -> FloatArray:
 
 
 class SureOfMotionAlone:
-    """A classifier of motion; where nothing moves, a class is as likely as it is frequent.
+    """Wrapper of a motion classifier that predicts the class prior for motionless videos.
 
-    `class_shares` say how frequent. Legacy (0.1): its models have none.
+    Legacy (0.1): models without a stored prior always use the classifier.
     """
 
     def __init__(self, inner: TrainedClassifier, class_shares: FloatArray | None) -> None:
-        self._inner, self._shares = inner, class_shares
+        self._inner, self._prior = inner, class_shares
 
     def score(self, volume: FloatArray) -> Score:
         score = self._inner.score(volume)
-        if self._shares is None or volume[..., MOTION].any():
+        if self._prior is None or volume[..., MOTION].any():
             return score
-        return score._replace(probabilities=self._shares)
+        return score._replace(probabilities=self._prior)
 
     def arrays(self) -> dict[str, np.ndarray]:
-        shares = {} if self._shares is None else {"class_shares": self._shares}
-        return {**self._inner.arrays(), **shares}
+        prior = {} if self._prior is None else {"class_shares": self._prior}
+        return {**self._inner.arrays(), **prior}
 
 
 def class_shares(videos: TrainingVideos) -> FloatArray:
-    """How frequent each class is, (K,), sum 1."""
+    """Return the class prior (K,)."""
     counts = np.bincount(videos.labels, minlength=videos.num_classes)
     return np.asarray(counts / counts.sum(), np.float32)

@@ -1,7 +1,7 @@
-"""Command: train and test all small classifiers of a small dataset in one process.
+"""Command: train and test all feature classifiers of a small dataset in one process.
 
-Each run takes less time than starting Python does. It writes the same files as a job of
-`classify_videos`, and the list of these files is written last.
+Each run takes less time than starting Python. It writes the same files as a `classify_videos` job;
+the list of these files is written last.
 """
 
 from functools import cache
@@ -20,17 +20,17 @@ from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 
 class Run(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    settings: dict[str, Any]  # They are those of `ClassifyVideos`.
-    out: str  # The predictions are written here.
+    settings: dict[str, Any]  # Arguments of `ClassifyVideos`.
+    out: str  # Path of the predictions.
     sees_looks: bool
-    source: tuple[select_source.PartConfig, ...] = ()  # These are learned from without labels.
+    source: tuple[select_source.PartConfig, ...] = ()  # Unlabelled videos for self-training.
 
 
 class LearnClassifiers(Arguments, kw_only=True):
     runs: tuple[Run, ...]
-    overlap_settings: dict[str, Any]  # They are those of `ReportOverlap`.
+    overlap_settings: dict[str, Any]  # Arguments of `ReportOverlap`.
     manifest: Path
-    source_manifests: Files  # Each entry of the target's source has one.
+    source_manifests: Files  # One for each entry of the target's source.
     features: Files
     source_features: Files = ()
     looks: Files = ()

@@ -1,7 +1,6 @@
-"""Classifiers on a frozen encoder's features that learn no layers, and need no PyTorch.
+"""Linear and nearest-neighbour probes on frozen encoder features, without PyTorch.
 
-V videos, K classes; of each video P places in time and picture with D numbers each, see
-`pipelines.classifiers.encoder_probes`.
+Shapes: V videos, K classes, P space-time grid cells, D features, S pooled features.
 """
 
 import math
@@ -17,60 +16,60 @@ from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
 Features = NDArray[np.floating]
 
-# This is scikit-learn's C, for vectors of length 1.
+# scikit-learn's C, for L2-normalised inputs.
 LINEAR_COST = 100.0
 
 
 @dataclass(frozen=True)
 class LinearProbe:
-    """Logistic regression on a summary of a video's features, see `_summary`. It has S numbers."""
+    """Logistic regression on pooled, centred and L2-normalised features."""
 
-    mean: FloatArray  # This is the mean summary of the training videos, (S,).
-    weights: FloatArray  # They are (K, S).
-    bias: FloatArray  # It is (K,), and minus infinity for a class without a training video.
-    num_frames: int = 0  # The P places are those of so many frames.
-    scenes: Scenes | None = None  # Without them no video is foreign by its scene.
+    mean: FloatArray  # mean pooled features of the training videos, (S,)
+    weights: FloatArray  # (K, S)
+    bias: FloatArray  # (K,); minus infinity for classes without training videos
+    num_frames: int = 0  # frames that the P cells span; 0 uses only mean pooling
+    scenes: Scenes | None = None  # None disables the detection of novel scenes
 
     @classmethod
     def fit(cls, videos: TrainingVideos, num_frames: int = 0) -> "LinearProbe":
-        summaries = summaries_of(videos.features, num_frames)
-        return cls.fit_summaries(summaries, videos.labels, videos.num_classes, num_frames)
+        pooled_videos = summaries_of(videos.features, num_frames)
+        return cls.fit_summaries(pooled_videos, videos.labels, videos.num_classes, num_frames)
 
     @classmethod
     def fit_summaries(
-        cls, summaries: FloatArray, labels: IntArray, num_classes: int, num_frames: int
+        cls, pooled_videos: FloatArray, labels: IntArray, num_classes: int, num_frames: int
     ) -> "LinearProbe":
-        """Train on what `summaries_of` gives, so that folds can share that work."""
+        """Fit to the output of `summaries_of`, which folds can share."""
         from sklearn.linear_model import LogisticRegression
 
-        mean, vectors = _vectors(summaries)
+        mean, vectors = _vectors(pooled_videos)
         model = LogisticRegression(C=LINEAR_COST, max_iter=1000).fit(vectors, labels)
-        # For two classes there is one solution, which is that of the second.
+        # A binary model has coefficients only for the second class.
         solved = model.classes_[-len(model.coef_) :]
         weights = np.zeros((num_classes, len(mean)), np.float32)
         bias = np.full(num_classes, -np.inf, np.float32)
         bias[model.classes_] = 0
         weights[solved], bias[solved] = model.coef_, model.intercept_
         if len(solved) == 1:
-            # Familiarity needs logits around 0. The softmax does not change.
+            # Centre the logits for novelty detection; the softmax is unchanged.
             weights[model.classes_] -= model.coef_ / 2
             bias[model.classes_] -= model.intercept_ / 2
         return cls(mean, weights, bias, num_frames)
 
     def score(self, features: Features) -> Score:
-        # A stored model may know only the first rows.
-        summary = _summary(features, self.num_frames)[: len(self.mean) // features.shape[1]]
-        logits = self.logits(summary)
-        is_foreign = self.scenes is not None and self.scenes.is_foreign(summary[0])
+        # Older models use only the first pooling statistics.
+        pooled = _pool(features, self.num_frames)[: len(self.mean) // features.shape[1]]
+        logits = self.logits(pooled)
+        is_foreign = self.scenes is not None and self.scenes.is_foreign(pooled[0])
         familiarity = np.full_like(logits, -np.inf) if is_foreign else logits
-        return Score(as_probabilities(logits[None])[0], _vector(summary, self.mean), familiarity)
+        return Score(as_probabilities(logits[None])[0], _vector(pooled, self.mean), familiarity)
 
-    def logits(self, summary: FloatArray) -> NDArray[np.float64]:
-        """One video's class scores before the softmax, (K,)."""
-        return (self.weights @ _vector(summary, self.mean) + self.bias).astype(np.float64)
+    def logits(self, pooled: FloatArray) -> NDArray[np.float64]:
+        """Return one video's logits (K,)."""
+        return (self.weights @ _vector(pooled, self.mean) + self.bias).astype(np.float64)
 
     def sharpened(self, factor: float) -> "LinearProbe":
-        """A classifier whose logits are multiplied by a factor above 0."""
+        """Return a copy whose logits are multiplied by a positive inverse temperature."""
         return replace(self, weights=factor * self.weights, bias=factor * self.bias)
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
@@ -87,18 +86,18 @@ class LinearProbe:
         return cls(mean, weights, bias, num_frames, Scenes(**scenes) if scenes else None)
 
 
-# So many neighbours vote. The temperature says how much less a more distant one counts.
+# Votes are weighted by exp(cosine similarity / TEMPERATURE).
 NUM_NEIGHBOURS = 20
 TEMPERATURE = 0.07
 
 
 @dataclass(frozen=True)
 class NeighbourProbe:
-    """The classes of the most similar training videos; nothing is learned."""
+    """Weighted k-nearest-neighbour classifier with cosine similarity."""
 
-    mean: FloatArray  # This is the mean of the training videos' features, (D,).
-    vectors: FloatArray  # Those of the training videos are (V, D), of length 1.
-    labels: IntArray  # Their classes lie in [0, K).
+    mean: FloatArray  # mean features of the training videos, (D,)
+    vectors: FloatArray  # centred and L2-normalised training features, (V, D)
+    labels: IntArray  # in [0, K)
     num_classes: int
 
     @classmethod
@@ -106,12 +105,12 @@ class NeighbourProbe:
         return cls(*_vectors(summaries_of(videos.features)), videos.labels, videos.num_classes)
 
     def score(self, features: Features) -> Score:
-        vector = _vector(_summary(features), self.mean)
+        vector = _vector(_pool(features), self.mean)
         similarity = self.vectors @ vector
         nearest = np.argsort(-similarity, kind="stable")[:NUM_NEIGHBOURS]
         votes = np.exp((similarity[nearest] - similarity[nearest[0]]) / TEMPERATURE)
-        shares = np.bincount(self.labels[nearest], votes, self.num_classes) / votes.sum()
-        return Score(shares.astype(np.float32), vector)
+        probabilities = np.bincount(self.labels[nearest], votes, self.num_classes) / votes.sum()
+        return Score(probabilities.astype(np.float32), vector)
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         return {"mean": self.mean, "vectors": self.vectors, "labels": self.labels}
@@ -122,37 +121,37 @@ class NeighbourProbe:
         return cls(mean, vectors, arrays["labels"].astype(np.int64), num_classes)
 
 
-def _summary(features: Features, num_frames: int = 0) -> FloatArray:
-    """A video's mean features, (1, D), or five rows (5, D) if `num_frames` is given.
+def _pool(features: Features, num_frames: int = 0) -> FloatArray:
+    """Pool a video's features into their mean (1, D), or five statistics (5, D) with `num_frames`.
 
-    The rows are the mean, the standard deviation over frames, the second half minus the first half,
-    the mean of the picture's centre, and a mean that favours the places which change most.
+    These are the mean, the standard deviation over frames, the second half minus the first half,
+    the mean of the central cells, and a mean weighted by each cell's squared temporal variance.
     """
     mean = features.mean(axis=0, dtype=np.float32)
     if not num_frames:
         return mean[None]
     side = math.isqrt(len(features) // num_frames)
     grid = features.reshape(num_frames, side, side, -1).astype(np.float32)
-    frames, places = grid.mean(axis=(1, 2)), grid.mean(axis=0)
+    frames, cells = grid.mean(axis=(1, 2)), grid.mean(axis=0)
     first, last = (half.mean(axis=0) for half in np.array_split(frames, 2))
     middle = slice(side // 4, side - side // 4)
     change = grid.var(axis=0).sum(axis=2) ** 2 + 1e-6
-    changing = np.tensordot(change / change.sum(), places)
-    rows = mean, frames.std(axis=0), last - first, places[middle, middle].mean(axis=(0, 1))
+    changing = np.tensordot(change / change.sum(), cells)
+    rows = mean, frames.std(axis=0), last - first, cells[middle, middle].mean(axis=(0, 1))
     return np.stack([*rows, changing])
 
 
 def summaries_of(features: Features, num_frames: int = 0) -> FloatArray:
-    """The `_summary` of every video, (V, 1 or 5, D)."""
-    return np.stack([_summary(video, num_frames) for video in features])
+    """Pool the features of each video; shape (V, 1 or 5, D)."""
+    return np.stack([_pool(video, num_frames) for video in features])
 
 
-def _vectors(summaries: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """The mean summary of all videos, (S,), and the `_vector` of every video, (V, S)."""
-    mean = summaries.mean(axis=0).ravel()
-    return mean, np.stack([_vector(summary, mean) for summary in summaries])
+def _vectors(pooled_videos: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """Return the mean of the pooled features (S,), and each video's `_vector` (V, S)."""
+    mean = pooled_videos.mean(axis=0).ravel()
+    return mean, np.stack([_vector(pooled, mean) for pooled in pooled_videos])
 
 
-def _vector(summary: FloatArray, mean: FloatArray) -> FloatArray:
-    """How a summary differs from the mean, (S,) of length 1. Its rows count equally."""
-    return unit(np.concatenate([*map(unit, summary - mean.reshape(summary.shape))]))
+def _vector(pooled: FloatArray, mean: FloatArray) -> FloatArray:
+    """Centre pooled features and L2-normalise each statistic, then the whole; shape (S,)."""
+    return unit(np.concatenate([*map(unit, pooled - mean.reshape(pooled.shape))]))

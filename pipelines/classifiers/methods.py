@@ -1,8 +1,6 @@
-"""All classifiers of cached features by name, and a baseline that takes no time.
+"""Registry of the classifiers on cached features, and the flow histogram baseline.
 
-`FEATURE_METHODS` in pipelines.settings.methods describes them for settings and pages.
-
-V videos, K classes. A volume is `pipelines.features.motion_volume.motion_volume`'s.
+`FEATURE_METHODS` in `pipelines.settings.methods` describes them for settings and reports.
 """
 
 from collections.abc import Mapping
@@ -29,7 +27,7 @@ from pipelines.io.errors import DatasetError
 
 
 class HistogramSvm:
-    """An SVM on histograms of directions in parts of time and picture.
+    """RBF SVM on flow histograms over a space-time pyramid.
 
     Classes without a training video get probability 0.
     """
@@ -51,7 +49,7 @@ class HistogramSvm:
         return Score(as_probabilities(margins)[0], unit(directions))
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
-        """The training data: fitting takes milliseconds and has no randomness."""
+        """Return the training data, since refitting is deterministic and takes milliseconds."""
         return {"histograms": self._histograms, "labels": self._labels}
 
     @classmethod
@@ -60,12 +58,12 @@ class HistogramSvm:
         return cls(histograms.astype(np.float32), labels.astype(np.int64), num_classes)
 
 
-# A grid cuts time, and each side of the picture, into so many parts with a histogram each.
+# Pyramid levels as (time bins, bins per spatial axis).
 GRIDS = ((1, 1), (4, 1), (6, 1), (4, 2))
 
 
 def histogram(volume: FloatArray) -> FloatArray:
-    """Roots of each direction's share of the motion, in all parts of all grids."""
+    """Concatenate the square roots of the L1-normalised flow histograms of all levels."""
     whole, histograms = volume.reshape(-1, *SHAPE)[0], []
     for times, sides in GRIDS:
         shape = times, NUM_TIMES // times, sides, NUM_ROWS // sides, sides, NUM_COLUMNS // sides, -1
@@ -81,14 +79,14 @@ MOTION_CLASSIFIERS: Mapping[str, type[FeatureClassifier]] = {
 
 
 def _probe(method: str) -> type[FeatureClassifier]:
-    """The classifier of an encoder's features."""
+    """Look up a probe, importing PyTorch only when one is needed."""
     from pipelines.classifiers.encoder_probes import PROBES
 
     return PROBES[method]
 
 
 def fit(method: str, videos: TrainingVideos) -> TrainedClassifier:
-    """Train the classifier of a row, on motion (`motion_similarity`) or an encoder's features."""
+    """Fit the classifier of the named method."""
     if (num_classes := len(set(videos.labels.tolist()))) < 2:
         raise DatasetError(
             "expected training videos of two or more classes, found "
@@ -102,12 +100,12 @@ def fit(method: str, videos: TrainingVideos) -> TrainedClassifier:
 
 
 def restore(method: str, arrays: Arrays, num_classes: int) -> TrainedClassifier:
-    """Build the classifier of a row again from its arrays."""
+    """Rebuild the classifier of the named method from its arrays."""
     if method not in MOTION_CLASSIFIERS:
         return _probe(method).restore(arrays, num_classes)
-    # Legacy (0.1): its models have none.
-    shares = arrays.get("class_shares")
+    # Legacy (0.1): models have no class prior.
+    prior = arrays.get("class_shares")
     return SureOfMotionAlone(
         MOTION_CLASSIFIERS[method].restore(arrays, num_classes),
-        None if shares is None else shares.astype(np.float32),
+        None if prior is None else prior.astype(np.float32),
     )

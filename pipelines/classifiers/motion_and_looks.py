@@ -1,10 +1,10 @@
-"""Classes of videos by how alike their motion is, and by how they look.
+"""The default method: late fusion of a motion classifier and an appearance classifier.
 
-Two classifiers learn separately: one of motion, see `motion_similarity`, and one of what an encoder
-sees in a few frames, see `looks`. An answer is the mean of their probabilities. Held-out training
-videos say how sure each may be, so the one that knows less changes few answers.
+`motion_similarity` and a linear probe on DINOv2 features are trained separately, and their
+probabilities are averaged. Each is calibrated by cross-validation, so the weaker one changes few
+predictions.
 
-V videos, K classes.
+Shapes: V videos, K classes.
 """
 
 import logging
@@ -39,12 +39,12 @@ from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
 log = logging.getLogger(__name__)
 
-# The logits of looks are usually multiplied by this factor: the larger, the surer they are.
-USUAL_FACTOR = 0.5
-# Looks count only if they are right more often than by chance, by this many standard deviations.
-LEAST_DEVIATIONS = 1.0
-# The mean is usually raised to this power, because it is less sure than its parts.
-USUAL_POWER = 2.0
+# Default inverse temperature of the appearance logits.
+DEFAULT_FACTOR = 0.5
+# Appearance is used only if its accuracy exceeds chance by this many standard deviations.
+MIN_Z_SCORE = 1.0
+# Default exponent of the averaged probabilities, which are underconfident.
+DEFAULT_POWER = 2.0
 
 
 @dataclass(frozen=True)
@@ -54,40 +54,40 @@ class MotionAndLooks:
     motion: SureOfMotionAlone
     looks: LinearProbe
     power: float = 1.0
-    threshold: float | None = None  # It is their `least_familiarity`.
-    uses_looks: bool = True  # If not, motion decides alone, and the model needs no encoder.
+    threshold: float | None = None  # novelty threshold, see `least_familiarity`
+    uses_looks: bool = True  # if False, the model uses only motion and needs no encoder
 
     @classmethod
-    def fit(cls, videos: TrainingVideos, looks: NDArray[np.floating]) -> "MotionAndLooks":
-        """Train both; `looks` are features (V, P, D) of the videos with a label."""
+    def fit(cls, videos: TrainingVideos, appearance: NDArray[np.floating]) -> "MotionAndLooks":
+        """Fit both classifiers; `appearance` holds the labelled videos' features (V, P, D)."""
         similarity, by_motion = SimilarityClassifier.fit_and_hold_out(videos)
         motion = SureOfMotionAlone(similarity, class_shares(videos))
-        summaries = summaries_of(looks, NUM_FRAMES)
-        probe = LinearProbe.fit_summaries(summaries, videos.labels, videos.num_classes, NUM_FRAMES)
+        pooled = summaries_of(appearance, NUM_FRAMES)
+        probe = LinearProbe.fit_summaries(pooled, videos.labels, videos.num_classes, NUM_FRAMES)
         folds = held_out_folds(videos.labels.tolist(), videos.groups, NUM_FOLDS)
         if by_motion is None or not folds:
-            return cls(motion, probe.sharpened(USUAL_FACTOR))
-        by_looks = np.full_like(by_motion.logits, np.nan)
+            return cls(motion, probe.sharpened(DEFAULT_FACTOR))
+        appearance_logits = np.full_like(by_motion.logits, np.nan)
         for train, test in folds:
-            by_looks[test] = _held_out_logits(videos, summaries, train, test)
-        is_tested = ~np.isnan(by_motion.logits + by_looks)[:, 0]
+            appearance_logits[test] = _held_out_logits(videos, pooled, train, test)
+        is_tested = ~np.isnan(by_motion.logits + appearance_logits)[:, 0]
         labels = videos.labels[is_tested]
-        logits = by_motion.logits[is_tested], by_looks[is_tested]
+        logits = by_motion.logits[is_tested], appearance_logits[is_tested]
         if are_guesses(logits[1], labels):
-            log.info("looks do no better than chance, so motion decides alone")
+            log.info("appearance features do no better than chance; using motion only")
             return cls(motion, probe, threshold=similarity.threshold, uses_looks=False)
-        looks_factor = best_factor(logits[1], labels, USUAL_FACTOR)
-        mean = (as_probabilities(logits[0]) + as_probabilities(looks_factor * logits[1])) / 2
-        foreign = (
+        appearance_factor = best_factor(logits[1], labels, DEFAULT_FACTOR)
+        mean = (as_probabilities(logits[0]) + as_probabilities(appearance_factor * logits[1])) / 2
+        novel = (
             by_motion.foreign_familiarity[test]
-            + looks_factor * _held_out_logits(videos, summaries, train, test)
+            + appearance_factor * _held_out_logits(videos, pooled, train, test)
             for train, test in class_folds(videos.labels)
         )
         return cls(
             motion,
-            replace(probe.sharpened(looks_factor), scenes=_scenes(videos, summaries)),
-            best_factor(np.log(mean + 1e-30, dtype=np.float64), labels, USUAL_POWER),
-            least_familiarity(by_motion.familiarity + looks_factor * by_looks, foreign),
+            replace(probe.sharpened(appearance_factor), scenes=_scenes(videos, pooled)),
+            best_factor(np.log(mean + 1e-30, dtype=np.float64), labels, DEFAULT_POWER),
+            least_familiarity(by_motion.familiarity + appearance_factor * appearance_logits, novel),
         )
 
     def score(self, features: Seen) -> Score:
@@ -99,7 +99,7 @@ class MotionAndLooks:
         return Score(raised(mean, self.power), embedding)
 
     def arrays(self) -> dict[str, NDArray[Any]]:
-        """The arrays of both classifiers; a saved model lists them as separate members."""
+        """Return the arrays of both classifiers, which a saved model lists as separate members."""
         arrays = {f"motion.{name}": array for name, array in self.motion.arrays().items()}
         arrays |= {f"looks.{name}": array for name, array in self.looks.arrays().items()}
         if self.threshold is not None:
@@ -109,29 +109,29 @@ class MotionAndLooks:
 
 
 def are_guesses(logits: DoubleArray, labels: IntArray) -> bool:
-    """Whether the answers of logits (V, K) would be right about as often in another order."""
+    """Return whether the accuracy of logits (V, K) is within chance, given their marginals."""
     if not len(labels):
         return True
-    answers = logits.argmax(axis=1)
-    chance = float(np.bincount(answers, minlength=logits.shape[1])[labels].mean()) / len(labels)
+    predictions = logits.argmax(axis=1)
+    chance = float(np.bincount(predictions, minlength=logits.shape[1])[labels].mean()) / len(labels)
     deviation = np.sqrt(chance * (1 - chance) / len(labels))
-    return float((answers == labels).mean()) <= chance + LEAST_DEVIATIONS * deviation + 1e-9
+    return float((predictions == labels).mean()) <= chance + MIN_Z_SCORE * deviation + 1e-9
 
 
-def _scenes(videos: TrainingVideos, summaries: FloatArray) -> Scenes:
-    """The scenes of the labelled videos, or of a random part if there are very many."""
+def _scenes(videos: TrainingVideos, pooled: FloatArray) -> Scenes:
+    """Fit the scene detector to at most `MAX_VIDEOS` labelled videos."""
     rng = np.random.default_rng(videos.seed)
-    kept = of_every_class(np.arange(len(summaries)), videos.labels, MAX_VIDEOS, rng)
-    return Scenes.fit(summaries[kept, 0], np.array(videos.groups)[kept])
+    sample = of_every_class(np.arange(len(pooled)), videos.labels, MAX_VIDEOS, rng)
+    return Scenes.fit(pooled[sample, 0], np.array(videos.groups)[sample])
 
 
 def _held_out_logits(
-    videos: TrainingVideos, summaries: FloatArray, train: IntArray, test: IntArray
+    videos: TrainingVideos, pooled: FloatArray, train: IntArray, test: IntArray
 ) -> DoubleArray:
-    """The logits (V, K) of looks for the videos of `test`; NaN if `train` has only one class."""
+    """Return the appearance logits (V, K) of `test`, or NaN if `train` has only one class."""
     labels = videos.labels[train]
     if len({*labels}) < 2:
         return np.full((len(test), videos.num_classes), np.nan)
-    probe = LinearProbe.fit_summaries(summaries[train], labels, videos.num_classes, NUM_FRAMES)
-    # A class without a training video is unlikely, not impossible.
-    return np.maximum([probe.logits(summary) for summary in summaries[test]], -1e3)
+    probe = LinearProbe.fit_summaries(pooled[train], labels, videos.num_classes, NUM_FRAMES)
+    # Classes without training videos get a low but finite logit.
+    return np.maximum([probe.logits(summary) for summary in pooled[test]], -1e3)

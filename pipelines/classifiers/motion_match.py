@@ -1,10 +1,11 @@
-"""How alike the motion of two videos is: how well one matches the other at best.
+"""Similarity of motion volumes: cross-correlation, maximised over shifts and temporal crops.
 
-One of them is moved over the picture and cut a little in time. And videos are alike where places
-move in as many directions at once, as in a fight.
+Flow and edge histograms each give a correlation without a shift and at the best shift, computed in
+the Fourier domain. A fifth similarity compares the "mixture": how much opposing directions co-occur
+within a cell, as in a fight.
 
-V videos, N references, C = 5 similarities. Volumes are those of `motion_volume.motion_volume`.
-In a match S = 64 parts of time and directions are compared wave by wave (Fourier), F of them.
+Shapes: V videos, N references, C = 5 similarities, S = 64 channels (8 time bins x 8 directions), F
+spatial frequencies.
 """
 
 from collections.abc import Sequence
@@ -28,47 +29,47 @@ from pipelines.io.arrays import FloatArray, IntArray
 
 
 class Comparison(NamedTuple):
-    """What is compared, and how many cells it may be moved over the picture for a better match."""
+    """The channels to correlate, and the largest spatial shift in cells."""
 
     channels: slice
     rows: int
     columns: int
 
 
-# A comparison gives two similarities: one without a move, and one for the best move.
+# Each gives two similarities: without a shift, and at the best shift.
 COMPARISONS = (Comparison(MOTION, 4, 6), Comparison(EDGES, 2, 3))
 MOTION_MOVED = 1
-# Mixtures that differ by so much have nothing in common.
-MIXTURE_REACH = 0.4
-# These beginnings and ends, as shares of the time, are tried for a better match.
+# Distance between mixtures at which their similarity is 0.
+MIXTURE_SCALE = 0.4
+# Temporal crops to try, as (start, end) fractions of the duration.
 CUTS = ((0.0, 1.0), (0.1, 1.0), (0.0, 0.9), (-0.08, 1.08))
-# A cell is blurred with its neighbours at these distances, which have these weights.
+# Spatial smoothing kernel as (offset, weight).
 BLUR = ((-1, 0.25), (0, 0.5), (1, 0.25))
-# Volumes are compared in so many parts of time.
+# Time bins after downsampling.
 NUM_PARTS = 8
-# Empty cells pad the picture, so that nothing leaves it on one side and comes in on the other.
+# Zero padding keeps the circular correlation from wrapping around.
 PADDED = (NUM_ROWS + 4, NUM_COLUMNS + 8)
-NUM_WAVES = (PADDED[0], PADDED[1] // 2 + 1)
-# Shorter waves than these hold 1 % of the motion and take most of the time.
-LONG_WAVES = (6, 7)
-# So many videos are compared with so many references at a time, which fits into the cache.
+NUM_FREQUENCIES = (PADDED[0], PADDED[1] // 2 + 1)
+# Low-pass cutoff: higher frequencies hold 1 % of the motion and take most of the time.
+CUTOFF = (6, 7)
+# Videos and references per batch, sized for the CPU cache.
 CHUNK, BLOCK = 8, 128
 
 
 class References(NamedTuple):
-    """The videos with which a new one is compared."""
+    """Precomputed spectra of the reference videos."""
 
-    waves: Sequence[FloatArray]  # A comparison has real and imaginary parts, (F, 2 S, N).
-    mixture: FloatArray  # The function `mixture` explains it.
+    waves: Sequence[FloatArray]  # per comparison, real and imaginary parts, (F, 2 S, N)
+    mixture: FloatArray  # (N, 4), see `mixture`
     has_short_waves: bool
 
 
 def references_of(
     parts: FloatArray, mixture: FloatArray, has_short_waves: bool = False
 ) -> References:
-    """Videos to compare with, by `in_parts` without cuts, (N, 8, 12, 16, 16), and `mixture`.
+    """Build references from uncropped `in_parts` (N, 8, 12, 16, 16) and their `mixture`.
 
-    Legacy (0.1): its models have learned from short waves, too.
+    Legacy (0.1): `has_short_waves` disables the low-pass filter.
     """
     spectra = _spectra(parts, has_short_waves)
     waves = [np.concatenate([spectrum.real, spectrum.imag], axis=1) for spectrum in spectra]
@@ -76,11 +77,10 @@ def references_of(
 
 
 class Compared:
-    """Similarities of some videos among themselves, computed where they are not given.
+    """Pairwise similarities of videos, computed on demand unless `matches` is given.
 
-    `videos` are volumes of the whole picture, or P = 2 with that of its moving part, which has C
-    similarities of its own. `matches` are the best matches of all to all, plain and with mirror
-    images, (P, 2, C - 1, V, V).
+    Each video has P views: the full frame and optionally the motion crop, with C similarities each.
+    `matches` holds all best matches without and with mirroring, (P, 2, C - 1, V, V).
     """
 
     def __init__(
@@ -94,37 +94,34 @@ class Compared:
         if matches is not None:
             self._matches = [*matches.reshape(len(self._views), 2, -1, *matches.shape[-2:])]
 
-    def volumes(self, places: IntArray) -> list[list[FloatArray]]:
-        """The volumes at some places, by view."""
-        return [[view[place] for place in places] for view in self._views]
+    def volumes(self, indices: IntArray) -> list[list[FloatArray]]:
+        """Return the volumes at these indices, grouped by view."""
+        return [[view[index] for index in indices] for view in self._views]
 
-    def __call__(self, asked: IntArray, references: IntArray) -> FloatArray:
-        """Similarities of the videos at some places to those at others, without and with mirroring.
-
-        They are (2, P C, V, N).
-        """
+    def __call__(self, queries: IntArray, references: IntArray) -> FloatArray:
+        """Return similarities (2, P * C, V, N) by video index, without and with mirroring."""
         by_views = []
-        views = zip(self.volumes(asked), self.volumes(references), self._matches, strict=True)
-        for asked_volumes, reference_volumes, all_matches in views:
-            mixtures = mixture(asked_volumes), mixture(reference_volumes)
+        views = zip(self.volumes(queries), self.volumes(references), self._matches, strict=True)
+        for query_volumes, reference_volumes, all_matches in views:
+            mixtures = mixture(query_volumes), mixture(reference_volumes)
             if all_matches is None:
                 (parts,) = in_parts(np.stack(reference_volumes))
                 videos = references_of(parts, mixtures[1], self._has_short_waves)
-                matches = both_matches(asked_volumes, videos)
+                matches = both_matches(query_volumes, videos)
             else:
-                matches = all_matches[:, :, asked][..., references]
+                matches = all_matches[:, :, queries][..., references]
             by_views.append([with_mixture(half, *mixtures) for half in matches])
         return np.concatenate(by_views, axis=1)
 
 
 def by_view(videos: Sequence[FloatArray]) -> list[list[FloatArray]]:
-    """Volumes of the whole picture and, where all videos have them, of its moving part."""
+    """Group volumes by view: the full frame, then the motion crop if all videos have one."""
     views = [video.reshape(-1, *SHAPE) for video in videos]
     return [[video[number] for video in views] for number in range(min(map(len, views)))]
 
 
 def both_matches(volumes: Sequence[FloatArray], references: References) -> FloatArray:
-    """Best matches without and with mirror images, (2, C - 1, V, N)."""
+    """Return the best matches without and with mirroring, (2, C - 1, V, N)."""
     plain, mirrored_ones = (best_matches(volumes, references, flag) for flag in (False, True))
     return np.stack([plain, np.maximum(plain, mirrored_ones)])
 
@@ -132,9 +129,9 @@ def both_matches(volumes: Sequence[FloatArray], references: References) -> Float
 def similarities(
     volumes: Sequence[FloatArray], references: References, is_mirrored: bool = False
 ) -> FloatArray:
-    """Similarities (C, V, N) of volumes (24, 12, 16, 16) to the references.
+    """Return the similarities (C, V, N) of volumes (24, 12, 16, 16) to the references.
 
-    With `is_mirrored` mirror images match, too.
+    With `is_mirrored`, the better match of a volume and its horizontal flip counts.
     """
     matches = best_matches(volumes, references)
     if is_mirrored:
@@ -143,16 +140,16 @@ def similarities(
 
 
 def with_mixture(matches: FloatArray, mixtures: FloatArray, references: FloatArray) -> FloatArray:
-    """Best matches (C - 1, V, N) and how alike mixtures are, (C, V, N)."""
-    apart = np.linalg.norm(mixtures[:, None] - references, axis=2) / MIXTURE_REACH
-    # The exponent of the regression's kernel makes a bell curve of it.
-    return np.concatenate([matches, (1 - apart**2)[None]])
+    """Append the mixture similarity to the best matches (C - 1, V, N); shape (C, V, N)."""
+    distances = np.linalg.norm(mixtures[:, None] - references, axis=2) / MIXTURE_SCALE
+    # The classifier's exponential kernel turns this into a Gaussian.
+    return np.concatenate([matches, (1 - distances**2)[None]])
 
 
 def mixture(volumes: Sequence[FloatArray]) -> FloatArray:
-    """How alike motion is to itself turned by 45, 90, 135 and 180 degrees, (V, 4).
+    """Return the autocorrelation over flow directions at 45, 90, 135 and 180 degrees, (V, 4).
 
-    All four are 0 if every place moves in only one direction.
+    All four values are 0 if each cell moves in only one direction.
     """
     mixtures = []
     for volume in volumes:
@@ -163,30 +160,30 @@ def mixture(volumes: Sequence[FloatArray]) -> FloatArray:
     return np.array(mixtures, np.float32)
 
 
-def in_parts(volumes: FloatArray, cuts: Sequence[tuple[float, float]] = CUTS[:1]) -> FloatArray:
-    """Eight parts of time, a little blurred over the picture, (cuts, V, 8, 12, 16, 16)."""
+def in_parts(volumes: FloatArray, crops: Sequence[tuple[float, float]] = CUTS[:1]) -> FloatArray:
+    """Smooth volumes spatially and resample each temporal crop; (crops, V, 8, 12, 16, 16)."""
     down, right = (
-        sum(share * np.eye(size, k=k, dtype=np.float32) for k, share in BLUR)
+        sum(weight * np.eye(size, k=k, dtype=np.float32) for k, weight in BLUR)
         for size in volumes.shape[2:4]
     )
     blurred = right @ (down @ volumes.reshape(*volumes.shape[:3], -1)).reshape(volumes.shape)
     times, weights = np.arange(NUM_TIMES), []
-    for start, end in cuts:
-        places = np.linspace(start, end, NUM_TIMES) * (NUM_TIMES - 1)
-        shares = np.maximum(1 - np.abs(places[:, None] - times), 0)
-        weights.append(shares.reshape(NUM_PARTS, -1, NUM_TIMES).mean(axis=1))
+    for start, end in crops:
+        positions = np.linspace(start, end, NUM_TIMES) * (NUM_TIMES - 1)
+        interpolation = np.maximum(1 - np.abs(positions[:, None] - times), 0)
+        weights.append(interpolation.reshape(NUM_PARTS, -1, NUM_TIMES).mean(axis=1))
     table = np.concatenate(weights).astype(np.float32)
     parts = table @ blurred.reshape(len(volumes), NUM_TIMES, -1)
-    shape = len(volumes), len(cuts), NUM_PARTS, *volumes.shape[2:]
+    shape = len(volumes), len(crops), NUM_PARTS, *volumes.shape[2:]
     return np.ascontiguousarray(parts.reshape(shape).swapaxes(0, 1))
 
 
 def best_matches(
     volumes: Sequence[FloatArray], references: References, is_mirrored: bool = False
 ) -> FloatArray:
-    """Correlations (C - 1, V, N): for each comparison where the videos are, then the best move's.
+    """Return correlations (C - 1, V, N): for each comparison unshifted, then at the best shift.
 
-    With `is_mirrored` those of the volumes' mirror images alone.
+    With `is_mirrored`, only the horizontally flipped volumes are matched.
     """
     best = np.empty((2 * len(COMPARISONS), len(volumes), len(references.mixture)), np.float32)
     for start in range(0, len(volumes), CHUNK):
@@ -194,73 +191,73 @@ def best_matches(
         views = in_parts(mirrored(chunk) if is_mirrored else chunk, CUTS)
         spectra = _spectra(views.reshape(-1, *views.shape[2:]), references.has_short_waves)
         for number, (waves, stored) in enumerate(zip(spectra, references.waves, strict=True)):
-            place = slice(2 * number, 2 * number + 2), slice(start, start + CHUNK)
+            block = slice(2 * number, 2 * number + 2), slice(start, start + CHUNK)
             matches = _correlations(waves, stored, COMPARISONS[number], references.has_short_waves)
-            best[place] = matches.reshape(2, len(CUTS), len(chunk), -1).max(axis=1)
+            best[block] = matches.reshape(2, len(CUTS), len(chunk), -1).max(axis=1)
     return best
 
 
 def _spectra(parts: FloatArray, has_short_waves: bool) -> list[NDArray[np.complex64]]:
-    """Fourier transforms over the picture of the roots of shares, by comparison, (F, S, V)."""
+    """Return each comparison's spatial spectra (F, S, V) of the Hellinger-normalised histograms."""
     spectra = []
     for comparison in COMPARISONS:
         motion = parts[..., comparison.channels]
         roots = np.sqrt(motion / (motion.sum(axis=(1, 2, 3, 4), keepdims=True) + 1e-6))
-        pictures = np.moveaxis(roots, 4, 2).reshape(-1, NUM_ROWS * NUM_COLUMNS)
-        waves = (pictures @ _transform(has_short_waves)).view(np.complex64)
+        maps = np.moveaxis(roots, 4, 2).reshape(-1, NUM_ROWS * NUM_COLUMNS)
+        waves = (maps @ _transform(has_short_waves)).view(np.complex64)
         spectra.append(np.ascontiguousarray(waves.reshape(len(parts), -1, waves.shape[1]).T))
     return spectra
 
 
 @cache
 def _transform(has_short_waves: bool) -> FloatArray:
-    """The Fourier transform from cells to the compared waves, (12 * 16, 2 F).
-
-    Real and imaginary parts alternate.
-    """
+    """Return the DFT matrix (12 * 16, 2 F), with real and imaginary parts interleaved."""
     row, column = np.indices((NUM_ROWS, NUM_COLUMNS)).reshape(2, -1, 1)
-    down, right = np.indices(NUM_WAVES).reshape(2, -1)[:, _compared_waves(has_short_waves)]
+    down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)[:, _frequencies(has_short_waves)]
     phase = 2 * np.pi * (row * down / PADDED[0] + column * right / PADDED[1])
     return np.ascontiguousarray(np.exp(-1j * phase), np.complex64).view(np.float32)
 
 
 def _correlations(
-    asked: NDArray[np.complex64], stored: FloatArray, comparison: Comparison, has_short_waves: bool
+    queries: NDArray[np.complex64],
+    stored: FloatArray,
+    comparison: Comparison,
+    has_short_waves: bool,
 ) -> FloatArray:
-    """Correlations (2, V, N) where the videos are, and of the best move."""
-    real, imaginary = (part.transpose(0, 2, 1) for part in (asked.real, asked.imag))
+    """Return the correlations (2, V, N) without a shift and at the best shift."""
+    real, imaginary = (part.transpose(0, 2, 1) for part in (queries.real, queries.imag))
     rows = [np.concatenate(pair, axis=2) for pair in ((real, imaginary), (-imaginary, real))]
     # One product, (F, 2 V, 2 S) x (F, 2 S, N), gives both real and imaginary parts.
     factors = np.concatenate(rows, axis=1)
-    moves = _moves(comparison.rows, comparison.columns, has_short_waves)
-    num, blocks = asked.shape[2], []
+    shifts = _shifts(comparison.rows, comparison.columns, has_short_waves)
+    num, blocks = queries.shape[2], []
     for start in range(0, stored.shape[2], BLOCK):
         products = factors @ stored[..., start : start + BLOCK]
-        moved = moves @ products.reshape(2 * len(products), -1)
-        blocks.append(np.stack([moved[0], moved.max(axis=0)]).reshape(2, num, -1))
+        shifted = shifts @ products.reshape(2 * len(products), -1)
+        blocks.append(np.stack([shifted[0], shifted.max(axis=0)]).reshape(2, num, -1))
     return np.concatenate(blocks, axis=2)
 
 
 @cache
-def _compared_waves(has_short_waves: bool) -> NDArray[np.int64]:
-    """Places of the compared waves among those of a Fourier transform."""
-    rows, columns = NUM_WAVES if has_short_waves else LONG_WAVES
-    down, right = np.indices(NUM_WAVES).reshape(2, -1)
-    # Waves over the height run both ways.
-    return np.flatnonzero((np.minimum(down, NUM_WAVES[0] - down) < rows) & (right < columns))
+def _frequencies(has_short_waves: bool) -> NDArray[np.int64]:
+    """Return the indices of the retained frequencies in the flattened real DFT."""
+    rows, columns = NUM_FREQUENCIES if has_short_waves else CUTOFF
+    down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)
+    # Vertical frequencies can be negative.
+    return np.flatnonzero((np.minimum(down, NUM_FREQUENCIES[0] - down) < rows) & (right < columns))
 
 
 @cache
-def _moves(rows: int, columns: int, has_short_waves: bool) -> FloatArray:
-    """The inverse Fourier transform at each move, the first of which is none, (M, 2 F)."""
+def _shifts(rows: int, columns: int, has_short_waves: bool) -> FloatArray:
+    """Return the inverse DFT matrix (M, 2 F) for M shifts, starting with the zero shift."""
     height, width = PADDED
-    moves = [
+    shifts = [
         (row, column) for row in range(-rows, rows + 1) for column in range(-columns, columns + 1)
     ]
-    row, column = np.array(sorted(moves, key=lambda move: move != (0, 0))).T[..., None]
-    down, right = np.indices(NUM_WAVES).reshape(2, -1)[:, _compared_waves(has_short_waves)]
+    row, column = np.array(sorted(shifts, key=lambda shift: shift != (0, 0))).T[..., None]
+    down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)[:, _frequencies(has_short_waves)]
     phase = 2 * np.pi * (row * down / height + column * right / width)
-    # The transform of real numbers leaves out the half that mirrors the other.
+    # The real DFT omits the conjugate half, so these frequencies count twice.
     times = np.where((right == 0) | (right == width // 2), 1, 2) / (height * width)
     waves = np.stack([np.cos(phase) * times, -np.sin(phase) * times], axis=2)
-    return waves.reshape(len(moves), -1).astype(np.float32)
+    return waves.reshape(len(shifts), -1).astype(np.float32)

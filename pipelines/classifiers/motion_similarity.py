@@ -1,12 +1,11 @@
-"""Classes of videos by how alike their motion is, learned from few labels and many videos without.
+"""Semi-supervised motion classifier: ridge regression on similarities to reference videos.
 
-Videos are compared as in `pipelines.classifiers.motion_match`; their mirror images match, too,
-where those are no other class. A regression on the similarities tells the classes apart. What it
-says of videos without a label then teaches it, too.
+Similarities come from `motion_match`. Cross-validation selects their weights, the ridge penalty and
+whether mirrored videos match. Unlabelled videos are used by self-training with soft pseudo-labels.
 
-V videos, N references, C similarities, K classes. The references are the training videos that a new
-one is compared with. A video is a volume (24, 12, 16, 16) of its motion, or P = 2 with that of the
-part where most of it is, see `pipelines.features.motion_crop`.
+Shapes: V videos, N references (the training videos that the model stores), C similarities, K
+classes, P views. A view is a motion volume (24, 12, 16, 16) of the full frame or of the motion
+crop.
 """
 
 import logging
@@ -36,47 +35,46 @@ from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray, be
 
 log = logging.getLogger(__name__)
 
-# Held-out videos choose one of these ridges for each training.
+# Ridge penalties for cross-validation.
 RIDGES = (0.01, 0.05, 0.2)
 NUM_FOLDS = 5
-# Scores are multiplied by a sharpness before their softmax: the larger, the surer. Calibration
-# starts from this value. Legacy (0.1) models and models without held-out videos use it as it is.
+# Default inverse temperature ("sharpness" in stored models), and the centre of the calibration
+# prior. Legacy (0.1) models and models without held-out videos use it uncalibrated.
 USUAL_SHARPNESS = 5.0
-# Videos without a label are given classes and learned from so many times.
+# Rounds of self-training.
 NUM_ROUNDS = 3
-# If more videos have a label, a random part of them is learned from.
+# Larger training sets are subsampled, balanced by class.
 MAX_VIDEOS = 1000
-# The references are limited, so that an answer takes no longer after a large training.
+# Bounds the prediction time for large training sets.
 MAX_REFERENCES = 512
-# In a video's familiarity, its similarity to the nearest reference of a class has this weight
-# beside the score of the class.
+# Weight of the nearest reference's similarity in a class's familiarity score.
 NEAREST_WEIGHT = 2.0
-# A video is taken for a reference itself if their volumes differ by less than this share.
+# Relative distance below which a video is identified with a reference.
 SAME_VIDEO = 0.05
 
 
 class Choice(NamedTuple):
-    """A way to compare."""
+    """Hyperparameters selected by cross-validation."""
 
-    shares: DoubleArray  # They weigh the similarities, (C,).
+    shares: DoubleArray  # weights of the similarities, (C,)
     ridge: float = RIDGES[0]
     is_mirrored: bool = False
-    error: float = float("inf")  # It is that of held-out videos.
+    error: float = float("inf")  # norm of the out-of-fold residuals
 
 
 class SupervisedRidge(NamedTuple):
-    """A regression that has learned from labels alone, and so has no opinion of other videos."""
+    """Ridge regression fitted only to labelled videos, before self-training."""
 
-    weights: DoubleArray  # They are (C, N, K), for the references with a label.
-    shares: DoubleArray  # They are those of its `Choice`.
-    labels: IntArray  # These are the classes of the references.
+    weights: DoubleArray  # (C, N, K), for the labelled references
+    shares: DoubleArray  # see `Choice`
+    labels: IntArray  # classes of the references
 
     def scores(self, kernels: DoubleArray) -> DoubleArray:
-        """Scores (V, K) by kernels (C, V, N)."""
+        """Return class scores (V, K) for kernels (C, V, N)."""
         return _scores(kernels, self.weights)
 
     def familiarity(self, kernels: DoubleArray) -> DoubleArray:
-        """How well videos fit each class, (V, K), in the unit of scores."""
+        """Return class scores plus the weighted similarity to each class's nearest reference."""
         similarity = np.tensordot(self.shares, np.log(kernels[..., : len(self.labels)]) / 2 + 1, 1)
         classes = range(self.weights.shape[2])
         nearest = [similarity[:, self.labels == label].max(axis=1, initial=-1) for label in classes]
@@ -84,28 +82,27 @@ class SupervisedRidge(NamedTuple):
 
 
 class Labelled(NamedTuple):
-    """Labelled videos, of which some are references."""
+    """Labelled videos and their kernels to the references among them."""
 
-    kernels: DoubleArray  # They are (2, C, V, N), without and with mirroring.
-    references: IntArray  # These are their places among the videos.
-    truth: DoubleArray  # It is (V, K), with 1 for the class of a video.
-    groups: NDArray[np.str_]  # They name the recordings.
+    kernels: DoubleArray  # (2, C, V, N), without and with mirroring
+    references: IntArray  # indices of the references
+    truth: DoubleArray  # one-hot labels, (V, K)
+    groups: NDArray[np.str_]  # recording of each video
 
-    def part(self, places: IntArray) -> "Labelled":
-        """Some of them; `places` are sorted."""
+    def part(self, indices: IntArray) -> "Labelled":
+        """Return the subset at sorted `indices`."""
         return Labelled(
-            self.between(places, places),
-            np.searchsorted(places, self.references[np.isin(self.references, places)]),
-            self.truth[places],
-            self.groups[places],
+            self.between(indices, indices),
+            np.searchsorted(indices, self.references[np.isin(self.references, indices)]),
+            self.truth[indices],
+            self.groups[indices],
         )
 
-    def between(self, asked: IntArray, train: IntArray) -> DoubleArray:
-        """The kernels of some videos to the references among some others."""
-        return self.kernels[:, :, asked[:, None], np.flatnonzero(np.isin(self.references, train))]
+    def between(self, queries: IntArray, train: IntArray) -> DoubleArray:
+        """Return the kernels between `queries` and the references in `train`."""
+        return self.kernels[:, :, queries[:, None], np.flatnonzero(np.isin(self.references, train))]
 
     def folds(self) -> list[tuple[IntArray, IntArray]]:
-        """See `held_out_folds`."""
         return held_out_folds(self.truth.argmax(axis=1).tolist(), self.groups.tolist(), NUM_FOLDS)
 
     def regression(self, choice: Choice) -> SupervisedRidge:
@@ -118,17 +115,17 @@ class Labelled(NamedTuple):
 class SimilarityClassifier:
     """Ridge regression of the classes on a video's similarity to each reference."""
 
-    volumes: NDArray[np.float16]  # `in_parts` gives those of the references, (N, P, 8, 12, 16, 16).
-    mixtures: FloatArray  # They are (N, P, 4).
-    weights: FloatArray  # They are (P C, N, K).
+    volumes: NDArray[np.float16]  # `in_parts` of the references, (N, P, 8, 12, 16, 16)
+    mixtures: FloatArray  # (N, P, 4)
+    weights: FloatArray  # (P * C, N, K)
     is_mirrored: bool
     sharpness: float
     has_short_waves: bool = False
-    # Legacy (0.1, 0.2): their models have none of the following.
-    supervised: SupervisedRidge | None = None  # It judges familiarity.
-    threshold: float | None = None  # It is the `least_familiarity` of this classifier alone.
-    # The last references have no label. They would confirm the class that was guessed for them, so
-    # they get these scores, (U, K), of classifiers that have not learned from them.
+    # Legacy (0.1, 0.2): models lack the following fields.
+    supervised: SupervisedRidge | None = None  # for novelty detection
+    threshold: float | None = None  # novelty threshold when used without appearance
+    # Out-of-fold scores (U, K) of the last U references, which are unlabelled. Scoring them
+    # directly would only confirm their pseudo-labels.
     unlabelled_scores: FloatArray | None = None
 
     @cached_property
@@ -146,9 +143,9 @@ class SimilarityClassifier:
     def fit_and_hold_out(
         cls, videos: TrainingVideos
     ) -> tuple["SimilarityClassifier", HeldOut | None]:
-        """The classifier, and what others of its kind say about held-out videos with a label.
+        """Fit the classifier, and also return out-of-fold scores of the labelled videos.
 
-        Videos without a label are left out if they resemble no labelled one.
+        Unlabelled videos that resemble no labelled one are ignored.
         """
         rng = np.random.default_rng(videos.seed)
         compared = Compared(
@@ -163,8 +160,8 @@ class SimilarityClassifier:
             similarity = compared(np.r_[labelled, pool], labelled[references])[1, MOTION_MOVED]
             pool = pool[_are_relevant(similarity, recordings, references)]
             pool = np.sort(rng.permutation(pool)[: MAX_REFERENCES - len(references)])
-        kept = np.r_[labelled[references], pool]
-        both = _kernel(compared(np.r_[labelled, pool], kept))
+        all_references = np.r_[labelled[references], pool]
+        both = _kernel(compared(np.r_[labelled, pool], all_references))
         training = Labelled(both[:, :, :num, : len(references)], references, truth, recordings)
         choice = best_choice(training)
         held_out, sharpness, threshold = hold_out(training, choice), USUAL_SHARPNESS, None
@@ -173,14 +170,14 @@ class SimilarityClassifier:
             held_out = held_out.sharpened(sharpness)
             threshold = least_familiarity(held_out.familiarity, [held_out.foreign_familiarity])
         log.info(
-            f"{len(pool)} of {len(videos.unlabelled)} unlabelled videos are learned from; "
-            f"similarities count {np.round(choice.shares, 2).tolist()}; videos and their mirror "
-            f"images are {'alike' if choice.is_mirrored else 'different'}"
+            f"self-training on {len(pool)} of {len(videos.unlabelled)} unlabelled videos; "
+            f"similarity weights {np.round(choice.shares, 2).tolist()}; "
+            f"mirroring {'on' if choice.is_mirrored else 'off'}"
         )
         supervised = training.regression(choice)
         kernels = both[int(choice.is_mirrored)]
-        weights, pool_scores = _learn_unlabelled(kernels, truth, supervised, choice, sharpness, rng)
-        volumes = compared.volumes(kept)
+        weights, pool_scores = _self_train(kernels, truth, supervised, choice, sharpness, rng)
+        volumes = compared.volumes(all_references)
         classifier = cls(
             np.stack([in_parts(np.stack(view))[0] for view in volumes], axis=1).astype(np.float16),
             np.stack([mixture(view) for view in volumes], axis=1),
@@ -194,24 +191,24 @@ class SimilarityClassifier:
         )
         if held_out is None:
             return classifier, None
-        of_all = np.full((len(held_out), len(videos.labels), videos.num_classes), np.nan)
-        of_all[:, labelled] = held_out
-        return classifier, HeldOut(*of_all)
+        padded = np.full((len(held_out), len(videos.labels), videos.num_classes), np.nan)
+        padded[:, labelled] = held_out
+        return classifier, HeldOut(*padded)
 
     def score(self, volume: FloatArray) -> Score:
-        """See `FeatureClassifier`; the embedding is the motion in a few parts of time and place."""
+        """Classify one video. Its embedding is the flow histograms on a 4 x 4 x 4 grid."""
         views = volume.reshape(-1, *SHAPE)
-        # The moving part may be described and not compared.
+        # The features may include a motion crop that the model does not use.
         similar = [
             similarities([view], references, self.is_mirrored)
             for view, references in zip(views, self._references, strict=False)
         ]
-        # Legacy (0.1): its models have no weights for mixtures.
+        # Legacy (0.1): models have no weights for the mixture similarity.
         kernels = _kernel(np.concatenate(similar))[: len(self.weights)]
         scores, parts = _scores(kernels, self.weights), in_parts(views[:1])[0, 0]
         if self.unlabelled_scores is not None:
             first = len(self.volumes) - len(self.unlabelled_scores)
-            # The comparison without a move finds the only candidate.
+            # Check whether the video is itself an unlabelled reference.
             nearest = int(kernels[0, 0, first:].argmax())
             difference = np.linalg.norm(parts - self.volumes[first + nearest, 0])
             if difference <= SAME_VIDEO * np.linalg.norm(parts):
@@ -242,7 +239,7 @@ class SimilarityClassifier:
     def restore(
         cls, arrays: Mapping[str, NDArray[Any]], num_classes: int
     ) -> "SimilarityClassifier":
-        # Legacy (0.1): its models have the whole picture alone.
+        # Legacy (0.1): models have only the full-frame view.
         volumes = arrays["known"].reshape(len(arrays["known"]), -1, NUM_PARTS, *SHAPE[1:])
         mixtures = np.asarray(arrays.get("mixture", np.zeros((len(volumes), 4))), np.float32)
         supervised = below("supervised.", arrays)
@@ -260,33 +257,33 @@ class SimilarityClassifier:
 
 
 def of_every_class(
-    places: IntArray, labels: IntArray, most: int, rng: np.random.Generator
+    indices: IntArray, labels: IntArray, max_size: int, rng: np.random.Generator
 ) -> IntArray:
-    """At most so many places: the first of every class, then the second ... in random order."""
-    mixed = rng.permutation(len(places))
+    """Draw a class-balanced random sample of at most `max_size` indices, in their given order."""
+    mixed = rng.permutation(len(indices))
     by_class = np.argsort(labels[mixed], kind="stable")
     sorted_labels, turns = labels[mixed][by_class], np.empty(len(mixed), np.int64)
     turns[by_class] = np.arange(len(mixed)) - np.searchsorted(sorted_labels, sorted_labels)
-    return places[np.sort(mixed[np.argsort(turns, kind="stable")[:most]])]
+    return indices[np.sort(mixed[np.argsort(turns, kind="stable")[:max_size]])]
 
 
 def _are_relevant(
     similarity: FloatArray, groups: NDArray[np.str_], references: IntArray
 ) -> BoolArray:
-    """Which unlabelled videos are as near to a reference as 95 % of the labelled ones.
+    """Return a mask of the unlabelled videos that are close enough to a labelled reference.
 
-    For a labelled video only references of other recordings count. `similarity` is that of all
-    videos, the labelled ones first, to the references with a label, (V, N).
+    The threshold is the 5th percentile of the labelled videos' similarity to their nearest
+    reference from another recording. `similarity` (V, N) has the labelled videos first.
     """
     num = len(groups)
-    least = 0.0
+    threshold = 0.0
     if len(set(groups.tolist())) > 1:
-        apart = np.where(groups[:, None] == groups[references], 0, similarity[:num])
-        least = float(np.quantile(apart.max(axis=1), 0.05))
-    return np.asarray(similarity[num:].max(axis=1) >= least)
+        across_groups = np.where(groups[:, None] == groups[references], 0, similarity[:num])
+        threshold = float(np.quantile(across_groups.max(axis=1), 0.05))
+    return np.asarray(similarity[num:].max(axis=1) >= threshold)
 
 
-def _learn_unlabelled(
+def _self_train(
     kernels: DoubleArray,
     truth: DoubleArray,
     start: SupervisedRidge,
@@ -294,20 +291,20 @@ def _learn_unlabelled(
     sharpness: float,
     rng: np.random.Generator,
 ) -> tuple[DoubleArray, DoubleArray]:
-    """Weights that have also learned from guessed classes, and held-out scores for those videos.
+    """Self-train; return the weights and the unlabelled videos' out-of-fold scores.
 
-    In both video axes of `kernels` (C, V, N) the videos without a label come last.
+    Unlabelled videos come last on both video axes of `kernels` (C, V, N).
     """
     num, num_references = len(truth), len(start.labels)
 
     def self_trained(pool: IntArray) -> tuple[DoubleArray, IntArray]:
-        """The weights after learning from some of the unlabelled videos, and their references."""
+        """Self-train on `pool`; return the weights and the indices of their references."""
         columns = np.r_[:num_references, num_references + pool]
         part, weights = kernels[:, np.r_[:num, num + pool][:, None], columns], start.weights
         for _ in range(NUM_ROUNDS if len(pool) else 0):
-            guesses = _softmax(_scores(part[:, num:], weights), sharpness)
-            sure = np.concatenate([np.ones(num), guesses.max(axis=1)])
-            weights = _solve(part, np.concatenate([truth, guesses]), sure, choice)
+            pseudo_labels = _softmax(_scores(part[:, num:], weights), sharpness)
+            sample_weights = np.concatenate([np.ones(num), pseudo_labels.max(axis=1)])
+            weights = _solve(part, np.concatenate([truth, pseudo_labels]), sample_weights, choice)
         return weights, columns
 
     pool = np.arange(kernels.shape[1] - num)
@@ -315,42 +312,47 @@ def _learn_unlabelled(
     for test in filter(len, np.array_split(rng.permutation(pool), NUM_FOLDS)):
         weights, columns = self_trained(np.setdiff1d(pool, test))
         scores[test] = _scores(kernels[:, num + test[:, None], columns], weights)
-    # Self-training inflates the scores, which would make the model overconfident. So we scale them
-    # back to the size of the supervised scores, on which the sharpness was calibrated.
+    # Self-training inflates the scores. Rescale them to the norm of the supervised scores, on which
+    # the temperature was calibrated.
     size, supervised_size = map(np.linalg.norm, (scores, start.scores(kernels[:, num:])))
     scale = supervised_size / size if size > supervised_size else 1.0
     return scale * self_trained(pool)[0], scale * scores
 
 
 def best_choice(videos: Labelled) -> Choice:
-    """The way to compare by which videos that are held out get their classes best."""
+    """Select ridge penalty and mirroring by cross-validation; weight similarities by NNLS."""
     num = videos.kernels.shape[1]
     equal, folds = np.full(num, 1 / num), videos.folds()
     if not folds:
         return Choice(equal)
     from scipy.optimize import nnls
 
-    ways = [Choice(np.ones(num), ridge, flag) for flag in (False, True) for ridge in RIDGES]
-    tables, wanted = np.empty((len(ways), *videos.truth.shape, num)), np.empty(videos.truth.shape)
+    candidates = [Choice(np.ones(num), ridge, flag) for flag in (False, True) for ridge in RIDGES]
+    tables, targets = (
+        np.empty((len(candidates), *videos.truth.shape, num)),
+        np.empty(videos.truth.shape),
+    )
     for train, test in folds:
         training, kernels = videos.part(train), videos.between(test, train)
-        wanted[test] = videos.truth[test] - training.truth.mean(axis=0)
-        for table, way in zip(tables, ways, strict=True):
-            by_similarity = kernels[int(way.is_mirrored)] @ training.regression(way).weights
+        targets[test] = videos.truth[test] - training.truth.mean(axis=0)
+        for table, candidate in zip(tables, candidates, strict=True):
+            by_similarity = (
+                kernels[int(candidate.is_mirrored)] @ training.regression(candidate).weights
+            )
             table[test] = np.moveaxis(by_similarity, 0, 2)
     choices = []
-    for table, way in zip(tables, ways, strict=True):
-        shares, error = nnls(table.reshape(-1, num), wanted.ravel())
+    for table, candidate in zip(tables, candidates, strict=True):
+        shares, error = nnls(table.reshape(-1, num), targets.ravel())
         shares = shares / shares.sum() if shares.any() else equal
-        choices.append(way._replace(shares=shares, error=float(error)))
+        choices.append(candidate._replace(shares=shares, error=float(error)))
     return min(choices, key=lambda choice: choice.error)
 
 
 def hold_out(videos: Labelled, choice: Choice) -> HeldOut | None:
-    """Scores by classifiers that know nothing of a video; None where none can be held out.
+    """Return out-of-fold scores, or None if no video can be held out.
 
-    For the logits each fold makes its choice anew: the best of several is right more often about
-    the videos that chose it than about others. Familiarity has the scale of the given choice.
+    Logits use nested cross-validation, because hyperparameters are optimistic on the videos that
+    selected them. Familiarity uses `choice`, so that it has the final model's scale.
     """
     folds = videos.folds()
     if not folds:
@@ -360,7 +362,7 @@ def hold_out(videos: Labelled, choice: Choice) -> HeldOut | None:
         kernels = videos.between(test, train)[int(choice.is_mirrored)]
         return videos.part(train).regression(choice).familiarity(kernels)
 
-    answers = HeldOut(*np.full((3, *videos.truth.shape), np.nan))
+    out_of_fold = HeldOut(*np.full((3, *videos.truth.shape), np.nan))
     labels = videos.truth.argmax(axis=1)
     # Skip test videos whose class is missing from the fold's training videos, since they can only
     # be wrong. If that leaves nothing to test, keep them all.
@@ -369,30 +371,30 @@ def hold_out(videos: Labelled, choice: Choice) -> HeldOut | None:
         training = videos.part(train)
         best = best_choice(training)
         kernels = videos.between(test, train)[int(best.is_mirrored)]
-        answers.logits[test] = training.regression(best).scores(kernels)
-        answers.familiarity[test] = familiarity(train, test)
+        out_of_fold.logits[test] = training.regression(best).scores(kernels)
+        out_of_fold.familiarity[test] = familiarity(train, test)
     for train, test in class_folds(labels):
-        answers.foreign_familiarity[test] = familiarity(train, test)
-    return answers
+        out_of_fold.foreign_familiarity[test] = familiarity(train, test)
+    return out_of_fold
 
 
 def _solve(
-    kernels: DoubleArray, targets: DoubleArray, sure: DoubleArray, choice: Choice
+    kernels: DoubleArray, targets: DoubleArray, sample_weights: DoubleArray, choice: Choice
 ) -> DoubleArray:
-    """Weights (C, N, K) that give the targets (V, K) by kernels (C, V, N), each one for itself.
+    """Fit one weighted ridge regression per kernel (C, V, N) to targets (V, K); shape (C, N, K).
 
-    The best match of two videos is no proper kernel, so the similarities to the references are
-    taken as features: that is well-posed for all numbers.
+    The best-match similarity is not positive semi-definite, so kernel values are used as features
+    instead of in kernel ridge regression.
     """
-    centred = targets - np.average(targets, axis=0, weights=sure)
+    centred = targets - np.average(targets, axis=0, weights=sample_weights)
     kernels = np.ascontiguousarray(kernels)
-    weighted = kernels.swapaxes(1, 2) * sure
+    weighted = kernels.swapaxes(1, 2) * sample_weights
     squares = weighted @ kernels + choice.ridge * np.eye(kernels.shape[2])
     return np.asarray(choice.shares[:, None, None] * np.linalg.solve(squares, weighted @ centred))
 
 
 def _scores(kernels: DoubleArray, weights: NDArray[np.floating]) -> DoubleArray:
-    """Scores (V, K) by kernels (C, V, N) and the weights for the first of the references."""
+    """Return scores (V, K) for kernels (C, V, N); `weights` may cover only the first references."""
     return np.einsum("cvn,cnk->vk", kernels[..., : weights.shape[1]], weights)
 
 
@@ -402,5 +404,5 @@ def _softmax(scores: DoubleArray, sharpness: float) -> DoubleArray:
 
 
 def _kernel(similarity: FloatArray) -> DoubleArray:
-    """From similarities of 0 to 1; vectors have length 1, so that their distance has a scale."""
+    """Convert cosine similarities to RBF kernel values: exp(-|a - b|^2) for unit vectors."""
     return np.asarray(np.exp(2 * (similarity - 1)), np.float64)

@@ -1,1 +1,1 @@
-"""From a trained teacher to pseudo-labels: features, temporal units, K-means, labels."""
+"""Pseudo-labels by K-means on a teacher's features or on Fisher vectors."""

@@ -1,4 +1,4 @@
-"""Command: label every unit of the source's videos with its nearest cluster."""
+"""Command: label each temporal unit of the source videos with its nearest cluster."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -19,7 +19,7 @@ RULE = "assign_pseudolabels"
 
 
 class PseudoLabel(NamedTuple):
-    """One row for each unit. The rows of a video stand together, in temporal order.
+    """One row per temporal unit. A video's rows are contiguous and in temporal order.
 
     The stamp also has `num_clusters`.
     """
@@ -27,15 +27,15 @@ class PseudoLabel(NamedTuple):
     video_id: str
     first_frame: Int64  # First stored frame of the unit.
     last_frame: Int64  # Last stored frame of the unit.
-    label: int  # Number of its cluster, from 0.
+    label: int  # Cluster index, from 0.
     distance: Float32  # Euclidean distance to the cluster's centre.
 
 
 class Diagnostic(NamedTuple):
-    """How units spread over clusters."""
+    """Statistics of the cluster assignments."""
 
-    cluster: int  # Number of the cluster, or -1 for the whole clustering.
-    # One of size, num_videos and mean_distance. The whole also has entropy_bits, inertia and more.
+    cluster: int  # Cluster index, or -1 for the whole clustering.
+    # One of size, num_videos and mean_distance. Cluster -1 has entropy_bits, inertia and more.
     measure: str
     value: float  # Value of the measure.
 
@@ -44,7 +44,7 @@ PSEUDOLABEL_SCHEMA, DIAGNOSTICS_SCHEMA = schema_of(PseudoLabel), schema_of(Diagn
 
 
 class LabelledUnits(NamedTuple):
-    """The S units of a video: frames (S,), both inclusive, labels (S,) and distances (S,)."""
+    """The S temporal units of a video. All arrays have shape (S,); frame ranges are inclusive."""
 
     video_id: str
     first_frame: NDArray[np.int64]
@@ -56,7 +56,7 @@ class LabelledUnits(NamedTuple):
 def write_pseudolabels(
     path: Path, videos: Iterable[LabelledUnits], num_clusters: int, stamp: Mapping[str, str]
 ) -> pd.DataFrame:
-    """Write the units of all videos, in the order given, and K; gives the table."""
+    """Write the units of all videos in the given order, and return the table."""
     video_ids, *columns = zip(*videos, strict=True)
     names = LabelledUnits._fields[1:]
     table = pd.DataFrame(dict(zip(names, map(np.concatenate, columns), strict=True)))
@@ -67,7 +67,7 @@ def write_pseudolabels(
 
 
 class PseudoLabels:
-    """Labels of all units, for the training of the appearance network."""
+    """Pseudo-label lookup for training the appearance network."""
 
     def __init__(self, path: Path) -> None:
         table = read_table(path, PSEUDOLABEL_SCHEMA, RULE)
@@ -90,11 +90,10 @@ class PseudoLabels:
         )
 
     def lookup(self, video_id: str, first_frame: int, last_frame: int) -> int:
-        """Label of the unit that shares most frames with a clip.
+        """Return the label of the unit that overlaps a clip most.
 
-        Of several, such as those within a longer clip, the one next to the clip's middle, and of
-        two as near the earlier. A clip that meets no unit (the unsampled end of a video) gets the
-        nearest one: its negative overlap is the largest.
+        Ties go to the unit closest to the clip's centre, then to the earlier one. A clip without
+        overlap (at the unsampled end of a video) gets the nearest unit.
         """
         rows = self._rows.get(video_id)
         if rows is None:
@@ -104,8 +103,8 @@ class PseudoLabels:
             )
         first, last = self._first[rows], self._last[rows]
         overlap = np.minimum(last, last_frame) - np.maximum(first, first_frame)
-        off_middle = np.abs(first + last - (first_frame + last_frame))
-        best = int(np.lexsort((off_middle, -overlap))[0])
+        centre_distance = np.abs(first + last - (first_frame + last_frame))
+        best = int(np.lexsort((centre_distance, -overlap))[0])
         return int(self._label[rows.start + best])
 
 
@@ -123,11 +122,11 @@ def main(args: AssignPseudolabels) -> None:
     clusters = read_clusters(args.clusters)
     if clusters.units != units:
         raise ContractError(
-            f"{args.clusters} was fitted to {clusters.units}, the preset says {units}; give the "
-            "clusters of the same units"
+            f"{args.clusters} was fitted to {clusters.units}, but the preset has {units}; use "
+            "clusters fitted to the same units"
         )
     centres = clusters.clustering.centres
-    made_by = args.stamp()
+    stamp = args.stamp()
 
     def labelled() -> Iterator[LabelledUnits]:
         for video in source_units(args.features, args.source, units, "assign pseudo-labels"):
@@ -136,7 +135,7 @@ def main(args: AssignPseudolabels) -> None:
                 video.video_id, video.first_frame, video.last_frame, labels, distances
             )
 
-    table = write_pseudolabels(args.out, labelled(), len(centres), made_by)
+    table = write_pseudolabels(args.out, labelled(), len(centres), stamp)
     videos = table.groupby("label")["video_id"].nunique().reindex(range(len(centres)), fill_value=0)
     described = describe_clusters(
         table["label"].to_numpy(),
@@ -145,7 +144,7 @@ def main(args: AssignPseudolabels) -> None:
         {"num_units": len(table), "num_videos": table["video_id"].nunique()},
         num_videos=videos.to_numpy(),
     )
-    write_table(args.diagnostics, described, DIAGNOSTICS_SCHEMA, made_by)
+    write_table(args.diagnostics, described, DIAGNOSTICS_SCHEMA, stamp)
     for row in described[described["cluster"] < 0].itertuples():
         log.info("%s %.6g", row.measure, row.value)
 

@@ -1,4 +1,4 @@
-"""Command: several seeded K-means clusterings of a source's videos by their vectors."""
+"""Command: cluster the Fisher vectors of the source videos, with several K-means seeds."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -27,33 +27,33 @@ RULE = "cluster_vectors"
 
 
 class VectorClustersLayout:
-    """Several K-means clusterings of a source's videos by their vectors."""
+    """Several K-means clusterings of the source videos' Fisher vectors."""
 
     centres: Annotated[np.float32, "clusterings, clusters, sketch_size"]  # Cluster centres.
-    seeds: Annotated[np.int64, "clusterings"]  # Random seeds of the starts.
+    seeds: Annotated[np.int64, "clusterings"]  # Seeds of the initialisations.
     # Sum of the squared distances of the videos to their centres.
     inertia: Annotated[np.float64, "clusterings"]
     num_iterations: Annotated[np.int64, "clusterings"]  # Number of Lloyd iterations.
     num_videos: int  # Number of videos that the centres were fitted to.
-    method: str  # The library, faiss or sklearn.
-    init: str  # The start, k-means++ or random.
+    method: str  # Value of the ignored setting `method`, faiss or sklearn.
+    init: str  # Initialisation, k-means++ or random.
 
 
 class Assignment(NamedTuple):
     """One row for each video and clustering, sorted by clustering and video id."""
 
     video_id: str
-    clustering: int  # Number of the clustering, from 0.
-    cluster: int  # Number of the cluster, from 0.
+    clustering: int  # Clustering index, from 0.
+    cluster: int  # Cluster index, from 0.
     distance: Float32  # Euclidean distance to the cluster's centre.
 
 
 class VectorDiagnostic(NamedTuple):
-    """How videos spread over clusters, and how clusterings agree with each other and labels."""
+    """Cluster statistics, and the agreement of each clustering with the others and the labels."""
 
-    clustering: int  # Number of the clustering, from 0.
-    cluster: int  # Number of the cluster, or -1 for the whole clustering.
-    # A cluster has size and mean_distance. The whole has num_videos, num_empty, inertia,
+    clustering: int  # Clustering index, from 0.
+    cluster: int  # Cluster index, or -1 for the whole clustering.
+    # A cluster has size and mean_distance. Cluster -1 has num_videos, num_empty, inertia,
     # entropy_bits and more, nmi_labels if there are labels, and nmi_clustering_j for every other
     # clustering j.
     measure: str
@@ -89,7 +89,7 @@ def write_assignments(
     distances: NDArray[np.float32],
     stamp: Mapping[str, str],
 ) -> None:
-    """Write clusters (M, V) and distances (M, V) of V videos, given by id."""
+    """Write the clusters (M, V) and distances (M, V) of V videos in M clusterings."""
     num_clusterings, num_videos = clusters.shape
     frame = pd.DataFrame(
         {
@@ -103,7 +103,7 @@ def write_assignments(
 
 
 def read_assignments(path: Path) -> tuple[tuple[str, ...], NDArray[np.int64]]:
-    """Video ids (V) and their clusters (M, V)."""
+    """Return V video ids and their clusters (M, V)."""
     frame = read_table(path, ASSIGNMENT_SCHEMA, RULE)
     table = frame.pivot_table("cluster", "clustering", "video_id", sort=True)
     is_complete = bool(table.notna().all(axis=None))
@@ -142,16 +142,16 @@ def main(args: ClusterVectors) -> None:
     described = describe_clusterings(clusters, distances, config.num_clusters, classes)
     for row in described[described["cluster"] < 0].itertuples():
         log.info("clustering %d: %s %.6g", row.clustering, row.measure, row.value)
-    made_by = args.stamp()
+    stamp = args.stamp()
     write_vector_clusters(args, runs, len(vectors))
-    write_table(args.diagnostics, described, VECTOR_DIAGNOSTICS_SCHEMA, made_by)
-    write_assignments(args.assignments, video_ids, clusters, distances, made_by)
+    write_table(args.diagnostics, described, VECTOR_DIAGNOSTICS_SCHEMA, stamp)
+    write_assignments(args.assignments, video_ids, clusters, distances, stamp)
 
 
 def _source_vectors(
     args: ClusterVectors, labels: Mapping[str, str | None]
 ) -> Iterator[tuple[list[str], FloatArray]]:
-    """Ids and vectors (V, S) of the source's videos, by shard; other videos are encoded too."""
+    """Yield the ids and vectors (V, S) of each shard, skipping videos outside the source."""
     num_videos = 0
     for part in stream_vectors(args.vectors):
         rows = [row for row, video_id in enumerate(part.video_ids) if video_id in labels]
@@ -180,7 +180,7 @@ def _fit(vectors: FloatArray, config: VectorsConfig) -> list[Clustering]:
 def _assign(
     shards: Iterator[tuple[list[str], FloatArray]], runs: Sequence[Clustering]
 ) -> tuple[list[str], NDArray[np.int64], FloatArray]:
-    """The source's V videos by id, and their clusters and distances (M, V)."""
+    """Return the sorted ids of the V source videos, and their clusters and distances (M, V)."""
     ids: list[str] = []
     clusters, distances = [], []
     for video_ids, vectors in shards:
@@ -190,7 +190,7 @@ def _assign(
         distances.append(np.stack([part for _, part in assigned]))
     order = sorted(range(len(ids)), key=ids.__getitem__)
     return (
-        [ids[place] for place in order],
+        [ids[index] for index in order],
         np.concatenate(clusters, axis=1)[:, order],
         np.concatenate(distances, axis=1)[:, order],
     )

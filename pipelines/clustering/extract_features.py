@@ -1,8 +1,7 @@
-"""Command: features of densely sampled clips of one shard's videos (MotionFit section 3.2).
+"""Command: extract features of densely sampled clips for one shard (MotionFit, section 3.2).
 
-Each clip's feature is the global average pool of the teacher's last stage. Videos stream one
-after the other, and each is cut into its own batches, so a video's features do not depend on
-its neighbours and memory is bounded by a batch.
+A clip's feature is the global average pool of the teacher's last stage. Batches never mix videos,
+so a video's features do not depend on the rest of the shard.
 """
 
 import os
@@ -41,8 +40,8 @@ def main(args: ExtractFeatures) -> None:
     model, meta = load_classifier(args.model, "train_teacher")
     if meta.modality != args.modality:
         raise ConfigError(
-            f"{args.model} reads {meta.modality}, --modality is {args.modality}; give the model "
-            "that was trained on it"
+            f"{args.model} was trained on {meta.modality}, but --modality is {args.modality}; "
+            "use a model of that modality"
         )
     frames = FrameStore([args.shard]) if args.modality == "rgb" else None
     flow = None if frames else FlowStore([args.shard])

@@ -1,4 +1,8 @@
-"""Command: cluster the units of the source's videos by K-means (MotionFit section 3.2)."""
+"""Command: fit K-means to the temporal units of the source videos (MotionFit, section 3.2).
+
+A unit is a run of consecutive clips that gets one pseudo-label. Its feature is their mean, and it
+spans from the first frame of its first clip to the last frame of its last clip, inclusive.
+"""
 
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -25,7 +29,7 @@ RULE = "fit_clusters"
 
 
 class ClustersLayout:
-    """The centres of a K-means run, and how its units were made."""
+    """The centres of a K-means run, and the definition of its temporal units."""
 
     centres: Annotated[np.float32, "clusters, features"]  # Cluster centres.
     granularity: str  # One of clip, segment-actionbytes, segment-thirds and video.
@@ -54,19 +58,14 @@ def write_clusters(path: Path, clusters: StoredClusters, stamp: Mapping[str, str
 
 def read_clusters(path: Path) -> StoredClusters:
     with open_checked(path, ARTIFACT, VERSION, RULE) as source:
-        about, centres = source.attrs, np.asarray(source["centres"][:], np.float32)
-        granularity = cast("Granularity", read_text(about["granularity"]))
+        attributes, centres = source.attrs, np.asarray(source["centres"][:], np.float32)
+        granularity = cast("Granularity", read_text(attributes["granularity"]))
         return StoredClusters(
-            Clustering(centres, float(about["inertia"]), int(about["num_iterations"])),
-            UnitsConfig(granularity, float(about["percentile"])),
-            int(about["num_units"]),
+            Clustering(centres, float(attributes["inertia"]), int(attributes["num_iterations"])),
+            UnitsConfig(granularity, float(attributes["percentile"])),
+            int(attributes["num_units"]),
         )
 
-
-# Temporal units of a video that carry one pseudo-label each (MotionFit, section 3.2).
-#
-# A unit is a run of adjacent clips; its feature is their mean and its span reaches from the
-# first frame of its first clip to the last frame of its last one (both inclusive).
 
 NUM_THIRDS = 3
 
@@ -74,10 +73,7 @@ NUM_THIRDS = 3
 def source_units(
     features: Sequence[Path], source: Path, config: UnitsConfig, task: str
 ) -> Iterator[VideoFeatures]:
-    """The units of each video of a source that has features, shard by shard.
-
-    Other videos in the shards are passed over. `task` is what progress is reported as.
-    """
+    """Yield the units of each source video that has features; `task` labels the progress bar."""
     wanted = read_source(source)
     with Progress(task, len(wanted), "videos") as progress:
         for video in read_features(*features):
@@ -107,61 +103,62 @@ def make_units(config: UnitsConfig, clips: VideoFeatures) -> VideoFeatures:
 
 
 def _first_clips(config: UnitsConfig, features: NDArray[np.floating]) -> NDArray[np.int64]:
-    """The clips that begin a unit, of T with features (T, D)."""
+    """Return the index of each unit's first clip, given clip features (T, D)."""
     clips = np.arange(len(features))
     if config.granularity == "clip":
         # H = F, best in Table 2.
         return clips
     if config.granularity == "segment-thirds":
-        # The first parts are a clip longer, or there is one clip each if T < 3.
+        # The remainder goes to the first parts; with T < 3, each clip is a unit.
         return np.array([part[0] for part in np.array_split(clips, NUM_THIRDS) if len(part)])
     if config.granularity == "segment-actionbytes" and len(clips) > 1:
-        # Equation 4: a unit starts where the L1 step from the clip before exceeds tau. The paper
-        # leaves open p and whether tau is the percentile of one video's steps or of all videos'.
-        # We take each video's own: only then is "the number of segments in a video directly
-        # proportional to its length", as the paper says. Steps equal to tau do not cut.
+        # Equation 4: a unit starts where the L1 distance to the previous clip exceeds tau. The
+        # paper specifies neither p nor whether the percentile is per video or global. We compute it
+        # per video, since only then is "the number of segments in a video directly proportional to
+        # its length".
         steps = np.abs(np.diff(features.astype(np.float64), axis=0)).sum(axis=1)
         tau = np.percentile(steps, config.percentile)
         return np.concatenate([[0], np.flatnonzero(steps > tau) + 1])
     return clips[:1]
 
 
-# Every unit gets a random key that depends on the seed and its video's id alone; the units
-# with the smallest keys are kept, ordered by video id and time. So the order of shards does
-# not matter, and a video that is added replaces few others.
-
-# Id, keys (S,) and features (S, D) of a video.
-Held = tuple[str, NDArray[np.float64], FloatArray]
+# A video's id, and the random keys (S,) and features (S, D) of its units.
+Candidates = tuple[str, NDArray[np.float64], FloatArray]
 
 
 def sample_units(
     videos: Iterable[tuple[str, FloatArray]], max_units: int | None, seed: int
 ) -> tuple[FloatArray, int]:
-    """Keep at most `max_units` units, or all; holds twice as many, beside those of one video.
+    """Draw a random sample of at most `max_units` units from a stream of (id, features (S, D)).
 
-    Videos come as ids and the features (S, D) of their units in temporal order. Gives the sample
-    (N, D), by video id and time, and how many units there were.
+    Returns the sample (N, D), ordered by video id and time, and the total number of units.
+
+    This is bottom-k sampling: each unit gets a random key that depends only on the seed and its
+    video's id, and the smallest keys win. The order of shards therefore does not matter, and adding
+    a video replaces few units. Memory is bounded by twice `max_units` plus one video.
     """
-    held: list[Held] = []
-    num_held = num_seen = 0
+    candidates: list[Candidates] = []
+    num_candidates = num_seen = 0
     for video_id, features in videos:
         digest = hashlib.sha256(f"{seed} {video_id}".encode()).digest()
-        held.append((video_id, np.random.default_rng(list(digest)).random(len(features)), features))
+        candidates.append(
+            (video_id, np.random.default_rng(list(digest)).random(len(features)), features)
+        )
         num_seen += len(features)
-        num_held += len(features)
-        if max_units is not None and num_held > 2 * max_units:
-            held, num_held = _with_smallest_keys(held, max_units), max_units
-    if max_units is not None and num_held > max_units:
-        held = _with_smallest_keys(held, max_units)
-    held.sort(key=lambda video: video[0])
-    return np.concatenate([features for _, _, features in held]), num_seen
+        num_candidates += len(features)
+        if max_units is not None and num_candidates > 2 * max_units:
+            candidates, num_candidates = _with_smallest_keys(candidates, max_units), max_units
+    if max_units is not None and num_candidates > max_units:
+        candidates = _with_smallest_keys(candidates, max_units)
+    candidates.sort(key=lambda video: video[0])
+    return np.concatenate([features for _, _, features in candidates]), num_seen
 
 
-def _with_smallest_keys(videos: list[Held], count: int) -> list[Held]:
+def _with_smallest_keys(videos: list[Candidates], count: int) -> list[Candidates]:
     largest = np.partition(np.concatenate([keys for _, keys, _ in videos]), count - 1)[count - 1]
     masked = ((video_id, keys, rows, keys <= largest) for video_id, keys, rows in videos)
     return [
-        (video_id, keys[kept], rows[kept]) for video_id, keys, rows, kept in masked if kept.any()
+        (video_id, keys[mask], rows[mask]) for video_id, keys, rows, mask in masked if mask.any()
     ]
 
 
@@ -183,15 +180,14 @@ def main(args: FitClusters) -> None:
     num_clusters = min(kmeans.num_clusters, len(features) // 2)
     if num_clusters < 2:
         raise ConfigError(
-            f"{args.source}: {len(features)} clips are too few to be grouped; add source videos"
+            f"{args.source}: {len(features)} clips are too few to cluster; add source videos"
         )
     if num_clusters < kmeans.num_clusters:
-        wanted = f"{num_clusters} for want of more clips, not {kmeans.num_clusters}"
-        log.warning(f"clustering.kmeans.num_clusters: {wanted}")
+        change = f"reduced from {kmeans.num_clusters} to {num_clusters}"
+        log.warning(f"clustering.kmeans.num_clusters: {change}, because there are too few clips")
     clustering = fit_kmeans(features, num_clusters, kmeans, args.seed, kmeans.num_restarts)
     log.info(f"{num_clusters} clusters of {len(features)} out of {num_units} units: {clustering}")
-    made_by = args.stamp()
-    write_clusters(args.out, StoredClusters(clustering, units, len(features)), made_by)
+    write_clusters(args.out, StoredClusters(clustering, units, len(features)), args.stamp())
 
 
 if __name__ == "__main__":

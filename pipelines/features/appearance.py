@@ -1,6 +1,6 @@
-"""How a video looks: what a published encoder of pictures, DINOv2, sees in a few of its frames.
+"""Appearance features of a clip: DINOv2 patch features of a few frames, pooled on a grid.
 
-T frames, P places in time and picture, D numbers for each place.
+Shapes: T frames, P space-time grid cells, D features.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -22,36 +22,37 @@ if TYPE_CHECKING:
 Item = TypeVar("Item")
 
 NUM_FRAMES = 4
-# The encoder sees a square of this side in the middle of a frame. The shape of a video may reveal
-# its class, which would not help on new videos.
+# Side of the centre crop. A square crop keeps the aspect ratio from leaking the class.
 SIDE_PX = 168
-# The frames are picked from a video that is thinned to this rate.
+# Frames are sampled from the video at this rate.
 FRAMES_PER_SECOND = 5.0
-# Features are averaged in so many parts of height and width.
+# Rows and columns of the pooling grid.
 GRID = (4, 4)
-# Longer videos are thinned to this many frames for each that the encoder takes.
-MOST_FRAMES = 8
+# At most this many frames are buffered per frame that is encoded.
+MAX_BUFFERED = 8
 
 
 class PictureEncoder(NamedTuple):
-    """A published encoder as `fetch_encoder` keeps it."""
+    """A pretrained image encoder, as stored by `fetch_encoder`."""
 
-    name: str  # This is its folder, or its name on huggingface.co.
+    name: str  # local folder or hub name
     licence: str
     num_heads: int
-    weights: Mapping[str, NDArray[Any]]  # They have half precision.
+    weights: Mapping[str, NDArray[Any]]  # float16
 
 
 def read_encoder(path: Path) -> PictureEncoder:
-    """Read what `fetch_encoder` wrote."""
+    """Read the output of `fetch_encoder`."""
     with safe_open(path, "numpy") as file:
-        about = file.metadata()
+        metadata = file.metadata()
         weights = {name: file.get_tensor(name) for name in file.keys()}  # noqa: SIM118 - no mapping
-    return PictureEncoder(about["encoder"], about["licence"], int(about["num_heads"]), weights)
+    return PictureEncoder(
+        metadata["encoder"], metadata["licence"], int(metadata["num_heads"]), weights
+    )
 
 
 class Looks:
-    """Looks at videos with an encoder."""
+    """Extractor of appearance features."""
 
     def __init__(self, encoder: PictureEncoder) -> None:
         self._encoder = encoder
@@ -59,43 +60,40 @@ class Looks:
 
     @cached_property
     def _network(self) -> "Dinov2":
-        """It is built at its first use, since jobs that find all features stored need none."""
+        """The network, built lazily because jobs whose features are cached do not need it."""
         from pipelines.models.dinov2 import Dinov2
 
         return Dinov2(self._encoder.weights, self._encoder.num_heads)
 
     def encode_file(self, path: Path) -> NDArray[np.float16]:
-        """Features (P, D) of a video file."""
+        """Return the features (P, D) of a video file."""
         with open_frames(path) as reader:
             return self.encode(reader)
 
     def encode(self, frames: Iterable[FrameArray]) -> NDArray[np.float16]:
-        """Features (P, D) of a video, from T frames spread evenly over those that are given.
-
-        Places are ordered by time, then by row.
-        """
-        kept = thinned(frames, NUM_FRAMES)
+        """Return the features (P, D) of T evenly spaced frames, ordered by time, row and column."""
+        buffered = thinned(frames, NUM_FRAMES)
         # A very short video repeats frames.
-        numbers, order = np.unique(spread(range(len(kept)), NUM_FRAMES), return_inverse=True)
-        return np.concatenate(self.encode_frames([kept[number] for number in numbers])[order])
+        numbers, order = np.unique(spread(range(len(buffered)), NUM_FRAMES), return_inverse=True)
+        return np.concatenate(self.encode_frames([buffered[number] for number in numbers])[order])
 
     def encode_frames(self, frames: Sequence[FrameArray]) -> NDArray[np.float16]:
-        """Features of each frame, (T, P / T, D)."""
+        """Return the features of each frame, (T, P / T, D)."""
         features: list[FloatArray] = []
-        for chunk in in_chunks(map(_middle, frames), NUM_FRAMES):
+        for chunk in in_chunks(map(_centre_crop, frames), NUM_FRAMES):
             features += map(_pooled, self._network(np.stack(chunk)))
         return np.stack(features).astype(np.float16)
 
 
 def _pooled(patches: FloatArray) -> FloatArray:
-    """Means (P, D) of the patches (H, W, D) in each part of a picture; parts may share patches."""
-    down, right = map(_part_means, patches.shape[:2], GRID)
+    """Apply adaptive average pooling to patches (H, W, D); shape (grid cells, D)."""
+    down, right = map(_pooling_matrix, patches.shape[:2], GRID)
     return np.asarray(right @ np.tensordot(down, patches, 1)).reshape(-1, patches.shape[-1])
 
 
 @cache
-def _part_means(size: int, num: int) -> FloatArray:
-    """The matrix (num, size) that averages a row of patches in so many parts."""
+def _pooling_matrix(size: int, num: int) -> FloatArray:
+    """Return the matrix (num, size) of 1D adaptive average pooling; bins may overlap."""
     weights = np.zeros((num, size), np.float32)
     for part, row in enumerate(weights):
         start, end = part * size // num, -(-(part + 1) * size // num)
@@ -104,37 +102,36 @@ def _part_means(size: int, num: int) -> FloatArray:
 
 
 def open_frames(path: Path, part_seconds: float | None = None) -> VideoReader:
-    """Reader of the frames of which some are looked at.
+    """Open a video for appearance features.
 
-    Of a recording that is judged in parts of some length only as many are read as one part needs.
+    If it is classified in windows of `part_seconds`, only the frames that a window needs are read.
     """
     needed = NUM_FRAMES / part_seconds if part_seconds else FRAMES_PER_SECOND
     return VideoReader(path, SIDE_PX, min(needed, FRAMES_PER_SECOND), min_frames=1)
 
 
-def _middle(frame: FrameArray) -> FrameArray:
-    """The square in the middle of a frame."""
+def _centre_crop(frame: FrameArray) -> FrameArray:
     top, left = ((side - SIDE_PX) // 2 for side in frame.shape[:2])
     return frame[top : top + SIDE_PX, left : left + SIDE_PX]
 
 
 def spread(frames: Sequence[Item], num: int) -> list[Item]:
-    """So many frames from all parts of a video."""
-    return [frames[int(place)] for place in (np.arange(num) + 0.5) * len(frames) / num]
+    """Select `num` evenly spaced frames."""
+    return [frames[int(position)] for position in (np.arange(num) + 0.5) * len(frames) / num]
 
 
 def thinned(frames: Iterable[Item], num: int) -> list[Item]:
-    """Frames equally far apart, at most `MOST_FRAMES` for each of `num`.
+    """Subsample a stream of unknown length evenly, to at most `MAX_BUFFERED * num` frames.
 
     >>> thinned(range(20), 1)
     [0, 4, 8, 12, 16]
     """
-    kept: list[Item] = []
+    buffered: list[Item] = []
     step = 1
     for number, frame in enumerate(frames):
         if number % step:
             continue
-        kept.append(frame)
-        if len(kept) > MOST_FRAMES * num:
-            kept, step = kept[::2], 2 * step
-    return kept
+        buffered.append(frame)
+        if len(buffered) > MAX_BUFFERED * num:
+            buffered, step = buffered[::2], 2 * step
+    return buffered

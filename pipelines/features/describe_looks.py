@@ -1,4 +1,4 @@
-"""Command: how one shard's videos look."""
+"""Command: extract the appearance features of one shard's videos."""
 
 from pathlib import Path
 
@@ -10,31 +10,31 @@ from pipelines.io.provenance import sampled_digest
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
-# Features are kept here, in a folder for each encoder and version of the code.
+# Feature cache, with one folder per encoder and results version.
 KEPT = Path("scratch/looks")
 
 
 class DescribeLooks(VideoArguments):
-    encoder: Path  # This file has its weights.
-    ids: frozenset[str]  # Only these videos are described.
-    threads: int = 1  # Each thread looks at one video at a time.
+    encoder: Path  # Output of `fetch_encoder`.
+    ids: frozenset[str]  # Videos to process.
+    threads: int = 1  # Number of videos processed in parallel.
 
 
 def main(args: DescribeLooks) -> None:
     encoder = read_encoder(args.encoder)
-    looks = Looks(encoder)
-    marks = args.stamp()
+    extractor = Looks(encoder)
+    stamp = args.stamp()
     videos = [video for video in read_probed(args.videos) if video.video_id in args.ids]
-    kept = KEPT / f"{marks['code']}-{sampled_digest(args.encoder)}"
-    # Every video has a thread. More threads for its matrices would mostly wait, and busily so.
+    cache = KEPT / f"{stamp['code']}-{sampled_digest(args.encoder)}"
+    # Videos run in parallel; additional BLAS threads would mostly busy-wait.
     with threadpool_limits(1, "blas"):
         write_shard_features(
             args,
             videos,
-            looks.encode_file,
-            looks.num_features,
-            kept,
-            marks,
+            extractor.encode_file,
+            extractor.num_features,
+            cache,
+            stamp,
             num_threads=args.threads,
         )
 

@@ -1,4 +1,4 @@
-"""Command: what a published encoder sees in one shard's videos."""
+"""Command: extract a frozen encoder's features of one shard's videos."""
 
 from pathlib import Path
 
@@ -11,24 +11,24 @@ from pipelines.settings.sections import canonical
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
-# Features are kept here, in a folder for each encoder and version of the code.
+# Feature cache, with one folder per encoder and results version.
 KEPT = Path("scratch/encoded")
 
 
 class EncodeVideos(VideoArguments):
-    encoder: str  # This is a folder, or a name on huggingface.co.
-    encoder_frames: int | None = None  # None means the publisher's.
+    encoder: str  # Local folder, or name on huggingface.co.
+    encoder_frames: int | None = None  # None uses the encoder's default.
     encoder_px: int | None = None
 
 
 def main(args: EncodeVideos) -> None:
-    shown = EncoderInput(args.encoder_frames, args.encoder_px)
-    encoder = FrozenEncoder(args.encoder, device(), shown)
-    marks = args.stamp()
-    sizes = shown.settings().items()
-    made_by = canonical([marks["code"], args.encoder, own_weights(args.encoder), *sizes])
-    kept = KEPT / digest_of(made_by.encode())[:16]
-    write_shard_features(args, read_probed(args.videos), encoder.encode_file, None, kept, marks)
+    input_size = EncoderInput(args.encoder_frames, args.encoder_px)
+    encoder = FrozenEncoder(args.encoder, device(), input_size)
+    stamp = args.stamp()
+    sizes = input_size.settings().items()
+    cache_key = canonical([stamp["code"], args.encoder, own_weights(args.encoder), *sizes])
+    cache = KEPT / digest_of(cache_key.encode())[:16]
+    write_shard_features(args, read_probed(args.videos), encoder.encode_file, None, cache, stamp)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Command: fetch the published encoder by which clips' looks are compared, in half precision."""
+"""Command: download the DINOv2 encoder for appearance features, and store it in float16."""
 
 from pathlib import Path
 from typing import Any
@@ -15,17 +15,16 @@ from pipelines.io.progress import Progress
 from pipelines.models.encoder_files import fetched, licence, read_config, size_to_fetch, unavailable
 
 WEIGHTS = "model.safetensors"
-# Only its pretraining used this tensor.
+# Only used in pretraining.
 UNUSED = "embeddings.mask_token"
 
 
 class FetchEncoder(Arguments):
-    encoder: str  # This is a DINOv2's folder, or its name on huggingface.co.
-    out: Output  # The weights are written here as .safetensors.
+    encoder: str  # Local folder of a DINOv2, or its name on huggingface.co.
+    out: Output  # Weights, as .safetensors.
 
 
 def main(args: FetchEncoder) -> None:
-    """Download it where it is not on this machine, and write its weights."""
     config = read_config(args.encoder)
     if config["model_type"] != "dinov2" or config.get("use_swiglu_ffn"):
         raise ConfigError(
@@ -37,13 +36,13 @@ def main(args: FetchEncoder) -> None:
         weights = safetensors.numpy.load_file(path)
     except SafetensorError as error:
         raise ContractError(f"{path} is damaged ({error}); fetch it again") from error
-    about = {
+    metadata = {
         "encoder": args.encoder,
         "licence": licence(args.encoder),
         "num_heads": str(config["num_attention_heads"]),
     }
-    kept = {name: array.astype(np.float16) for name, array in weights.items() if name != UNUSED}
-    write_bytes(args.out, safetensors.numpy.save(kept, {**args.stamp(), **about}))
+    tensors = {name: array.astype(np.float16) for name, array in weights.items() if name != UNUSED}
+    write_bytes(args.out, safetensors.numpy.save(tensors, {**args.stamp(), **metadata}))
 
 
 def _weights(encoder: str) -> Path:
@@ -54,7 +53,7 @@ def _weights(encoder: str) -> Path:
         with Progress(f"download {encoder}", round(size / 1e6), "MB") as progress:
 
             class Bar(tqdm):  # type: ignore[misc]
-                """Reports megabytes in place of drawing. The hub may have two for one file."""
+                """Reports megabytes instead of drawing. The hub may create two for one file."""
 
                 def __init__(self, *args: Any, **kwargs: Any) -> None:  # noqa: ANN401 - tqdm's
                     super().__init__(*args, **{**kwargs, "disable": True})

@@ -1,7 +1,7 @@
-"""Motion between two frames, added up in the cells of a grid and in directions.
+"""Histograms of optical flow and of moving edges on a spatial grid, for each pair of frames.
 
-Farneback's optical flow between small grey frames, less the camera's motion (the median over the
-picture), and the edges of what moves.
+Flow is computed with Farneback's method on small grey frames. Its median is subtracted to
+compensate for camera motion. Image gradients are weighted by the flow's magnitude.
 """
 
 from itertools import pairwise
@@ -20,16 +20,16 @@ from pipelines.trajectories.farneback import Level, expand, follow, refine, smoo
 
 GreyFrames = NDArray[np.uint8]
 
-VECTORS = 16  # A loop takes so many float32 values at a time.
+VECTORS = 16  # SIMD width in float32 values
 
-# All px are those of frames 120 px high. Points slower than this, in px per second, are noise.
+# Pixels refer to frames 120 px high. Speeds below this, in px per second, count as noise.
 MIN_SPEED = np.float32(6)
-# At this speed, in px per second, the edges of a point count in full.
+# Speed in px per second at which a gradient gets its full weight.
 FULL_SPEED = np.float32(20)
-# Edges fainter than this, in grey levels per px, are noise.
+# Gradients below this, in grey levels per px, count as noise.
 MIN_EDGE = np.float32(1)
 
-# This polynomial is the arc tangent in eighths of a turn, to 1e-5 (Abramowitz and Stegun, 4.4.49).
+# Polynomial for atan in units of 45 degrees, accurate to 1e-5 (Abramowitz and Stegun, 4.4.49).
 A0, A1, A2, A3, A4 = (
     np.float32(4 / np.pi * factor)
     for factor in (0.9998660, -0.3302995, 0.1801410, -0.0851330, 0.0208351)
@@ -37,65 +37,71 @@ A0, A1, A2, A3, A4 = (
 
 
 class Flow(NamedTuple):
-    """Settings of Farneback's flow that fit the size of the frames."""
+    """Parameters of Farneback's optical flow."""
 
-    num_levels: int  # Each level halves the size of the frames.
-    iterations: int  # Every level gets so many.
-    window_px: int  # Points in a square of this side are taken to move alike.
-    poly_radius: int  # A polynomial describes a neighbourhood of this radius in px.
-    poly_sigma: float  # The neighbourhood has Gaussian weights with this sigma in px.
+    num_levels: int  # pyramid levels
+    iterations: int  # per level
+    window_px: int  # side of the averaging window
+    poly_radius: int  # neighbourhood of the polynomial expansion, in px
+    poly_sigma: float  # its Gaussian weighting, in px
 
 
-# The key is the height of the frames in px. The smaller frames take a third of the time.
+# By frame height in px. The smaller size takes a third of the time.
 FLOWS = {120: Flow(2, 3, 13, 7, 1.5), 60: Flow(1, 2, 7, 5, 1.1)}
 
 
 def cell_motion(frames: GreyFrames, fps: float) -> FloatArray:
-    """From each frame to the next motion in px per second and edges in grey levels per px.
+    """Compute histograms (T - 1, 12, 16, 16) from grey frames (T, H, W).
 
-    Frames are (T, H, W), the result (T - 1, 12, 16, 16).
+    The last axis has 8 flow directions in px per second, then 8 gradient directions in grey levels
+    per px.
     """
     flow = _flow(frames)
     sums = np.zeros((len(flow), NUM_ROWS, NUM_COLUMNS, 2 * NUM_DIRECTIONS), np.float32)
     parts = flow[..., : frames.shape[2]].swapaxes(1, 2).reshape(len(flow), 2, -1)
     middle = parts.shape[2] // 2
-    parts.partition(middle)  # This sorts a copy.
-    _add_up(flow, parts[..., middle], frames, fps, sums)
+    parts.partition(middle)  # finds the median; `parts` is a copy
+    _accumulate(flow, parts[..., middle], frames, fps, sums)
     return sums / np.float32((frames.shape[1] // NUM_ROWS) ** 2)
 
 
 def _flow(frames: GreyFrames) -> FloatArray:
-    """Flow from each frame to the next, px, as `refine` gives it."""
+    """Return the flow between consecutive frames in px, in the layout of `refine`."""
     height, width = frames.shape[1:]
-    how = FLOWS[height]
-    levels = [Level(height >> n, width >> n, 2.0**n) for n in range(how.num_levels)]
-    window = (np.float32(1 / how.window_px),) * (how.window_px // 2 + 1)
-    if how.num_levels == 1:
-        # One call handles all frames, because each call of compiled code takes time to start.
-        return follow(frames, how.poly_radius, how.poly_sigma, window, how.iterations)
+    parameters = FLOWS[height]
+    levels = [Level(height >> n, width >> n, 2.0**n) for n in range(parameters.num_levels)]
+    window = (np.float32(1 / parameters.window_px),) * (parameters.window_px // 2 + 1)
+    if parameters.num_levels == 1:
+        # Process all frames in one call to amortise Numba's dispatch overhead.
+        return follow(
+            frames, parameters.poly_radius, parameters.poly_sigma, window, parameters.iterations
+        )
     polynomials = (
-        [expand(image, how.poly_radius, how.poly_sigma) for image in smoothed_images(frame, levels)]
+        [
+            expand(image, parameters.poly_radius, parameters.poly_sigma)
+            for image in smoothed_images(frame, levels)
+        ]
         for frame in frames
     )
     fields = []
     for first, second in pairwise(polynomials):
-        field = refine(None, first[-1], second[-1], window, how.iterations)
+        field = refine(None, first[-1], second[-1], window, parameters.iterations)
         for number in reversed(range(len(levels) - 1)):
             coarse = np.moveaxis(field[..., : levels[number + 1].width], 1, 2)
             size = levels[number].width, levels[number].height
             start = 2 * np.asarray(cv2.resize(coarse, size), np.float32)
-            field = refine(start, first[number], second[number], window, how.iterations)
+            field = refine(start, first[number], second[number], window, parameters.iterations)
         fields.append(field)
     return np.stack(fields)
 
 
 @compiled_loops
-def _add_up(
+def _accumulate(
     flow: FloatArray, camera: FloatArray, frames: GreyFrames, fps: float, sums: FloatArray
 ) -> None:
-    """Add the sum over each cell of flow (T, H, 2, P) and of the edges of what moves.
+    """Accumulate flow (T, H, 2, P) and weighted gradients into the histograms `sums`.
 
-    The flow's rows are padded to whole vectors, and so is everything that is computed from it.
+    Rows of the flow and of all buffers are padded to P, a multiple of the SIMD width.
     """
     count, height, _, pitch = flow.shape
     cell_px = height // sums.shape[1]
@@ -109,20 +115,21 @@ def _add_up(
         for y in range(height):
             here, cells = flow[number, y], sums[number, y // cell_px]
             _speeds(here[0], here[1], camera[number], to_speed, to_moves, right, down, moves)
-            _share(right, down, MIN_SPEED, directions, lower, upper)
+            _soft_bin(right, down, MIN_SPEED, directions, lower, upper)
             _add(directions, lower, upper, cell_px, 0, cells)
             above, below = bright[max(y - 1, 0)], bright[min(y + 1, height - 1)]
             vertical = np.float32(0.5 if 0 < y < height - 1 else 1)
             _edges(above, bright[y], below, vertical, moves, right, down)
-            _share(right, down, MIN_EDGE, directions, lower, upper)
+            _soft_bin(right, down, MIN_EDGE, directions, lower, upper)
             _add(directions, lower, upper, cell_px, cells.shape[1] // 2, cells)
 
 
 @inner_loops
 def _brightness(before: GreyFrames, after: GreyFrames, out: FloatArray) -> None:
-    """Means of two frames over 2 x 2 px; pixel x stands at x + 1, between two that go on evenly.
+    """Average two frames and smooth them with a 2 x 2 box filter.
 
-    Half the difference of a border pixel's neighbours is then that to its only one.
+    Pixel x is stored at x + 1. The border columns are extrapolated linearly, so that a central
+    difference there equals the one-sided difference.
     """
     height, width = before.shape
     both = np.empty((height, width + 1), np.float32)
@@ -150,7 +157,7 @@ def _speeds(
     along: FloatArray,
     moves: FloatArray,
 ) -> None:
-    """A row's speeds less the camera's, and how much its edges count."""
+    """Compute a row's camera-compensated velocities, and the weights of its gradients."""
     for x in range(np.uint64(len(moves) // VECTORS * VECTORS)):
         a, b = (right[x] - camera[0]) * to_speed, (down[x] - camera[1]) * to_speed
         across[x], along[x] = a, b
@@ -167,7 +174,7 @@ def _edges(
     across: FloatArray,
     along: FloatArray,
 ) -> None:
-    """A row's gradient where something moves."""
+    """Compute a row's image gradients, weighted by `moves`."""
     one, two = np.uint64(1), np.uint64(2)
     for x in range(np.uint64(len(moves) // VECTORS * VECTORS)):
         across[x] = (here[x + two] - here[x]) * np.float32(0.5) * moves[x]
@@ -175,22 +182,22 @@ def _edges(
 
 
 @inner_loops
-def _share(
+def _soft_bin(
     right: FloatArray,
     down: FloatArray,
-    least: np.float32,
+    threshold: np.float32,
     directions: NDArray[np.int32],
     lower: FloatArray,
     upper: FloatArray,
 ) -> None:
-    """Share the lengths of a row between the two directions next to their own.
+    """Split each vector's magnitude linearly between its two nearest direction bins.
 
     Direction 0 is rightward, 2 downward.
     """
     for x in range(np.uint64(len(right) // VECTORS * VECTORS)):
         across, along = abs(right[x]), abs(down[x])
         length = np.sqrt(across * across + along * along)
-        length = length if length >= least else np.float32(0)
+        length = length if length >= threshold else np.float32(0)
         slope = min(across, along) / max(across, along, np.float32(1e-9))
         square = slope * slope
         part = A3 + square * A4
@@ -213,10 +220,10 @@ def _add(
     start: int,
     cells: FloatArray,
 ) -> None:
-    """Add a row's lengths to its cells, whose directions begin at `start`."""
+    """Add a row's magnitudes to its cells' histograms, whose bins begin at `start`."""
     last = np.uint64(cells.shape[1] // 2 - 1)
     for first in range(cell_px):
-        # The inner loop changes the cell, or the processor would wait for each sum in turn.
+        # Iterate over cells innermost, so that consecutive additions are independent.
         for column in range(len(cells)):
             x = column * cell_px + first
             direction = np.uint64(directions[x])

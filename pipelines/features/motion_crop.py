@@ -1,6 +1,6 @@
-"""The part of a video's picture where most of the motion is, cut out and enlarged.
+"""The motion crop: an enlarged region of interest that contains most of a clip's motion.
 
-People and animals may be small in the picture. There their motion is described once more.
+People and animals can be small in the frame, so a second motion volume is computed on this crop.
 """
 
 from collections import deque
@@ -23,18 +23,18 @@ from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.decoding import FrameArray, VideoReader
 from pipelines.video.shrinking import shrunk
 
-# The part has at least this share of the picture's height and width. Frames are read so large that
-# it needs no enlarging.
-LEAST_SHARE = 0.25
-READ_SIZE = frame_size(round(MOTION_HEIGHT / LEAST_SHARE))
-# At most this many frames are kept in memory: 40 MB, half a minute of video.
+# Smallest crop, as a fraction of height and width. Frames are read large enough that it needs no
+# upsampling.
+MIN_CROP_FRACTION = 0.25
+READ_SIZE = frame_size(round(MOTION_HEIGHT / MIN_CROP_FRACTION))
+# Frames buffered in memory: 40 MB, or half a minute of video.
 MOST_KEPT = 500
-# This share of the motion may lie beyond each edge of the part. Then a margin, in cells, is added.
-BEYOND, MARGIN = 0.15, 1.0
+# Fraction of the motion allowed beyond each edge of the crop, and a margin in grid cells.
+TAIL_FRACTION, MARGIN = 0.15, 1.0
 
 
 class PicturePart(NamedTuple):
-    """From where to where it is, as shares of height and of width."""
+    """A crop's start and end, as fractions of the frame's height and width."""
 
     rows: tuple[float, float]
     columns: tuple[float, float]
@@ -44,21 +44,21 @@ WHOLE = PicturePart((0.0, 1.0), (0.0, 1.0))
 
 
 def read_both(path: Path) -> FloatArray:
-    """See `both_volumes`."""
+    """Return `both_volumes` of a video file."""
     with open_motion(path, frame_size(MOTION_HEIGHT)) as reader:
         return both_volumes(path, reader)
 
 
 def both_volumes(path: Path, reader: VideoReader) -> FloatArray:
-    """Motion volumes of the whole picture and of its moving part, (2, 24, 12, 16, 16).
+    """Return the motion volumes of the full frame and of the motion crop, (2, 24, 12, 16, 16).
 
-    `reader` gives small frames of the same file. Long ones are read once more for the part.
+    `reader` yields small frames of `path`. Videos too long to buffer are decoded twice.
     """
-    total, kept = np.zeros(SHAPE[1:], np.float32), deque[FrameArray](maxlen=MOST_KEPT + 1)
+    total, buffered = np.zeros(SHAPE[1:], np.float32), deque[FrameArray](maxlen=MOST_KEPT + 1)
 
     def frames() -> Iterator[FrameArray]:
         for frame in reader:
-            kept.append(reader.grey(READ_SIZE))
+            buffered.append(reader.grey(READ_SIZE))
             yield frame
 
     def added_up(motion: Iterable[FloatArray]) -> Iterator[FloatArray]:
@@ -68,35 +68,35 @@ def both_volumes(path: Path, reader: VideoReader) -> FloatArray:
 
     whole = volume_of(added_up(motion_between(frames(), usual_fps(reader.fps))))
     part = moving_part(total)
-    if len(kept) <= MOST_KEPT:
-        return np.stack([whole, part_volume(kept, reader.fps, part)])
-    kept.clear()
-    with open_motion(path, frame_size(MOTION_HEIGHT)) as again:
-        large = (again.grey(READ_SIZE) for _ in again)
-        return np.stack([whole, part_volume(large, again.fps, part)])
+    if len(buffered) <= MOST_KEPT:
+        return np.stack([whole, part_volume(buffered, reader.fps, part)])
+    buffered.clear()
+    with open_motion(path, frame_size(MOTION_HEIGHT)) as second_reader:
+        large = (second_reader.grey(READ_SIZE) for _ in second_reader)
+        return np.stack([whole, part_volume(large, second_reader.fps, part)])
 
 
 def part_volume(frames: Iterable[FrameArray], fps: float, part: PicturePart) -> FloatArray:
-    """Motion volume of a part of the picture; frames are grey, of `READ_SIZE`."""
+    """Return the motion volume of a crop of grey frames of `READ_SIZE`."""
     return volume_of(motion_between((small(frame, part) for frame in frames), usual_fps(fps)))
 
 
 def moving_part(motion: FloatArray) -> PicturePart:
-    """The part with most of the motion (12, 16, 16); it lies in the picture and has its shape."""
+    """Find the crop with most of the motion (12, 16, 16), with the frame's aspect ratio."""
     amount = motion[..., MOTION].sum(axis=2, dtype=np.float64) + 1e-9
     spans = []
     for axis, num in enumerate(amount.shape):
-        passed = np.concatenate([[0], np.cumsum(amount.sum(axis=1 - axis))]) / amount.sum()
-        first, last = np.interp([BEYOND, 1 - BEYOND], passed, np.arange(num + 1))
+        cumulative = np.concatenate([[0], np.cumsum(amount.sum(axis=1 - axis))]) / amount.sum()
+        first, last = np.interp([TAIL_FRACTION, 1 - TAIL_FRACTION], cumulative, np.arange(num + 1))
         spans.append(((first - MARGIN) / num, (last + MARGIN) / num))
-    size = min(max(LEAST_SHARE, *(end - start for start, end in spans)), 1.0)
+    size = min(max(MIN_CROP_FRACTION, *(end - start for start, end in spans)), 1.0)
     starts = (min(max((start + end - size) / 2, 0.0), 1 - size) for start, end in spans)
     rows, columns = ((start, start + size) for start in starts)
     return PicturePart(rows, columns)
 
 
 def small(frame: FrameArray, part: PicturePart = WHOLE) -> FrameArray:
-    """A part of a grey frame, as small as `motion_between` takes frames."""
-    places = zip(part, frame.shape, strict=True)
-    rows, columns = (slice(*(round(place * size) for place in span)) for span, size in places)
+    """Crop a grey frame and resize it for `motion_between`."""
+    axes = zip(part, frame.shape, strict=True)
+    rows, columns = (slice(*(round(fraction * size) for fraction in span)) for span, size in axes)
     return shrunk(frame[rows, columns], *frame_size(MOTION_HEIGHT))

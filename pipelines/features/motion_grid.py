@@ -1,7 +1,6 @@
 """The axes of a motion volume: time, rows, columns and directions.
 
-`pipelines.features.motion_volume` makes volumes from videos. Code that only compares them
-imports this module, which needs neither a decoder nor a compiler.
+Separate from `motion_volume`, so that classifiers need not import the decoder or Numba.
 """
 
 import numpy as np
@@ -10,10 +9,10 @@ from pipelines.io.arrays import FloatArray
 
 NUM_TIMES, NUM_ROWS, NUM_COLUMNS, NUM_DIRECTIONS = 24, 12, 16, 8
 SHAPE = (NUM_TIMES, NUM_ROWS, NUM_COLUMNS, 2 * NUM_DIRECTIONS)
-# The last axis has the directions of motion, then those in which what moves gets brighter.
+# The last axis has the flow directions, then the gradient directions of moving edges.
 MOTION, EDGES = slice(0, NUM_DIRECTIONS), slice(NUM_DIRECTIONS, 2 * NUM_DIRECTIONS)
 
-# Direction d of a mirrored video was direction MIRRORED[d]: rightward (0) becomes leftward (4).
+# Permutation of the last axis under a horizontal flip: rightward (0) becomes leftward (4).
 MIRRORED = [
     first + (NUM_DIRECTIONS // 2 - direction) % NUM_DIRECTIONS
     for first in (0, NUM_DIRECTIONS)
@@ -22,5 +21,5 @@ MIRRORED = [
 
 
 def mirrored(volumes: FloatArray) -> FloatArray:
-    """The volumes (V, 24, 12, 16, 16) of the same videos with left and right exchanged."""
+    """Flip volumes (V, 24, 12, 16, 16) horizontally."""
     return np.ascontiguousarray(volumes[:, :, :, ::-1, MIRRORED])

@@ -1,8 +1,7 @@
-"""A video's motion as one small array: what moves where, when, in which direction and shape.
+"""The motion volume of a clip: flow and edge histograms on a space-time grid.
 
-The motion between two frames each is added up in cells and directions. The time from the first to
-the last motion is cut into equal parts, so that a slow and a quick performance of the same action
-look alike.
+The interval from the first to the last motion is resampled to a fixed number of time bins, so that
+slow and fast performances of an action are aligned.
 """
 
 from collections.abc import Iterable, Iterator
@@ -27,22 +26,22 @@ from pipelines.video.decoding import VideoReader, grey
 
 FRAME_SIZE = (LEGACY_MOTION_HEIGHT, LEGACY_MOTION_HEIGHT * 4 // 3)
 FRAMES_PER_SECOND = 15.0
-# A video with more frames a second keeps at least one frame for each part of time.
+# Videos above this frame rate keep at least one frame per time bin.
 FAST = 60.0
-# Videos of 10 to 60 frames a second have a rate in this range after thinning.
+# Range of frame rates after subsampling videos of 10 to 60 frames per second.
 USUAL_FPS = (10.0, 22.5)
-# Fewer frames show no action.
+# Minimum for an action to be visible.
 LEAST_FRAMES = 4
-# So many pairs of frames are computed together.
+# Frame pairs per batch.
 CHUNK = 16
-# Longer videos, of 4 minutes or more, are summed up in fewer steps than they have frames.
+# Beyond this many frames (about 4 minutes), consecutive histograms are averaged.
 MAX_STEPS = 4096
-# This share of all motion is cut off at either end.
+# Fraction of the total motion that is trimmed from each end.
 STILL_SHARE = 0.03
 
 
 def kept_fps(fps: float, seconds: float) -> float:
-    """At most about so many frames a second are looked at, of a video or part of that length.
+    """Return the target frame rate for a video or window of this duration.
 
     >>> kept_fps(30, 2), kept_fps(500, 2), kept_fps(500, 0.2)
     (15.0, 15.0, 120.0)
@@ -53,15 +52,15 @@ def kept_fps(fps: float, seconds: float) -> float:
 
 
 def usual_fps(fps: float) -> float:
-    """The rate by which speeds are told: that of thinned frames, or the nearest usual one.
+    """Return the frame rate that converts flow to speed, clipped to `USUAL_FPS`.
 
-    Time lapse and high speed have no natural speed.
+    Time-lapse and high-speed videos are thereby treated as if played at a normal rate.
     """
     return float(np.clip(fps, *USUAL_FPS))
 
 
 def are_few_frames(fps: float, seconds: float) -> bool:
-    """Whether so little of a video, or of a part of it, is looked at that it shows no action."""
+    """Return whether a video or window has too few sampled frames to show an action."""
     return seconds * min(fps, kept_fps(fps, seconds)) < LEAST_FRAMES
 
 
@@ -72,9 +71,9 @@ def frame_size(height: int) -> tuple[int, int]:
 def open_motion(
     path: Path, size: tuple[int, int], part_seconds: float | None = None
 ) -> VideoReader:
-    """Reader of the frames between which motion is found.
+    """Open a video for optical flow.
 
-    With `part_seconds` motion is asked for in parts of that length, not in the whole video.
+    `part_seconds` is the window length if the video is classified in windows.
     """
     reader = VideoReader(path, size, FRAMES_PER_SECOND)
     if reader.recorded_fps > FAST:
@@ -83,15 +82,15 @@ def open_motion(
 
 
 def read_motion(path: Path, height: int = LEGACY_MOTION_HEIGHT) -> FloatArray:
-    """Motion volume of a video file, see `motion_volume`."""
+    """Return the `motion_volume` of a video file."""
     with open_motion(path, frame_size(height)) as reader:
         return volume_of(motion_between(reader, usual_fps(reader.fps)))
 
 
 def motion_volume(frames: Iterable[NDArray[np.uint8]], fps: float) -> FloatArray:
-    """Mean speed in px per second and edges in grey levels per px, shape `SHAPE`.
+    """Return mean flow (px per second) and edge (grey levels per px) histograms of `SHAPE`.
 
-    Frames are two or more, RGB, (120, 160, 3) or (60, 80, 3).
+    Needs at least two RGB frames of shape (120, 160, 3) or (60, 80, 3).
     """
     return volume_of(motion_between(frames, fps))
 
@@ -99,41 +98,43 @@ def motion_volume(frames: Iterable[NDArray[np.uint8]], fps: float) -> FloatArray
 def motion_between(
     frames: Iterable[NDArray[np.uint8]], fps: float, num_threads: int = 1
 ) -> Iterator[FloatArray]:
-    """Motion from each frame, RGB or grey, to the next, (12, 16, 16).
+    """Yield histograms (12, 16, 16) for each pair of consecutive RGB or grey frames.
 
-    With several threads, the next frames are read meanwhile.
+    With several threads, decoding overlaps with the computation.
     """
     greys = (frame if frame.ndim == 2 else grey(frame) for frame in frames)
     chunks = map(np.stack, in_chunks(greys, CHUNK, num_shared=1))
-    find = partial(cell_motion, fps=fps)
-    motion = map(find, chunks) if num_threads == 1 else in_order(find, chunks, num_threads - 1)
+    compute = partial(cell_motion, fps=fps)
+    motion = (
+        map(compute, chunks) if num_threads == 1 else in_order(compute, chunks, num_threads - 1)
+    )
     return chain.from_iterable(motion)
 
 
 def volume_of(motion: Iterable[FloatArray]) -> FloatArray:
-    """The volume of a video, or of a part of it, from the motion between its frames."""
+    """Build a motion volume from per-frame histograms."""
     return _retimed(_steps(motion))
 
 
 def _steps(motion: Iterable[FloatArray]) -> FloatArray:
-    """Motion between two frames each, or means over 2, 4, 8 ... of them where there are many."""
+    """Stack per-frame histograms, averaging runs of 2, 4, 8, ... to stay below `MAX_STEPS`."""
     steps: list[FloatArray] = []
-    waiting: list[FloatArray] = []
+    pending: list[FloatArray] = []
     num_frames = 1
-    for one in motion:
-        waiting.append(one)
-        if len(waiting) < num_frames:
+    for histograms in motion:
+        pending.append(histograms)
+        if len(pending) < num_frames:
             continue
-        steps.append(one if num_frames == 1 else np.mean(waiting, axis=0, dtype=np.float32))
-        waiting.clear()
+        steps.append(histograms if num_frames == 1 else np.mean(pending, axis=0, dtype=np.float32))
+        pending.clear()
         if len(steps) == MAX_STEPS:
-            steps = [*np.stack(steps).reshape(-1, 2, *one.shape).mean(axis=1)]
+            steps = [*np.stack(steps).reshape(-1, 2, *histograms.shape).mean(axis=1)]
             num_frames *= 2
     return np.stack(steps)
 
 
 def _retimed(motion: FloatArray) -> FloatArray:
-    """Means over 24 equal parts of the time in which something moves, from (T, 12, 16, 16)."""
+    """Resample histograms (T, 12, 16, 16) to 24 equal time bins of the interval with motion."""
     num_frames = len(motion)
     amount = np.concatenate(
         [[0], np.cumsum(motion[..., MOTION].sum(axis=(1, 2, 3), dtype=np.float64))]
@@ -142,7 +143,7 @@ def _retimed(motion: FloatArray) -> FloatArray:
     if amount[-1] > 0:
         limits = np.array([STILL_SHARE, 1 - STILL_SHARE]) * amount[-1]
         start, end = np.interp(limits, amount, np.arange(num_frames + 1)).tolist()
-    # The shares say how much of each part of time lies between each two frames.
-    passed = np.linspace(start, end, NUM_TIMES + 1)[:, None] - np.arange(num_frames)
-    shares = np.diff(passed.clip(0, 1), axis=0) / (max(end - start, 1e-6) / NUM_TIMES)
-    return np.tensordot(shares.astype(np.float32), motion, 1)
+    # Each frame pair is weighted by its overlap with the time bin.
+    offsets = np.linspace(start, end, NUM_TIMES + 1)[:, None] - np.arange(num_frames)
+    weights = np.diff(offsets.clip(0, 1), axis=0) / (max(end - start, 1e-6) / NUM_TIMES)
+    return np.tensordot(weights.astype(np.float32), motion, 1)

@@ -1,10 +1,10 @@
-"""The motion around a moment of a recording, and that of a whole event, as numbers.
+"""Motion features of recordings, per time step and averaged over temporal windows.
 
-Motion between frames is added up in steps of a fifth of a second, around the place where most of it
-is, so that the same event looks the same all over the picture. A moment is described by the mean
-motion in longer and shorter windows around it, an event by that in equal parts of its time.
+Flow histograms are averaged in steps of 0.2 s and pooled on a grid centred on the motion's
+centroid, which makes them invariant to translation. A time step is described by windows of several
+lengths around it, and an event by equal parts of its duration.
 
-T steps, S columns of a step's summary, W windows, F features.
+Shapes: T time steps, S per-step features, W windows, F window features.
 """
 
 import math
@@ -29,9 +29,9 @@ from pipelines.video.decoding import FrameArray, TimedFrame
 Step = TypeVar("Step")
 
 STEP_SECONDS = 0.2
-# So much of a recording is summed up at a time.
+# Time steps processed per block.
 BLOCK_STEPS = 1500
-# Middle and length of the windows around a moment, in seconds from it.
+# Centre and length of each window, in seconds relative to the time step.
 WINDOWS = (
     (0.0, 0.6),
     (0.0, 1.0),
@@ -42,28 +42,28 @@ WINDOWS = (
     (-2.2, 1.4),
     (2.2, 1.4),
 )
-# Parts of an event.
+# Temporal bins per event.
 NUM_PARTS = 4
-# The place of most motion is that within so many steps.
+# The centroid is smoothed over this many steps on each side.
 STEADY_STEPS = 5
-# Around it: rows and columns of places, and their size in cells.
-PLACES, PLACE_CELLS = (4, 6), (2.5, 2.0)
-# Directions of motion and of edges in the whole picture, then at each place.
-SHAPES = ((1, 1, 8), (1, 1, 8), (*PLACES, 8), (*PLACES, 8))
+# Rows and columns of the centred grid, and the size of its bins in histogram cells.
+CENTRED_GRID, BIN_CELLS = (4, 6), (2.5, 2.0)
+# Flow and edge histograms of the full frame, then of the centred grid.
+SHAPES = ((1, 1, 8), (1, 1, 8), (*CENTRED_GRID, 8), (*CENTRED_GRID, 8))
 SIZES = [int(np.prod(shape)) for shape in SHAPES]
 NUM_SUMMARY = sum(SIZES)
-# So many steps on either side of a moment have a part in its description.
+# Steps on each side that affect a time step's features.
 CONTEXT = STEADY_STEPS + max(round((abs(at) + size / 2) / STEP_SECONDS) for at, size in WINDOWS) + 1
 
 
 def timed_motion(
-    shown: Iterable[TimedFrame], fps: float, num_threads: int = 1
+    timed_frames: Iterable[TimedFrame], fps: float, num_threads: int = 1
 ) -> Iterator[tuple[float, FloatArray]]:
-    """Motion that leads to each frame but the first, and the frame's time."""
+    """Yield the time and the histograms of each frame but the first."""
     times: deque[float] = deque()
 
     def frames() -> Iterator[FrameArray]:
-        for seconds, pixels in shown:
+        for seconds, pixels in timed_frames:
             times.append(seconds)
             yield pixels
 
@@ -73,20 +73,17 @@ def timed_motion(
 
 
 def step_of(seconds: float) -> int:
-    """The step of a frame; one at the border of two steps shows what moved in the first."""
+    """Return a frame's time step. A frame on a boundary belongs to the earlier step."""
     return max(0, math.ceil(seconds / STEP_SECONDS - 1e-6) - 1)
 
 
 def summaries(steps: FloatArray) -> FloatArray:
-    """Motion and edges by direction, in all and around the place of most motion, (T, S).
-
-    `steps` are (T, 12, 16, 16).
-    """
+    """Convert histograms (T, 12, 16, 16) to per-step features (T, S), laid out as `SHAPES`."""
     motion, edges = steps[..., MOTION], steps[..., EDGES]
     amount = motion.sum(axis=3, dtype=np.float64)
-    total = _steady(amount.sum(axis=(1, 2))) + 1e-3
-    row = _steady((amount.sum(axis=2) * np.arange(NUM_ROWS)).sum(axis=1)) / total
-    column = _steady((amount.sum(axis=1) * np.arange(NUM_COLUMNS)).sum(axis=1)) / total
+    total = _smooth(amount.sum(axis=(1, 2))) + 1e-3
+    row = _smooth((amount.sum(axis=2) * np.arange(NUM_ROWS)).sum(axis=1)) / total
+    column = _smooth((amount.sum(axis=1) * np.arange(NUM_COLUMNS)).sum(axis=1)) / total
     parts = [
         motion.mean(axis=(1, 2)),
         edges.mean(axis=(1, 2)),
@@ -100,65 +97,65 @@ def summaries(steps: FloatArray) -> FloatArray:
 def summary_blocks(
     steps: Iterable[Step], size: int, summarise: Callable[[Sequence[Step]], FloatArray]
 ) -> Iterator[FloatArray]:
-    """Summaries (..., T, S) of a long recording, `size` steps at a time.
+    """Yield per-step features (..., T, S) of a long recording in blocks of `size` steps.
 
-    `summarise` gets the steps around them too, which `summaries` needs.
+    `summarise` also receives `STEADY_STEPS` of context on each side, for smoothing the centroid.
     """
-    waiting: list[Step] = []
-    # Steps of those waiting that have been summed up.
+    pending: list[Step] = []
+    # Number of leading steps in the buffer that are only context.
     done = 0
     for step in steps:
-        waiting.append(step)
-        if len(waiting) == done + size + STEADY_STEPS:
-            yield summarise(waiting)[..., done : done + size, :]
-            kept = min(done + size, STEADY_STEPS)
-            del waiting[: done + size - kept]
-            done = kept
-    if len(waiting) > done:
-        yield summarise(waiting)[..., done:, :]
+        pending.append(step)
+        if len(pending) == done + size + STEADY_STEPS:
+            yield summarise(pending)[..., done : done + size, :]
+            num_context = min(done + size, STEADY_STEPS)
+            del pending[: done + size - num_context]
+            done = num_context
+    if len(pending) > done:
+        yield summarise(pending)[..., done:, :]
 
 
-def _steady(values: DoubleArray) -> DoubleArray:
-    """Means over the steps around each one."""
+def _smooth(values: DoubleArray) -> DoubleArray:
+    """Apply a centred moving average."""
     size = 2 * STEADY_STEPS + 1
     return np.convolve(np.pad(values, STEADY_STEPS, "edge"), np.ones(size) / size, "valid")
 
 
 def _around(cells: FloatArray, row: DoubleArray, column: DoubleArray) -> FloatArray:
-    """Sums over places around a centre, (T, 4, 6, 8); a cell between two places counts for both."""
-    by_row = _shares(NUM_ROWS, row, PLACES[0], PLACE_CELLS[0])
-    by_column = _shares(NUM_COLUMNS, column, PLACES[1], PLACE_CELLS[1])
-    # As products of matrices they take a tenth of einsum's time.
+    """Pool histograms bilinearly on a grid centred at (row, column); shape (T, 4, 6, 8)."""
+    by_row = _bin_weights(NUM_ROWS, row, CENTRED_GRID[0], BIN_CELLS[0])
+    by_column = _bin_weights(NUM_COLUMNS, column, CENTRED_GRID[1], BIN_CELLS[1])
+    # Matrix products are ten times faster than einsum here.
     num = len(cells)
     rows = by_row.transpose(0, 2, 1) @ cells.reshape(num, NUM_ROWS, -1)
-    rows = rows.reshape(num, PLACES[0], NUM_COLUMNS, -1)
+    rows = rows.reshape(num, CENTRED_GRID[0], NUM_COLUMNS, -1)
     return np.asarray(by_column.transpose(0, 2, 1)[:, None] @ rows, np.float32)
 
 
-def _shares(num_cells: int, centre: DoubleArray, num_places: int, size: float) -> FloatArray:
-    """How much of each cell belongs to each place, (T, cells, places)."""
-    at = (np.arange(num_cells) - centre[:, None]) / size + (num_places - 1) / 2
-    return np.asarray((1 - np.abs(at[:, :, None] - np.arange(num_places))).clip(0), np.float32)
+def _bin_weights(num_cells: int, centre: DoubleArray, num_bins: int, size: float) -> FloatArray:
+    """Return linear interpolation weights, (T, cells, bins)."""
+    at = (np.arange(num_cells) - centre[:, None]) / size + (num_bins - 1) / 2
+    return np.asarray((1 - np.abs(at[:, :, None] - np.arange(num_bins))).clip(0), np.float32)
 
 
 def window_means(columns: FloatArray, starts: DoubleArray, ends: DoubleArray) -> FloatArray:
-    """Means (N, W, C) of columns (T, C) from and to steps (N, W), which need not be whole."""
+    """Average columns (T, C) between fractional steps (N, W); shape (N, W, C)."""
     num = len(columns)
     total = np.concatenate([np.zeros((1, columns.shape[1])), np.cumsum(columns, 0, np.float64)])
-    # At least the step in which a window begins, or the last one.
+    # Each window covers at least one step inside the recording.
     starts = starts.clip(0, num - 1)
     ends = ends.clip(np.minimum(starts + 1, num), num)
 
-    def up_to(places: DoubleArray) -> DoubleArray:
-        whole = np.minimum(places.astype(np.int64), num - 1)
-        part = (places - whole)[..., None]
+    def up_to(positions: DoubleArray) -> DoubleArray:
+        whole = np.minimum(positions.astype(np.int64), num - 1)
+        part = (positions - whole)[..., None]
         return np.asarray(total[whole] * (1 - part) + total[whole + 1] * part, np.float64)
 
     return np.asarray((up_to(ends) - up_to(starts)) / (ends - starts)[..., None], np.float32)
 
 
 def motion_features(means: FloatArray) -> FloatArray:
-    """Roots (N, F) of the mean motion in some windows, (N, W, S), in the order of `parts_of`."""
+    """Flatten the square roots of window means (N, W, S) to (N, F), ordered as `parts_of`."""
     parts = np.split(np.sqrt(means.clip(0)), np.cumsum(SIZES)[:-1], axis=2)
     return np.concatenate([part.reshape(len(means), -1) for part in parts], axis=1)
 
@@ -170,12 +167,12 @@ def parts_of(features: FloatArray) -> list[FloatArray]:
 
 
 def mirrored(num_features: int) -> NDArray[np.int64]:
-    """Feature f of a mirrored recording is feature mirrored[f] of the recording."""
+    """Return the permutation of the features under a horizontal flip."""
     num_windows = num_features // NUM_SUMMARY
-    places, first = [], 0
+    indices, first = [], 0
     for shape, size in zip(SHAPES, SIZES, strict=True):
         flipped = np.arange(size).reshape(shape)[:, ::-1][..., MIRRORED[: shape[2]]].ravel()
         for _ in range(num_windows):
-            places.append(first + flipped)
+            indices.append(first + flipped)
             first += size
-    return np.concatenate(places)
+    return np.concatenate(indices)

@@ -1,4 +1,4 @@
-"""Summaries of whole recordings, which are computed once and kept in the scratch folder."""
+"""Cache of the per-step features of recordings, in the scratch folder."""
 
 import hashlib
 from collections.abc import Callable, Sequence
@@ -15,20 +15,20 @@ from pipelines.io.provenance import sampled_digest
 from pipelines.models.dinov2 import Dinov2
 from pipelines.tracks.crops import Cut
 
-# Raise its number when summaries or closer looks change.
+# Increase the number when per-step features or the features for re-scoring change.
 KEPT = Path("scratch/events/summaries-1")
 
 
-def kept_folder(video: Path, cuts: Sequence[Cut]) -> Path:
-    """The folder for what is computed of a recording's content with some cuts."""
-    places = hashlib.sha256()
-    for cut in cuts:
-        places.update(cut.corners.tobytes() + str(cut.size).encode())
-    return KEPT / sampled_digest(video) / (places.hexdigest()[:16] if cuts else "whole")
+def kept_folder(video: Path, crops: Sequence[Cut]) -> Path:
+    """Return the cache folder for a recording's content and crops."""
+    digest = hashlib.sha256()
+    for crop in crops:
+        digest.update(crop.corners.tobytes() + str(crop.size).encode())
+    return KEPT / sampled_digest(video) / (digest.hexdigest()[:16] if crops else "whole")
 
 
 class KeptSummaries:
-    """Gives summaries in half precision: 44 MB for an hour of one animal, with looks."""
+    """Cached per-step features in float16: 44 MB per animal and hour, with appearance."""
 
     def __init__(self, encoder: PictureEncoder | None, num_threads: int = 1) -> None:
         self._num_threads, self._encoder, self._name = num_threads, None, "without-looks"
@@ -39,13 +39,13 @@ class KeptSummaries:
             ]
 
     def of(
-        self, video: Path, cuts: Sequence[Cut] = (), reached: Callable[[float], object] = float
+        self, video: Path, crops: Sequence[Cut] = (), reached: Callable[[float], object] = float
     ) -> FloatArray:
-        """The summary (A, T, S) of each cut, or of the whole picture; see `read_summaries`."""
+        """Return features (A, T, S) of each crop or of the full frame; see `read_summaries`."""
 
         def read() -> Arrays:
-            blocks = read_summaries(video, cuts, self._encoder, self._num_threads, reached)
+            blocks = read_summaries(video, crops, self._encoder, self._num_threads, reached)
             return {"summary": np.concatenate([block.astype("f2") for block in blocks], axis=1)}
 
-        path = kept_folder(video, cuts) / f"{self._name}.npz"
+        path = kept_folder(video, crops) / f"{self._name}.npz"
         return cast(FloatArray, kept_arrays(path, read)["summary"])

@@ -21,7 +21,7 @@ import safetensors.numpy
 from msgspec.structs import replace
 
 from pipelines.annotations.timed_events import BACKGROUND
-from pipelines.classifiers.familiarity import MOST_LOST
+from pipelines.classifiers.familiarity import MAX_REJECTED
 from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.splits import videos_in_role
@@ -330,7 +330,7 @@ def _novelty_note(classes: Iterable[str], runs: Sequence[TrainedRun]) -> str:
     if len(runs) == 1 and runs[0].least_familiarity is not None:
         return (
             " Out-of-distribution videos get no class, at the cost of rejecting about "
-            f"{100 * MOST_LOST:.0f} % of valid ones. Some unrelated videos still get a class."
+            f"{100 * MAX_REJECTED:.0f} % of valid ones. Some unrelated videos still get a class."
         )
     if {*BACKGROUND} & {*map(str.casefold, classes)}:
         return ""

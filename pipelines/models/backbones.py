@@ -1,8 +1,8 @@
-"""The video backbones by name.
+"""Registry of video backbones.
 
-Channels are RGB (3), flow (2: rightward, downward) or edges (1), values already normalised.
-Float32 is the only type trusted on CPU: bfloat16 weight gradients of (3, 1, 1) convolutions came
-out non-finite there (seen at T=2, 7x7, the last stage of R(2+1)D-18).
+Inputs are normalised RGB (3 channels), flow (2: rightward, downward) or edges (1). Use float32 on
+the CPU: in bfloat16, weight gradients of (3, 1, 1) convolutions were not finite there (at T=2, 7x7,
+the last stage of R(2+1)D-18).
 """
 
 from collections.abc import Callable
@@ -47,15 +47,14 @@ BACKBONES: dict[str, Callable[[int], Backbone]] = {
 
 
 def build_backbone(name: str, in_channels: int) -> Backbone:
-    """Build a backbone; weights are random until `initialise_weights` or a state is loaded.
+    """Build a backbone; call `initialise_weights` or load a state dict afterwards.
 
-    The name is a key of `BACKBONES`, or `encoder:` with a published encoder's name, see
-    `pipelines.models.published_encoder`.
+    `name` is a key of `BACKBONES`, or `encoder:NAME` for a pretrained encoder.
     """
     is_published = name.startswith(ENCODER_PREFIX) and in_channels == RGB_CHANNELS
     if name not in BACKBONES and not is_published:
         raise ConfigError(f"unknown backbone {name!r}; choose one of {', '.join(BACKBONES)}")
-    # Constructors draw from the global generator; it is left as it was found.
+    # Constructors use the global random generator; preserve its state.
     with torch.random.fork_rng(devices=[]):
         if is_published:
             return build_encoder(name.removeprefix(ENCODER_PREFIX))
@@ -63,10 +62,10 @@ def build_backbone(name: str, in_channels: int) -> Backbone:
 
 
 def initialise_weights(module: nn.Module, generator: torch.Generator) -> None:
-    """Draw all weights anew: a backbone's by its own rule, all others as torchvision's ResNets.
+    """Initialise all weights in place. Module and generator must be on the CPU.
 
-    Outside backbones: convolutions He normal, fan-out; BatchNorm identity; linear layers normal,
-    deviation 0.01. The papers only say "from scratch". Module and generator are on CPU.
+    Backbones use their own scheme. Other layers follow torchvision's ResNets (`he_fan_out`), since
+    the papers only say "from scratch".
     """
     if isinstance(module, Backbone):
         for layer in module.modules():

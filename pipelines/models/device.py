@@ -1,6 +1,6 @@
-"""Where networks run, in which number format, and whether they are compiled.
+"""Device selection, mixed precision and `torch.compile`.
 
-The device is a machine setting, not part of any result's identity.
+The device is a machine setting and does not enter any content hash.
 """
 
 import logging
@@ -22,38 +22,35 @@ log = logging.getLogger(__name__)
 DEVICE_VARIABLE = "PIPELINE_DEVICE"
 
 
-def device(chosen: str | None = None) -> torch.device:
-    """A device by name, else PIPELINE_DEVICE (config key compute.device).
+def device(name: str | None = None) -> torch.device:
+    """Return the named device, by default PIPELINE_DEVICE (the setting compute.device).
 
-    "auto" takes a GPU where there is one.
-
-    Of several processes on one machine each has its own GPU: torchrun numbers them LOCAL_RANK.
+    "auto" selects a GPU if one is usable. Under torchrun, each process gets GPU number LOCAL_RANK.
     """
-    chosen = chosen or os.environ.get(DEVICE_VARIABLE, "auto")
-    if chosen != "cpu":
+    name = name or os.environ.get(DEVICE_VARIABLE, "auto")
+    if name != "cpu":
         reserve_gpu()
-    if chosen != "cpu":
         reason = _why_no_gpu()
-        if reason and chosen == "cuda":
+        if reason and name == "cuda":
             raise MissingGpuError(reason)
         if reason and torch.cuda.is_available():
-            log.warning("the processor computes, not the GPU: %s", reason)
-        chosen = "cpu" if reason else "cuda"
-    if chosen == "cuda" and "LOCAL_RANK" in os.environ:
-        return torch.device(chosen, int(os.environ["LOCAL_RANK"]))
-    return torch.device(chosen)
+            log.warning("using the CPU instead of the GPU: %s", reason)
+        name = "cpu" if reason else "cuda"
+    if name == "cuda" and "LOCAL_RANK" in os.environ:
+        return torch.device(name, int(os.environ["LOCAL_RANK"]))
+    return torch.device(name)
 
 
 def _why_no_gpu() -> str:
-    """Why PyTorch can't compute on a GPU here; "" where it can."""
+    """Return the reason why PyTorch cannot use a GPU, or "" if it can."""
     if not torch.cuda.is_available():
         return "PyTorch finds no GPU here, or its driver is too old"
     capability = torch.cuda.get_device_capability(int(os.environ.get("LOCAL_RANK", "0")))
-    # Such as sm_75, compute_90 and sm_100a; those of AMD's GPUs are called otherwise.
+    # For example sm_75, compute_90 or sm_100a. AMD architectures do not match.
     built_for = re.findall(r"(sm|compute)_(\d+)(\d)", " ".join(torch.cuda.get_arch_list()))
     for kind, *numbers in built_for:
         version = int(numbers[0]), int(numbers[1])
-        # Finished code runs within a generation, and what the driver compiles on any later one.
+        # Binaries (sm) run within one major version; PTX (compute) runs on any later GPU.
         if version <= capability and (kind == "compute" or version[0] == capability[0]):
             return ""
     if not built_for:
@@ -61,7 +58,7 @@ def _why_no_gpu() -> str:
     kinds = ", ".join(f"{kind}_{major}{minor}" for kind, major, minor in built_for)
     return (
         f"PyTorch {torch.__version__} was built for GPUs of {kinds}, this one is "
-        f"sm_{capability[0]}{capability[1]}; a PyTorch for an older CUDA may still know it"
+        f"sm_{capability[0]}{capability[1]}; a build for an older CUDA may support it"
     )
 
 
@@ -69,52 +66,48 @@ MEMORY_FORMATS = {4: torch.channels_last, 5: torch.channels_last_3d}
 
 
 def check_precision(precision: Precision, device: torch.device) -> None:
-    """Refuse what a device cannot be trusted with."""
+    """Reject bfloat16 on the CPU."""
     if precision == "bfloat16" and device.type != "cuda":
         raise ConfigError(
             f"precision bfloat16 needs a GPU, found the device {device}: on CPU, weight gradients "
-            "of (3, 1, 1) convolutions came out non-finite (pipelines/models/backbones.py); set "
+            "of (3, 1, 1) convolutions can be non-finite (pipelines/models/backbones.py); set "
             "the recipe's precision to float32"
         )
 
 
 def arithmetic(precision: Precision, device: torch.device) -> AbstractContextManager[object]:
-    """Context of forward passes: torch's autocast for bfloat16; weights are float32 always."""
+    """Return the autocast context for forward passes; weights always stay float32."""
     if precision == "float32":
         return nullcontext()
     return torch.autocast(device.type, dtype=torch.bfloat16)
 
 
 def channels_last(module: nn.Module) -> None:
-    """Lay the weights of convolutions out with channels last, in place; values stay.
+    """Convert convolution weights to the channels-last memory format, in place.
 
-    cuDNN then runs them, and what follows, in the layout that bfloat16 matrix units read.
+    cuDNN then keeps activations in the layout that bfloat16 tensor cores need.
     """
     for parameter in module.parameters():
         if (layout := MEMORY_FORMATS.get(parameter.ndim)) is not None:
             parameter.data = parameter.data.contiguous(memory_format=layout)
 
 
-# Networks compiled by PyTorch: the same weights in fewer passes over memory.
-#
-# Objectives stay plain code, and so do hooks on backbones: what a backbone does between its clips
-# and its feature map is compiled, nothing around it. docs/speed.md says what that gains.
-
-# Config key compute.compile_networks.
+# The setting compute.compile_networks. Only `Backbone.forward_map` is compiled; objectives and
+# hooks run eagerly. docs/speed.md has the speed-up.
 VARIABLE = "PIPELINE_COMPILE_NETWORKS"
 COMPILERS = ("gcc", "clang", "cc")
 
 
 def is_chosen() -> bool:
-    """Whether networks are compiled."""
+    """Return whether compilation is enabled."""
     return os.environ.get(VARIABLE, "False") == "True"
 
 
 def compile_backbones(task: nn.Module) -> None:
-    """Compile every backbone of a task in place, at its first use, if that is chosen.
+    """Wrap each backbone of a task in `torch.compile`, if compilation is enabled.
 
-    Parameters and their names stay as they are. Each shape of clips is compiled for itself: a
-    training has one, and kernels for any shape are slower.
+    Parameter names do not change. Shapes are static, because training uses only one and dynamic
+    kernels are slower.
     """
     if not is_chosen():
         return
@@ -131,9 +124,9 @@ def compile_backbones(task: nn.Module) -> None:
 
 
 def uncompiled() -> AbstractContextManager[object]:
-    """Context in which compiled networks run uncompiled: for shapes that come once.
+    """Return a context in which compiled networks run eagerly.
 
-    Held-out videos have numbers of clips of their own, and each new shape compiles for seconds.
+    Validation videos differ in their number of clips, and each new shape takes seconds to compile.
     """
     if not is_chosen():
         return nullcontext()

@@ -1,4 +1,4 @@
-"""What is known of a published encoder before it is loaded: its size, its clips, its licence."""
+"""Metadata and files of pretrained encoders (size, input, licence), without importing PyTorch."""
 
 import json
 import re
@@ -11,7 +11,7 @@ from pipelines.io.errors import ConfigError, did_you_mean
 from pipelines.io.provenance import sampled_digest
 from pipelines.settings.values import ENCODER_PREFIX
 
-# What the publishers say of their weights, by the kind of encoder.
+# Licence of the weights, by model type.
 LICENCES = {
     "vjepa2": "MIT or Apache-2.0",
     "videomae": "CC BY-NC 4.0: not for commercial use",
@@ -20,18 +20,18 @@ LICENCES = {
     "dinov3": "DINOv3 License",
 }
 TRAINABLE = ("vjepa2", "videomae")
-# Of single pictures: they see some frames of a video one by one.
+# Image encoders, which encode NUM_IMAGES frames of a video independently.
 PICTURE_ENCODERS = ("dinov2", "dinov2_with_registers", "dinov3_vit")
-PICTURES = 8
+NUM_IMAGES = 8
 PROCESSORS = ("video_preprocessor_config.json", "preprocessor_config.json")
-# V-JEPA 2 takes any number of frames; its publishers fine-tune with these.
+# V-JEPA 2 accepts any number of frames; its authors fine-tune with this many.
 TRAINED_FRAMES = 16
-# Of stored frames, as most videos have it.
+# Assumed for stored frames.
 ASPECT_RATIO = 4 / 3
 
 
 class EncoderInput(NamedTuple):
-    """Frames of a clip and their side in px, where they are not the publisher's."""
+    """Overrides of an encoder's number of input frames and their side in px."""
 
     encoder_frames: int | None = None
     encoder_px: int | None = None
@@ -48,48 +48,50 @@ class EncoderInput(NamedTuple):
 PUBLISHED_INPUT = EncoderInput()
 
 
-def folder_name(encoder: str, shown: EncoderInput = PUBLISHED_INPUT) -> str:
-    """Where its features are kept.
+def folder_name(encoder: str, input_size: EncoderInput = PUBLISHED_INPUT) -> str:
+    """Return the name of the folder for an encoder's features.
 
     >>> folder_name("facebook/vjepa2-vitl-fpc64-256")
     'facebook-vjepa2-vitl-fpc64-256'
     >>> folder_name("my/encoder", EncoderInput(16, 128))
     'my-encoder-16frames-128px'
     """
-    sizes = [f"{value}{name.removeprefix('encoder_')}" for name, value in shown.settings().items()]
+    sizes = [
+        f"{value}{name.removeprefix('encoder_')}" for name, value in input_size.settings().items()
+    ]
     return "-".join([re.sub(r"[^A-Za-z0-9.]+", "-", encoder).strip("-."), *sizes])
 
 
 def own_weights(encoder: str) -> list[str]:
-    """Digests of the files of an encoder in a folder; published ones never change."""
+    """Return digests of a local encoder's files; hub encoders are assumed not to change."""
     files = sorted(path for path in Path(encoder).glob("*") if path.is_file())
     return [f"{path.name} {sampled_digest(path)}" for path in files]
 
 
 def licence(encoder: str) -> str:
-    """Of its weights; "" where it is not known."""
-    is_here = Path(encoder).is_dir()
-    kind = read_config(encoder)["model_type"] if is_here else encoder.lower()
+    """Return the licence of an encoder's weights, or "" if it is unknown."""
+    is_local = Path(encoder).is_dir()
+    kind = read_config(encoder)["model_type"] if is_local else encoder.lower()
     return next((text for name, text in LICENCES.items() if name in kind), "")
 
 
 class Transformer(NamedTuple):
     """Size of a vision transformer."""
 
-    num_frames: int  # that it takes of a video
-    tubelet: int  # frames of a patch
-    side_px: int  # of a picture
-    patch_px: int  # side of a patch
-    width: int  # numbers for each patch
-    num_blocks: int  # one after the other
-    expansion: float  # of the width within a block
-    num_sequences: int = 1  # parts of a video whose patches are compared with each other
+    num_frames: int  # per video
+    tubelet: int  # frames per patch
+    side_px: int
+    patch_px: int
+    width: int  # embedding dimension
+    num_blocks: int
+    expansion: float  # MLP ratio
+    num_sequences: int = 1  # independent attention sequences per video
 
     def tera_operations(self) -> float:
-        """Multiplications and additions for one video, 10^12.
+        """Estimate the TFLOPs for one video.
 
-        Of P patches with D numbers each block multiplies all by (4 + 2 expansion) D^2 weights, and
-        compares each with those of its sequence, P / S: 2 P (4 + 2 expansion) D^2 + 4 P^2 D / S.
+        With P patches, width D and S sequences, a block takes 2 P (4 + 2 expansion) D^2 operations
+        in linear layers and 4 P^2 D / S in attention.
 
         >>> Transformer(64, 2, 256, 16, 1024, 24, 4).tera_operations()  # V-JEPA 2, ViT-L
         11.5
@@ -100,12 +102,12 @@ class Transformer(NamedTuple):
         return float(f"{self.num_blocks * operations / 1e12:.3g}")
 
 
-def transformer(encoder: str, shown: EncoderInput = PUBLISHED_INPUT) -> Transformer:
-    """Return an encoder's size with this input; a ConfigError says why it can't take it."""
+def transformer(encoder: str, input_size: EncoderInput = PUBLISHED_INPUT) -> Transformer:
+    """Return an encoder's size for this input, or raise ConfigError if it is unsupported."""
     published = _published_transformer(encoder)
     size = published._replace(
-        num_frames=shown.encoder_frames or published.num_frames,
-        side_px=shown.encoder_px or published.side_px,
+        num_frames=input_size.encoder_frames or published.num_frames,
+        side_px=input_size.encoder_px or published.side_px,
     )
     if size == published:
         return size
@@ -134,8 +136,8 @@ def _published_transformer(encoder: str) -> Transformer:
     if kind == "vjepa2":
         frames, side = "frames_per_clip", "crop_size"
     config = config.get("vision_config", config)
-    if is_of_pictures := kind in PICTURE_ENCODERS:
-        config = config | {frames: PICTURES, side: _picture_side(encoder)}
+    if is_image_encoder := kind in PICTURE_ENCODERS:
+        config = config | {frames: NUM_IMAGES, side: _image_side(encoder)}
     try:
         width = config["hidden_size"]
         return Transformer(
@@ -146,8 +148,8 @@ def _published_transformer(encoder: str) -> Transformer:
             width=width,
             num_blocks=config["num_hidden_layers"],
             expansion=config.get("mlp_ratio") or config["intermediate_size"] / width,
-            # Patches of one frame.
-            num_sequences=config[frames] if kind == "xclip" or is_of_pictures else 1,
+            # These encoders attend within each frame.
+            num_sequences=config[frames] if kind == "xclip" or is_image_encoder else 1,
         )
     except KeyError as missing:
         raise ConfigError(
@@ -155,21 +157,21 @@ def _published_transformer(encoder: str) -> Transformer:
         ) from missing
 
 
-def _picture_side(encoder: str) -> int:
-    """Of the pictures that it is shown; its config names those of its training."""
+def _image_side(encoder: str) -> int:
+    """Return the input side in px from the preprocessor; config.json has the training size."""
     processor = _read(encoder, *PROCESSORS)
-    shown = processor["crop_size"] if processor.get("do_center_crop") else processor["size"]
-    return int(shown["height"])
+    size = processor["crop_size"] if processor.get("do_center_crop") else processor["size"]
+    return int(size["height"])
 
 
 def used_frozen_alone(encoder: str) -> str:
-    """Why it cannot be trained on; "" where it can."""
+    """Return the reason why an encoder cannot be fine-tuned, or "" if it can."""
     kind = read_config(encoder)["model_type"]
-    return "" if kind in TRAINABLE else f"{kind} is used frozen alone"
+    return "" if kind in TRAINABLE else f"{kind} can only be used frozen"
 
 
 def clip_settings(encoder: str) -> dict[str, Any]:
-    """Settings of clips by which an encoder is trained, as its publisher prepares them."""
+    """Return clip settings for fine-tuning that match an encoder's published preprocessing."""
     kind, size = read_config(encoder)["model_type"], transformer(encoder)
     if reason := used_frozen_alone(encoder):
         raise ConfigError(f"encoder {encoder}: expected V-JEPA 2 or VideoMAE, {reason}")
@@ -188,7 +190,7 @@ def clip_settings(encoder: str) -> dict[str, Any]:
 
 
 def read_config(encoder: str) -> dict[str, Any]:
-    """Its config.json: all that is needed to build it without weights."""
+    """Read an encoder's config.json, which defines its architecture."""
     config = _read(encoder, "config.json")
     if "model_type" not in config:
         raise ConfigError(
@@ -198,26 +200,26 @@ def read_config(encoder: str) -> dict[str, Any]:
     return config
 
 
-def check_name(place: str, encoder: str) -> None:
-    """Refuse a mistyped folder, which would be taken for a name on huggingface.co."""
+def check_name(setting: str, encoder: str) -> None:
+    """Reject a mistyped folder before it is looked up on huggingface.co."""
     path = Path(encoder)
     if not path.is_dir() and not re.fullmatch(r"\w[\w.-]*/[\w.-]+", encoder):
         folders = (str(config.parent) for config in path.parent.glob("*/config.json"))
         raise ConfigError(
-            f"{place}: expected a folder, or a name on huggingface.co such as "
+            f"{setting}: expected a folder, or a name on huggingface.co such as "
             f"facebook/dinov2-small, found no folder {encoder}{did_you_mean(encoder, folders)}"
         )
 
 
 def architecture(backbone: str) -> dict[str, Any]:
-    """The config.json behind `encoder:NAME`; nothing for this project's own networks."""
+    """Return the config.json of `encoder:NAME`, or {} for a built-in backbone."""
     is_published = backbone.startswith(ENCODER_PREFIX)
     return read_config(backbone.removeprefix(ENCODER_PREFIX)) if is_published else {}
 
 
 @cache
 def _read(encoder: str, *names: str) -> dict[str, Any]:
-    """The first of some JSON files that an encoder has."""
+    """Read the first of these JSON files that the encoder has."""
     for name in names:
         try:
             content: dict[str, Any] = json.loads(_path(encoder, name).read_text())
@@ -229,14 +231,14 @@ def _read(encoder: str, *names: str) -> dict[str, Any]:
 
 
 def _path(encoder: str, name: str) -> Path:
-    """One file, from its folder, from earlier downloads or from huggingface.co."""
-    # Where the hub can't be reached its client would try for half a minute.
+    """Return the path of an encoder's file, downloading it if necessary."""
+    # Fail fast: the hub's client retries for half a minute when it is offline.
     size_to_fetch(encoder, name)
     return fetched(encoder, name)
 
 
 def fetched(encoder: str, name: str, bar: type[Any] | None = None) -> Path:
-    """Path of one file, which is downloaded if need be; `bar` is a tqdm that shows it."""
+    """Return the path of a file, downloading it if necessary; `bar` is a tqdm class."""
     if Path(encoder).is_dir():
         return Path(encoder) / name
     from huggingface_hub import hf_hub_download
@@ -245,7 +247,7 @@ def fetched(encoder: str, name: str, bar: type[Any] | None = None) -> Path:
 
 
 def size_to_fetch(encoder: str, name: str = "model.safetensors") -> int:
-    """Bytes that must be downloaded to have a file; an OSError if huggingface.co has none."""
+    """Return the number of bytes to download; raise OSError if the file is unavailable."""
     if Path(encoder).is_dir() or _downloaded(encoder, name):
         return 0
     from huggingface_hub import get_hf_file_metadata, get_session, hf_hub_url
@@ -254,13 +256,13 @@ def size_to_fetch(encoder: str, name: str = "model.safetensors") -> int:
     url = hf_hub_url(encoder, name)
     try:
         size = get_hf_file_metadata(url).size or 0
-        # Some proxies only let small files through, and say so when a large one is asked for.
-        with get_session().stream("GET", url, headers=build_hf_headers()) as answer:
-            answer.raise_for_status()
-            next(answer.iter_raw())
+        # Some proxies block large files only when their content is requested.
+        with get_session().stream("GET", url, headers=build_hf_headers()) as response:
+            response.raise_for_status()
+            next(response.iter_raw())
         return size
     except Exception as error:
-        # Of whichever HTTP library the hub's client has.
+        # The exception type depends on the hub client's HTTP library.
         raise OSError(f"{name} on huggingface.co: {error}") from error
 
 
@@ -272,20 +274,19 @@ def _downloaded(encoder: str, name: str) -> Path | None:
 
 
 def folder_or_name(encoder: str) -> str:
-    """What the transformers library is told: the folder, if all files are on this machine.
+    """Return the local folder if it has all files, and otherwise the hub name.
 
-    By its name the library would ask huggingface.co for newer files, a minute long where there is
-    no network.
+    Given a name, transformers checks the hub for updates, which takes a minute when offline.
     """
     read_config(encoder)
     folder = _path(encoder, "config.json").parent
     has_weights = any(folder.glob("*.safetensors")) or any(folder.glob("*.bin"))
-    is_whole = has_weights and any((folder / name).is_file() for name in PROCESSORS)
-    return str(folder) if is_whole or Path(encoder).is_dir() else encoder
+    is_complete = has_weights and any((folder / name).is_file() for name in PROCESSORS)
+    return str(folder) if is_complete or Path(encoder).is_dir() else encoder
 
 
 def unavailable(encoder: str, error: Exception) -> ConfigError:
-    """What to do where an encoder's files are not there."""
+    """Build the error for an encoder whose files cannot be found."""
     return ConfigError(
         f"encoder {encoder}: expected a folder with config.json, model.safetensors and "
         f"{PROCESSORS[0]} (or {PROCESSORS[1]}), or a name on huggingface.co. Where that cannot be "

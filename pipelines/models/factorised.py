@@ -23,7 +23,7 @@ from pipelines.models.stages import (
 
 
 class FactorisedBlock(nn.Module):
-    """One residual block of two (2+1)D convolutions, named as torchvision's."""
+    """Residual block of two (2+1)D convolutions, with torchvision's parameter names."""
 
     def __init__(
         self,
@@ -34,10 +34,10 @@ class FactorisedBlock(nn.Module):
         shortcut: nn.Module | None,
         eps: float = 1e-5,
     ) -> None:
-        """Make the two factorised convolutions; the stride is that of the first, in time and space.
+        """Build the block; `stride` applies to the first convolution, in time and space.
 
-        `mid_channels` are those between space and time of each. The shortcut brings the input to
-        the output's shape; None where it has it.
+        `mid_channels` are the widths between the spatial and the temporal part of each convolution.
+        `shortcut` projects the input to the output shape; None is the identity.
         """
         super().__init__()
         first, second = mid_channels
@@ -61,7 +61,7 @@ class FactorisedBlock(nn.Module):
 
 
 def r2plus1d_18(in_channels: int) -> Backbone:
-    """R(2+1)D-18 of torchvision without its classifier; D = 512.
+    """Build torchvision's R(2+1)D-18 without its classifier; D = 512.
 
     31,300,125 parameters with 3 input channels, 31,297,920 with 2.
     """
@@ -75,14 +75,14 @@ def r2plus1d_18(in_channels: int) -> Backbone:
 
 
 def r2plus1d_tiny(in_channels: int) -> Backbone:
-    """A network for small clips on a CPU: stem of 12 and 16 channels, blocks 16, 32, 64.
+    """Build a small R(2+1)D for CPUs: a stem of 12 and 16 channels, blocks of 16, 32 and 64.
 
-    Unlike torchvision's blocks the middle width is the output width, a multiple of 16: its
-    formula gives 36, 57 and 115 here, which leaves vector lanes idle (266 against 355 clips per
-    CPU second, measured at (16, 3, 8, 56, 56)).
+    The middle width equals the output width, a multiple of 16. torchvision's formula gives 36, 57
+    and 115, which leaves SIMD lanes idle (266 instead of 355 clips per CPU second at (16, 3, 8, 56,
+    56)).
 
-    D = 64; 112,316 parameters with 3 input channels. The weights have the memory format
-    `torch.channels_last_3d`, which the activations then take over.
+    D = 64; 112,316 parameters with 3 input channels. Weights, and therefore activations, use
+    `torch.channels_last_3d`.
     """
     stem = nn.Sequential(
         *factorised(in_channels, 12, 16, (3, 7, 7), (1, 2, 2)),
@@ -104,10 +104,7 @@ def factorised(
     stride: Triple = (1, 1, 1),
     eps: float = 1e-5,
 ) -> nn.Sequential:
-    """A convolution over space to `mid_channels`, BatchNorm, ReLU, then one over time.
-
-    The output has no BatchNorm yet.
-    """
+    """Build a (2+1)D convolution: spatial, BatchNorm, ReLU, temporal, with no final BatchNorm."""
     time, height, width = kernel
     return nn.Sequential(
         convolution(in_channels, mid_channels, (1, height, width), (1, *stride[1:])),
@@ -118,7 +115,7 @@ def factorised(
 
 
 def middle_channels(in_channels: int, out_channels: int, kernel: Triple = (3, 3, 3)) -> int:
-    """Width between space and time that keeps the parameters of the full 3D convolution.
+    """Return the middle width that matches the parameter count of a full 3D convolution.
 
     Tran et al., section 3.5: floor(t h w C D / (h w C + t D)) for C to D channels.
 
@@ -131,11 +128,11 @@ def middle_channels(in_channels: int, out_channels: int, kernel: Triple = (3, 3,
 
 
 def r2plus1d_10(in_channels: int, is_mosi: bool = False) -> Backbone:
-    """R(2+1)D-10 of VCOP, or of MoSI's code; D = 512.
+    """Build the R(2+1)D-10 of VCOP or of MoSI's code; D = 512.
 
-    VCOP has factorised shortcuts, BatchNorm's eps 1e-5 and 14,365,303 parameters with 3 input
-    channels; MoSI has plain shortcuts, 1e-3 and 14,365,477. There is one block in each of four
-    stages, and both convolutions of a block have their own width.
+    VCOP has factorised shortcuts, BatchNorm eps 1e-5 and 14,365,303 parameters with 3 input
+    channels; MoSI has plain shortcuts, eps 1e-3 and 14,365,477. Each of the four stages has one
+    block, and each convolution has its own middle width.
     """
     kernel, eps = (3, 7, 7), 1e-3 if is_mosi else 1e-5
     mid = middle_channels(in_channels, 64, kernel)
@@ -181,7 +178,7 @@ def _factorised_shortcut(
 # gates, the stem without temporal stride (`slow`) and the initial weights of S3D-G.
 
 NUM_FEATURES = 1024
-# torchvision's `features` by stage, as the paper's blocks 1 to 5.
+# Indices into torchvision's `features` for the paper's blocks 1 to 5.
 S3D_STAGES = {
     "stem": range(0, 1),
     "layer1": range(1, 4),
@@ -189,19 +186,19 @@ S3D_STAGES = {
     "layer3": range(7, 13),
     "layer4": range(13, 16),
 }
-# Four sizes are halved, rounded up, before the last pool, which rounds down.
+# Smallest input: it is halved four times, rounding up, and then pooled, rounding down.
 MIN_PX = 17
 MIN_FRAMES_SLOW, MIN_FRAMES = 3, 5
 
 
 class BranchGates(nn.Module):
-    """The G of S3D-G: each branch of an Inception block weighs its own channels.
+    """Feature gating of S3D-G, applied to each branch of an Inception block.
 
     A branch x is replaced by x * sigmoid(FC(mean of x over T, H, W)).
     """
 
     def __init__(self, widths: Sequence[int]) -> None:
-        """One linear layer for each branch; widths are in the order in which they are joined."""
+        """Build one linear layer per branch; `widths` are in order of concatenation."""
         super().__init__()
         self.widths = list(widths)
         self.branches = nn.ModuleList(nn.Linear(width, width) for width in widths)
@@ -214,12 +211,12 @@ class BranchGates(nn.Module):
 
 
 def s3d(in_channels: int, gated: bool = False, temporal_stride: int = 2) -> Backbone:
-    """S3D of torchvision without its classifier; gated it is S3D-G, MotionFit's other student.
+    """Build torchvision's S3D without its classifier, or S3D-G if `gated`.
 
-    D = 1024; 7,910,048 parameters with 3 input channels, 9,098,000 with gates. A stem of temporal
-    stride 1 keeps all frames. BatchNorm has torchvision's eps 1e-3, on which the published weights
-    depend, or with gates CoCLR's 1e-5; its momentum is PyTorch's 0.1, since with torchvision's
-    0.001 the running statistics need thousands of steps to leave their start.
+    D = 1024; 7,910,048 parameters with 3 input channels, 9,098,000 with gates. BatchNorm uses
+    torchvision's eps 1e-3, which the pretrained weights need, or CoCLR's 1e-5 with gates. Its
+    momentum is PyTorch's 0.1: with torchvision's 0.001, the running statistics take thousands of
+    steps to converge.
     """
     from torchvision.models.video.s3d import S3D, SepInceptionBlock3D
 
@@ -242,7 +239,7 @@ def s3d(in_channels: int, gated: bool = False, temporal_stride: int = 2) -> Back
 
 
 def branch_widths(block: nn.Module) -> list[int]:
-    """Output channels of an Inception block's four branches, in order."""
+    """Return the output channels of an Inception block's four branches."""
     widths = []
     for name in ("branch0", "branch1", "branch2", "branch3"):
         layers = block.get_submodule(name).modules()

@@ -1,8 +1,8 @@
-"""Backbones in other libraries: which have the same architecture, and how they name its tensors.
+"""Mappings from our backbones to the equivalent networks of other libraries, for export.
 
-Each entry gives the same pooled features in its library as here. Other pairs differ:
-mmaction2's R(2+1)D has other middle widths than torchvision's, and PySlowFast's slow pathway has a
-first kernel of one frame, not five.
+Each counterpart computes the same pooled features. Other pairs are not equivalent: mmaction2's
+R(2+1)D has different middle widths than torchvision's, and the first kernel of PySlowFast's slow
+pathway spans one frame instead of five.
 """
 
 import re
@@ -15,14 +15,14 @@ import torch
 from pipelines.models.factorised import S3D_STAGES
 from pipelines.models.transformers import MVIT_DEPTHS
 
-# Regular expressions and their replacements, applied to a tensor's name one after the other.
+# (pattern, replacement) pairs, applied in order to each tensor name.
 Renames = tuple[tuple[str, str], ...]
 
 
 class Counterpart(NamedTuple):
     build: Mapping[str, Any]  # how the library builds the network; written to the JSON file
     renames: Renames = ()
-    shapes: Mapping[str, tuple[int, ...]] = {}  # by the end of a name, where the library's differs
+    shapes: Mapping[str, tuple[int, ...]] = {}  # shapes that differ, by name suffix
 
     def state_dict(self, state: Mapping[str, torch.Tensor]) -> dict[str, torch.Tensor]:
         """Convert the state dict of a `Backbone`."""

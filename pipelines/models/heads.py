@@ -1,4 +1,4 @@
-"""Heads on a video backbone: classes of clips and videos, orders, and what of it is trained."""
+"""Classification and clip-order heads, layer freezing, LoRA adapters and multi-view scoring."""
 
 import itertools
 import math
@@ -19,21 +19,18 @@ HEAD = "fc"
 LINEAR_PROBE = "linear_probe"
 
 LAST = "last_"
-# Of the hidden layer for each pair of clips.
+# Hidden width of `OrderHead` for each pair of clips.
 ORDER_WIDTH = 512
 
 
 class Classifier(nn.Module):
-    """Backbone, dropout and one linear layer; with 0 classes a backbone alone.
+    """Backbone, dropout and a linear layer; with 0 classes, only the backbone.
 
-    N clips, C channels, T x H x W positions, D features.
+    Shapes: N clips, C channels, T frames of H x W pixels, D features.
 
     Attributes:
-        backbone: The stages.
-        fc: The linear layer; the identity where there are no classes.
-        frozen: Stages that are not trained; they stay in evaluation mode.
-        is_updating_frozen: Whether BatchNorm of frozen stages normalises by the batch and moves
-            its running statistics in training.
+        frozen: Names of the stages that are not trained and stay in evaluation mode.
+        is_updating_frozen: Whether BatchNorm layers of frozen stages stay in training mode.
     """
 
     def __init__(self, backbone: Backbone, num_classes: int, dropout: float) -> None:
@@ -46,36 +43,34 @@ class Classifier(nn.Module):
 
     @property
     def stage_names(self) -> tuple[str, ...]:
-        """The backbone's stages from input to output, then "fc" where there is one."""
+        """The backbone's stages from input to output, then "fc" if there is a head."""
         head = (HEAD,) if isinstance(self.fc, nn.Linear) else ()
         return (*self.backbone.stage_names, *head)
 
     @property
     def num_classes(self) -> int:
-        """Outputs; 0 for a backbone alone."""
         return self.fc.out_features if isinstance(self.fc, nn.Linear) else 0
 
     def stage(self, name: str) -> nn.Module:
         return self.fc if name == HEAD else self.backbone.get_submodule(name)
 
     def features(self, clips: torch.Tensor) -> torch.Tensor:
-        """Pooled backbone features before dropout, (N, C, T, H, W) -> (N, D)."""
+        """Return pooled features before dropout, (N, C, T, H, W) -> (N, D)."""
         return self.backbone(clips)
 
     def classify(self, features: torch.Tensor) -> torch.Tensor:
-        """Logits from pooled features, (N, D) -> (N, num_classes); (N, D) without a head."""
+        """Return logits, (N, D) -> (N, num_classes); without a head, the features."""
         return self.fc(self.dropout(features))
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:
-        """Logits, (N, C, T, H, W) -> (N, num_classes)."""
+        """Return logits, (N, C, T, H, W) -> (N, num_classes)."""
         return self.classify(self.features(clips))
 
     def train(self, mode: bool = True) -> "Classifier":
-        """Switch between training and evaluation; frozen stages stay in evaluation mode.
+        """Set the training mode; frozen stages stay in evaluation mode.
 
-        No paper says how BatchNorm of frozen stages behaves; updating its running statistics
-        would change a stage that is said to be kept. The official code of Video LA does update
-        them (pvtokmakov/video_cluster), which `is_updating_frozen` follows.
+        The papers do not specify BatchNorm in frozen stages. We freeze its running statistics too,
+        unless `is_updating_frozen` is set to follow Video LA's code (pvtokmakov/video_cluster).
         """
         super().train(mode)
         for name in self.frozen:
@@ -90,10 +85,7 @@ class Classifier(nn.Module):
 def build_classifier(
     backbone: str, in_channels: int, num_classes: int, dropout: float, seed: int
 ) -> Classifier:
-    """Build a classifier with random weights that depend on `seed` alone.
-
-    With 0 classes it is a backbone without a head.
-    """
+    """Build a classifier whose initial weights depend only on `seed`."""
     network = build_backbone(backbone, in_channels)
     with torch.random.fork_rng(devices=[]):
         model = Classifier(network, num_classes, dropout)
@@ -102,7 +94,7 @@ def build_classifier(
 
 
 def take_backbone(model: Classifier, trained: Classifier) -> None:
-    """Copy a trained backbone's weights into a network of the same architecture; `fc` stays."""
+    """Copy the backbone weights of `trained` into `model`, leaving `fc` unchanged."""
     wanted, given = model.backbone.state_dict(), trained.backbone.state_dict()
     for key in sorted(wanted.keys() | given.keys()):
         ours, theirs = (
@@ -110,7 +102,7 @@ def take_backbone(model: Classifier, trained: Classifier) -> None:
         )
         if ours != theirs:
             raise ConfigError(
-                f"weights of another architecture: {key} is {ours} in the network to train and "
+                f"architectures differ: {key} is {ours} in the network to train and "
                 f"{theirs} in the trained one; use one backbone for both"
             )
     model.backbone.load_state_dict(given)
@@ -119,28 +111,28 @@ def take_backbone(model: Classifier, trained: Classifier) -> None:
 def trainable_stages(
     model: Classifier, trainable: Trainable, is_updating_frozen: bool = False
 ) -> None:
-    """Choose which stages are trained; the others are frozen.
+    """Freeze all stages except the `trainable` ones.
 
-    MotionFit fine-tunes conv4, conv5 and fc: "last_2", layer3, layer4 and fc here. MoSI's Figure 6
-    and Video LA freeze the first stages: conv1 is the stem, so {"freeze": 1} keeps conv1 and
-    {"freeze": 2} keeps conv1 and conv2. All stages frozen are a linear probe.
+    MotionFit fine-tunes conv4, conv5 and fc, which is "last_2" (layer3, layer4 and fc). MoSI's
+    Figure 6 and Video LA freeze the first stages: {"freeze": 1} freezes conv1 (the stem), and
+    {"freeze": 2} conv1 and conv2.
     """
-    chosen = set(_chosen_stages(model, trainable))
-    unknown = sorted(chosen - set(model.stage_names))
-    if unknown or not chosen:
+    selected = set(_selected_stages(model, trainable))
+    unknown = sorted(selected - set(model.stage_names))
+    if unknown or not selected:
         problem = f"unknown stages {', '.join(unknown)}" if unknown else "no stage"
         raise ConfigError(
             f"cannot train {problem}; expected 'all', 'linear_probe', 'last_2', {{freeze: k}} or a "
             f"list out of {', '.join(model.stage_names)}"
         )
-    model.frozen = frozenset(model.stage_names) - chosen
+    model.frozen = frozenset(model.stage_names) - selected
     model.is_updating_frozen = is_updating_frozen
     for name in model.stage_names:
-        model.stage(name).requires_grad_(name in chosen)
+        model.stage(name).requires_grad_(name in selected)
     model.train(model.training)
 
 
-def _chosen_stages(model: Classifier, trainable: Trainable) -> Sequence[str]:
+def _selected_stages(model: Classifier, trainable: Trainable) -> Sequence[str]:
     names = model.backbone.stage_names
     if isinstance(trainable, Mapping):
         return model.stage_names[_checked(trainable["freeze"], "freeze the first", names) :]
@@ -163,16 +155,15 @@ def _checked(count: int, asked: str, names: Sequence[str]) -> int:
 
 
 class OrderHead(nn.Module):
-    """Logits of the R! orders of R clips, from their features (VCOP, Xu et al. 2019, section 3.3).
+    """Clip order prediction head (VCOP, Xu et al. 2019, section 3.3).
 
-    B videos, D features of a clip. After models/vcopn.py of xudejing/video-clip-order-prediction:
-    every pair (i < j) of the shown clips is concatenated and goes through one shared linear layer
-    and ReLU; the R (R - 1) / 2 results are concatenated, half of them dropped in training, and
-    classified.
+    Shapes: B videos, R clips, D features. As in models/vcopn.py of
+    xudejing/video-clip-order-prediction, the features of each pair of clips (i < j) are
+    concatenated and pass through a shared linear layer and ReLU. The R (R - 1) / 2 results are
+    concatenated and, after dropout, classified into R! permutations.
     """
 
     def __init__(self, num_features: int, num_clips: int, seed: int) -> None:
-        """Make the layers for D features of each of R clips, at least 2."""
         super().__init__()
         self.pairs = list(itertools.combinations(range(num_clips), 2))
         self.relu = nn.ReLU(inplace=True)
@@ -191,20 +182,18 @@ class OrderHead(nn.Module):
         return self.order(self.dropout(torch.cat(joined, dim=-1)))
 
 
-# Low-rank adapters (LoRA, Hu et al. 2021): large matrices stay, small ones beside them learn.
-
-# Between a layer's name and those of its parts.
-PARTS = ".parametrizations.weight."
+# Infix that `torch.nn.utils.parametrize` adds to the state dict keys of an adapted layer.
+PARAMETRIZED = ".parametrizations.weight."
 
 
 class Adapter(nn.Module):
-    """W + B A instead of W. B begins at zero, so that training begins with W."""
+    """Low-rank adapter (LoRA, Hu et al. 2021): W + B A, with B initialised to zero."""
 
     def __init__(self, weight: Tensor, rank: int, generator: torch.Generator) -> None:
         super().__init__()
         num_outputs, num_inputs = weight.shape
-        drawn = torch.randn(rank, num_inputs, generator=generator) / num_inputs**0.5
-        self.a = nn.Parameter(drawn)
+        initial = torch.randn(rank, num_inputs, generator=generator) / num_inputs**0.5
+        self.a = nn.Parameter(initial)
         self.b = nn.Parameter(torch.zeros(num_outputs, rank))
 
     def forward(self, weight: Tensor) -> Tensor:
@@ -212,10 +201,9 @@ class Adapter(nn.Module):
 
 
 def add_adapters(model: Classifier, rank: int, seed: int) -> None:
-    """Train adapters of all linear layers of the backbone's trained stages, and nothing else there.
+    """Freeze the backbone and add LoRA adapters to the linear layers of its trainable stages.
 
-    The model is changed in place; its `fc` is trained as before. `rank` is the number of columns of
-    B, `seed` that of the first weights.
+    The model is modified in place, and `fc` is still trained.
     """
     generator = torch.Generator().manual_seed(seed)
     layers = [
@@ -235,51 +223,42 @@ def add_adapters(model: Classifier, rank: int, seed: int) -> None:
 
 
 def merged(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """A state dict without adapters: they are added to their matrices."""
+    """Return a state dict in which the adapters are merged into their weight matrices."""
     merged_state = {}
     for name, value in state.items():
-        layer, is_adapted, part = name.partition(PARTS)
+        layer, is_adapted, part = name.partition(PARAMETRIZED)
         if not is_adapted:
             merged_state[name] = value
         elif part == "original":
-            b, a = (state[f"{layer}{PARTS}0.{letter}"] for letter in "ba")
+            b, a = (state[f"{layer}{PARAMETRIZED}0.{letter}"] for letter in "ba")
             merged_state[f"{layer}.weight"] = value + b @ a
     return merged_state
 
 
-# How a video becomes one prediction: its views pass the network and their scores are averaged.
-#
-# R views (clips, or windows of clips), K classes, D features.
-
-# Views that pass the network together; more of one video are cut into such parts.
-VIEWS_AT_ONCE = 10
+# Batch size for the views (clips or crops) of one video.
+VIEW_BATCH_SIZE = 10
 
 
 class VideoScore(NamedTuple):
-    """What a network makes of a video."""
-
     probabilities: Tensor  # shape (K,), sum 1
-    embedding: Tensor  # mean features of the views at length 1, shape (D,)
+    embedding: Tensor  # L2-normalised mean features of the views, shape (D,)
 
 
 @torch.inference_mode()
 def score_video(model: Classifier, views: Tensor, average: str) -> VideoScore:
-    """Show all views of one video to a network.
-
-    Views are (R, C, T, S, S), the model is in evaluation mode.
-    """
+    """Average the predictions for a video's views (R, C, T, S, S); needs evaluation mode."""
     device = next(model.parameters()).device
-    features = [model.features(part.to(device)) for part in torch.split(views, VIEWS_AT_ONCE)]
+    features = [model.features(part.to(device)) for part in torch.split(views, VIEW_BATCH_SIZE)]
     logits = torch.cat([model.classify(part) for part in features]).float().cpu()
     mean = torch.cat(features).float().mean(dim=0).cpu()
     return VideoScore(average_clips(logits, average), functional.normalize(mean, dim=0))
 
 
 def average_clips(logits: Tensor, average: str) -> Tensor:
-    """One score per class from the logits of a video's clips.
+    """Combine the logits (R, K) of a video's clips into class probabilities (K,).
 
-    Logits (R, K) give probabilities (K,), sum 1. "softmax" averages probabilities (MoSI and Video
-    LA), "logits" averages logits (VCOP's test code) and takes the softmax of the mean.
+    "softmax" averages probabilities (MoSI, Video LA), and "logits" takes the softmax of the mean
+    logits (VCOP's test code).
     """
     if average == "logits":
         return logits.mean(dim=0).softmax(dim=-1)

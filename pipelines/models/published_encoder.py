@@ -1,7 +1,7 @@
-"""Published video encoders of the transformers library, V-JEPA 2 and VideoMAE as backbones.
+"""Pretrained video encoders from transformers (V-JEPA 2, VideoMAE) as backbones.
 
-An encoder is named by its folder in the layout of the Hugging Face hub, or by its name there. The
-transformer's blocks are those of the library; only the way through them is ours.
+An encoder is a local folder in the Hugging Face layout, or a name on the hub. The library's blocks
+are reused and grouped into stages.
 """
 
 import json
@@ -16,12 +16,12 @@ from pipelines.models.encoder_files import folder_or_name, read_config, unavaila
 from pipelines.models.stages import Backbone, Blocks, ClipLimits, Triple, transformer
 
 NUM_STAGES = 4
-# V-JEPA 2's second network, which nothing here uses.
+# Prefix of V-JEPA 2's predictor, which is not used.
 UNUSED = "predictor."
 
 
 class PatchStem(nn.Module):
-    """Patches of a clip, with their places where the encoder adds them here."""
+    """Patch embedding, including absolute position embeddings if the encoder has them."""
 
     def __init__(self, embeddings: nn.Module, patch: Triple, takes_mask: bool) -> None:
         super().__init__()
@@ -30,17 +30,20 @@ class PatchStem(nn.Module):
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:
         """(N, 3, T, H, W) -> (N, D, T', H', W')."""
-        size = [have // one for have, one in zip(clips.shape[2:], self._patch, strict=True)]
+        size = [
+            length // patch_length
+            for length, patch_length in zip(clips.shape[2:], self._patch, strict=True)
+        ]
         no_mask = (None,) if self._takes_mask else ()
         tokens: torch.Tensor = self.embeddings(clips.transpose(1, 2), *no_mask)
         return tokens.transpose(1, 2).reshape(len(clips), -1, *size)
 
 
 class BlockStage(Blocks):
-    """Some of the encoder's blocks, the last ones with the final norm if it has one."""
+    """Consecutive transformer blocks that take and return a feature map."""
 
     def forward(self, features: torch.Tensor) -> torch.Tensor:
-        """(N, D, T', H', W') of any layout -> the same."""
+        """(N, D, T', H', W') -> the same shape."""
         tokens = features.flatten(2).transpose(1, 2)
         for block in self.blocks:
             output = block(tokens)
@@ -50,7 +53,7 @@ class BlockStage(Blocks):
 
 
 def build_encoder(name: str) -> Backbone:
-    """The backbone with weights of no meaning, by its name or the text of its config.json."""
+    """Build a randomly initialised backbone from an encoder's name or its config.json text."""
     from transformers import CONFIG_MAPPING, AutoModel
 
     description = json.loads(name) if name.startswith("{") else read_config(name)
@@ -84,7 +87,7 @@ def load_encoder(name: str, **config: Any) -> Any:  # noqa: ANN401 - any class o
 
 
 def encoder_backbone(model: Any) -> Backbone:  # noqa: ANN401 - see `load_encoder`
-    """The stages of a V-JEPA 2 or VideoMAE, whose modules are taken over; D = its hidden size."""
+    """Wrap the modules of a V-JEPA 2 or VideoMAE as a backbone; D is its hidden size."""
     config = model.config
     if config.model_type == "vjepa2":
         network = model.encoder
@@ -95,15 +98,15 @@ def encoder_backbone(model: Any) -> Backbone:  # noqa: ANN401 - see `load_encode
         limits = ClipLimits(num_frames=config.num_frames, side_px=config.image_size)
     else:
         raise ConfigError(
-            f"expected V-JEPA 2 or VideoMAE, found {config.model_type}: other encoders are used "
-            "frozen alone"
+            f"expected V-JEPA 2 or VideoMAE, found {config.model_type}: other encoders can only "
+            "be used frozen"
         )
     embeddings, blocks, norm = parts
     patch = config.tubelet_size, config.patch_size, config.patch_size
     takes_mask = config.model_type == "videomae"
     stages: dict[str, nn.Module] = {"stem": PatchStem(embeddings, patch, takes_mask)}
     num_stages = min(NUM_STAGES, len(blocks))
-    for number, places in enumerate(np.array_split(range(len(blocks)), num_stages), start=1):
+    for number, indices in enumerate(np.array_split(range(len(blocks)), num_stages), start=1):
         last = norm if number == num_stages else None
-        stages[f"layer{number}"] = BlockStage([blocks[place] for place in places], last)
+        stages[f"layer{number}"] = BlockStage([blocks[index] for index in indices], last)
     return Backbone(stages, config.hidden_size, transformer, limits)

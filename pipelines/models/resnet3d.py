@@ -1,12 +1,12 @@
-"""ResNets whose kernels reach over time: R-2D3D, Hara's R3D, slow-only, and MoDist's motion net.
+"""3D ResNets: R-2D3D, Hara's R3D, SlowOnly and MoDist's motion network.
 
-Inside a stage the parameters are named as torchvision's 2D ResNets (`0.conv1.weight`,
-`0.downsample.0.weight`); the stem is convolution 0 and BatchNorm 1, so image weights and
-3D-ResNets checkpoints need one prefix changed.
+Within a stage, parameter names follow torchvision's 2D ResNets (`0.conv1.weight`,
+`0.downsample.0.weight`), and the stem is convolution 0 and BatchNorm 1. Importing ImageNet or
+3D-ResNets checkpoints therefore only changes a prefix.
 
-Sources: DPC and TAdaConv's configs/pool/backbone/r2d3ds.yaml; Hara et al., CVPR 2018, as
-pvtokmakov's video_cluster uses it; Feichtenhofer et al., "SlowFast Networks", ICCV 2019 (slow
-pathway, stride in the 3 x 3 convolution); Xiao et al., "MoDist", 2021, Table 1.
+Sources: DPC and TAdaConv's configs/pool/backbone/r2d3ds.yaml; Hara et al., CVPR 2018, as used by
+pvtokmakov/video_cluster; Feichtenhofer et al., "SlowFast Networks", ICCV 2019 (slow pathway, stride
+in the 3 x 3 convolution); Xiao et al., "MoDist", 2021, Table 1.
 """
 
 from collections.abc import Callable
@@ -34,7 +34,7 @@ STACKED_FRAMES = 16
 
 
 class ResidualBlock(nn.Module):
-    """Convolutions with BatchNorm, ReLU between them, the shortcut added before the last ReLU."""
+    """Basic or bottleneck block; the shortcut is added before the last ReLU."""
 
     def __init__(
         self,
@@ -43,9 +43,10 @@ class ResidualBlock(nn.Module):
         strides: tuple[Triple, ...],
         eps: float,
     ) -> None:
-        """Make the convolutions conv1, conv2, ... and, where the shape changes, the shortcut.
+        """Build conv1, conv2, ..., and a projection shortcut if the shape changes.
 
-        Channels are those of the input and after each convolution; one stride at most is not 1.
+        `channels` lists the input width and each convolution's output width. At most one
+        convolution may be strided.
         """
         super().__init__()
         self.num_convolutions, self.out_channels = len(kernels), channels[-1]
@@ -63,7 +64,7 @@ class ResidualBlock(nn.Module):
             )
 
     def forward(self, features: torch.Tensor) -> torch.Tensor:
-        """(N, C, T, H, W) -> (N, D, T', H', W'), each size over its stride, rounded up."""
+        """(N, C, T, H, W) -> (N, D, T', H', W'), each size divided by its stride, rounded up."""
         out = features
         for index in range(1, self.num_convolutions + 1):
             out = self.get_submodule(f"conv{index}")(out)
@@ -75,7 +76,7 @@ class ResidualBlock(nn.Module):
 
 
 def zero_residual_branches(network: nn.Module) -> None:
-    """Let every `ResidualBlock` start as its shortcut alone (Goyal et al. 2017, section 5.1)."""
+    """Zero the last BatchNorm weight of each residual block (Goyal et al. 2017, section 5.1)."""
     for block in network.modules():
         if isinstance(block, ResidualBlock):
             nn.init.zeros_(block.get_parameter(f"bn{block.num_convolutions}.weight"))
@@ -86,7 +87,7 @@ MakeBlock = Callable[[int, int, int, Triple, float], ResidualBlock]
 
 
 class StackFrames(nn.Module):
-    """Frames become channels, frame by frame: (N, C, T, H, W) -> (N, T * C, 1, H, W)."""
+    """Stack frames along the channel axis: (N, C, T, H, W) -> (N, T * C, 1, H, W)."""
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:
         """Channel t * C + c is channel c of frame t."""
@@ -94,7 +95,7 @@ class StackFrames(nn.Module):
 
 
 def r2d3d_18(in_channels: int) -> Backbone:
-    """R-2D3D-18 of DPC and MoSI: 3D kernels in the last two stages; D = 256.
+    """Build the R-2D3D-18 of DPC and MoSI, with 3D kernels in the last two stages; D = 256.
 
     14,057,536 parameters with 3 input channels.
     """
@@ -111,9 +112,9 @@ def r2d3d_18(in_channels: int) -> Backbone:
 
 
 def r3d_18(in_channels: int, depths: Stages = (2, 2, 2, 2)) -> Backbone:
-    """3D ResNet of Hara et al., of 18 layers unless `depths` say 34, shortcut B; D = 512.
+    """Build Hara et al.'s 3D ResNet-18, or -34 with other `depths`, with shortcut B; D = 512.
 
-    33,203,904 parameters with 3 input channels, or 63,513,536.
+    33,203,904 or 63,513,536 parameters with 3 input channels.
     """
     return _resnet(
         in_channels,
@@ -129,10 +130,10 @@ def r3d_18(in_channels: int, depths: Stages = (2, 2, 2, 2)) -> Backbone:
 
 
 def slow_r50(in_channels: int) -> Backbone:
-    """Slow-only R3D-50, MoDist's visual pathway: first kernel 5 x 7 x 7; D = 2048.
+    """Build SlowOnly R3D-50, MoDist's visual pathway, with a 5 x 7 x 7 stem; D = 2048.
 
-    31,672,128 parameters with 3 input channels. Time is never strided: the paper's Table 1 is
-    cut off in the text at hand, and SlowFast's slow pathway does not.
+    31,672,128 parameters with 3 input channels. There is no temporal stride, as in SlowFast's slow
+    pathway; our copy of MoDist's Table 1 is truncated and does not confirm this.
     """
     return _resnet(
         in_channels,
@@ -145,10 +146,11 @@ def slow_r50(in_channels: int) -> Backbone:
 
 
 def slow_r18(in_channels: int) -> Backbone:
-    """Slow-only R3D-18 of MoDist's ablations: first kernel 5 x 7 x 7; D = 512.
+    """Build the SlowOnly R3D-18 of MoDist's ablations, with a 5 x 7 x 7 stem; D = 512.
 
-    20,061,504 parameters with 3 input channels. The paper is silent on its blocks: as SlowFast's
-    basic transform, time is in the first convolution of a block, in the last two stages.
+    20,061,504 parameters with 3 input channels. The paper does not specify the blocks. As in
+    SlowFast's basic transform, only the first convolution of a block is temporal, and only in the
+    last two stages.
     """
     return _resnet(
         in_channels,
@@ -161,10 +163,11 @@ def slow_r18(in_channels: int) -> Backbone:
 
 
 def motion_r50(in_channels: int, stack_frames: bool = False) -> Backbone:
-    """MoDist's motion pathway: a 2D ResNet-50 at 1/8 width on every frame; D = 256.
+    """Build MoDist's motion pathway, a per-frame 2D ResNet-50 at 1/8 width; D = 256.
 
-    374,152 parameters with 3 input channels. The average pool is over time, too. The other reading
-    stacks 16 frames as the channels of one image, and has 391,792.
+    374,152 parameters with 3 input channels; features are also averaged over time. `stack_frames`
+    is the other interpretation of the paper, with 16 frames as the channels of one image (391,792
+    parameters).
     """
     return _resnet(
         in_channels,
@@ -189,10 +192,10 @@ def _resnet(
     rule: Rule = he_fan_out,
     stack_frames: bool = False,
 ) -> Backbone:
-    """A stem and four stages, whose blocks, widths, temporal kernels and strides are given.
+    """Build a stem and four stages with spatial strides 1, 2, 2, 2.
 
-    The stem has the first width, a stride of (1, 2, 2) and then a maximum pool, of stride 2 along
-    each axis where its kernel is 3. The spatial strides of the stages are 1, 2, 2, 2.
+    The stem has width `widths[0]` and stride (1, 2, 2). Its max pooling has stride 2 along each
+    axis whose kernel size is 3.
     """
     channels, num_stacked = widths[0], STACKED_FRAMES if stack_frames else 1
     stem = nn.Sequential(
@@ -226,7 +229,7 @@ def _basic_block(
     eps: float,
     is_second_over_time: bool = True,
 ) -> ResidualBlock:
-    """Two 3 x 3 convolutions, the first or both over time."""
+    """Build two 3 x 3 convolutions, of which the first or both are temporal."""
     kernels = (time, 3, 3), (time if is_second_over_time else 1, 3, 3)
     return ResidualBlock((in_channels, width, width), kernels, (stride, (1, 1, 1)), eps)
 
@@ -234,7 +237,7 @@ def _basic_block(
 def _bottleneck(
     in_channels: int, width: int, time: int, stride: Triple, eps: float
 ) -> ResidualBlock:
-    """Narrow (over time), 3 x 3 (strided), widen."""
+    """Build a bottleneck whose first convolution is temporal and whose second is strided."""
     channels = (in_channels, width, width, width * BOTTLENECK_EXPANSION)
     kernels = ((time, 1, 1), (1, 3, 3), (1, 1, 1))
     return ResidualBlock(channels, kernels, ((1, 1, 1), stride, (1, 1, 1)), eps)

@@ -1,10 +1,10 @@
-"""A backbone as named stages: a clip goes in, a feature map comes out.
+"""The `Backbone` base class, a sequence of named stages, and weight initialisation schemes.
 
-N clips, C input channels, T frames, H x W pixels; D feature channels, and T', H', W' their
-map, all after the last stage.
+Shapes: N clips, C input channels, T frames of H x W pixels; the last stage gives D channels on a T'
+x H' x W' feature map.
 
-Every backbone names its stages from input to output, "stem" and then "layer1", "layer2", ...,
-so that freezing the first stages means the same for all of them.
+All backbones name their stages "stem", "layer1", "layer2", ..., so that freezing works the same way
+for each.
 """
 
 import math
@@ -16,18 +16,15 @@ from torch import nn
 
 from pipelines.io.errors import ConfigError
 
-# How fresh networks are filled: one rule per family of architectures, as their sources do it.
-#
-# A rule fills one layer in place from a CPU generator; layers that hold no weights are left alone.
-# All weights of a backbone must be reached, so that they depend on the generator and nothing else.
-
+# Initialises one layer in place from a CPU generator. A scheme must cover every weight of its
+# backbone, so that the result depends only on the generator.
 Rule = Callable[[nn.Module, torch.Generator], None]
 
 
 def he_fan_out(layer: nn.Module, generator: torch.Generator) -> None:
-    """Convolutions: He normal, fan-out, as torchvision's video ResNets and SlowFast.
+    """Initialise convolutions He normal (fan-out), as in torchvision and SlowFast.
 
-    BatchNorm: identity. Linear: normal, deviation 0.01.
+    BatchNorm becomes the identity, and linear layers are normal with standard deviation 0.01.
     """
     if isinstance(layer, nn.Conv3d):
         nn.init.kaiming_normal_(
@@ -43,7 +40,7 @@ def he_fan_out(layer: nn.Module, generator: torch.Generator) -> None:
 
 
 def he_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
-    """Convolutions: He normal, fan-in, as video_cluster pretrains; the rest as `he_fan_out`."""
+    """Initialise convolutions He normal (fan-in), as in video_cluster; else `he_fan_out`."""
     if isinstance(layer, nn.Conv3d):
         nn.init.kaiming_normal_(layer.weight, nonlinearity="relu", generator=generator)
     else:
@@ -51,9 +48,9 @@ def he_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
 
 
 def uniform_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
-    """Convolutions: uniform within 1 / sqrt(fan-in), PyTorch's own; the rest as `he_fan_out`.
+    """Initialise convolutions uniformly within 1 / sqrt(fan-in); else `he_fan_out`.
 
-    VCOP, TAdaConv (INITIALIZATION unset) and torchvision's S3D leave it at that.
+    This is PyTorch's default, used by VCOP, TAdaConv (INITIALIZATION unset) and torchvision's S3D.
     """
     if isinstance(layer, nn.Conv3d):
         bound = 1 / math.sqrt(layer.weight[0].numel())
@@ -64,7 +61,7 @@ def uniform_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
 
 
 def narrow_normal(layer: nn.Module, generator: torch.Generator) -> None:
-    """Convolutions: normal, deviation 0.01, as CoCLR's S3D-G; the rest as `he_fan_out`."""
+    """Initialise convolutions normal with std 0.01, as in CoCLR's S3D-G; else `he_fan_out`."""
     if isinstance(layer, nn.Conv3d):
         nn.init.normal_(layer.weight, 0.0, 0.01, generator=generator)
     else:
@@ -72,10 +69,10 @@ def narrow_normal(layer: nn.Module, generator: torch.Generator) -> None:
 
 
 def transformer(layer: nn.Module, generator: torch.Generator) -> None:
-    """As torchvision's MViT and Swin3D.
+    """Initialise a layer as torchvision's MViT and Swin3D do.
 
-    Linear layers, class tokens and tables of relative positions: truncated normal, deviation
-    0.02. LayerNorm: identity. Convolutions: uniform within 1 / sqrt(fan-in).
+    Linear layers, class tokens and relative position tables are truncated normal with std 0.02.
+    LayerNorm becomes the identity, and convolutions use `uniform_fan_in`.
     """
     if isinstance(layer, nn.Conv3d):
         uniform_fan_in(layer, generator)
@@ -96,14 +93,14 @@ Triple = tuple[int, int, int]
 
 
 def convolution(in_channels: int, out_channels: int, kernel: Triple, stride: Triple) -> nn.Conv3d:
-    """Without a bias; padded, so that each size is that over the stride, rounded up."""
+    """Build a convolution without bias whose output size is ceil(input size / stride)."""
     time, height, width = kernel
     padding = (time // 2, height // 2, width // 2)
     return nn.Conv3d(in_channels, out_channels, kernel, stride, padding, bias=False)
 
 
 class Blocks(nn.Module):
-    """Blocks of a transformer that are a stage; the last stage has the final norm."""
+    """A stage of transformer blocks; only the last stage has a `norm`."""
 
     def __init__(self, blocks: Iterable[nn.Module], norm: nn.Module | None) -> None:
         super().__init__()
@@ -112,7 +109,7 @@ class Blocks(nn.Module):
 
 @dataclass(frozen=True)
 class ClipLimits:
-    """Which clips an architecture can take: the fewest, or the only number of frames and px."""
+    """Minimum or exact clip sizes that an architecture accepts."""
 
     min_frames: int = 1
     min_px: int = 1
@@ -121,13 +118,13 @@ class ClipLimits:
 
 
 class Backbone(nn.Module):
-    """Named stages applied one after the other, then a global average pool.
+    """A sequence of named stages followed by global average pooling.
 
     Attributes:
-        stage_names: The stages from input to output; each is an attribute of that name.
-        num_features: D.
-        rule: How fresh weights are drawn.
-        limits: Which clips fit.
+        stage_names: Names of the stage submodules, from input to output.
+        num_features: Feature dimension D.
+        rule: Weight initialisation scheme.
+        limits: Accepted clip sizes.
     """
 
     def __init__(
@@ -146,7 +143,7 @@ class Backbone(nn.Module):
             self.add_module(name, stage)
 
     def forward_map(self, clips: torch.Tensor) -> torch.Tensor:
-        """Feature map after the last stage, (N, C, T, H, W) -> (N, D, T', H', W')."""
+        """Return the last stage's feature map, (N, C, T, H, W) -> (N, D, T', H', W')."""
         self.check_clip(*clips.shape[2:])
         features = clips
         for name in self.stage_names:
@@ -154,11 +151,11 @@ class Backbone(nn.Module):
         return features
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:
-        """Global average pool over time and space, (N, C, T, H, W) -> (N, D)."""
+        """Return features averaged over time and space, (N, C, T, H, W) -> (N, D)."""
         return self.forward_map(clips).mean(dim=(2, 3, 4))
 
     def check_clip(self, num_frames: int, height: int, width: int) -> None:
-        """Refuse clips that the architecture cannot take."""
+        """Raise ConfigError if the architecture does not accept this clip size."""
         limits = self.limits
         if limits.num_frames is not None and num_frames != limits.num_frames:
             allowed = f"exactly {limits.num_frames} frames"

@@ -1,6 +1,6 @@
 """Transformers of torchvision as backbones: MViT-v2-S and Swin3D-T.
 
-Both take any clip: MViT's relative positions are interpolated to the clip's size, Swin pads to
+Both accept any clip size: MViT interpolates its relative position embeddings, and Swin pads to
 its windows. The published weights were trained on 16 (MViT) and 32 (Swin) frames of 224 px.
 
 Sources: Li et al., "MViTv2", CVPR 2022; Liu et al., "Video Swin Transformer", CVPR 2022;
@@ -15,7 +15,7 @@ from torch import nn
 
 from pipelines.models.stages import RGB_CHANNELS, Backbone, Blocks, Triple, transformer
 
-# Blocks of the four scales: queries are strided in blocks 1, 3 and 14.
+# Blocks per stage; queries are strided in blocks 1, 3 and 14.
 MVIT_DEPTHS = (1, 2, 11, 2)
 
 # Tokens (N, 1 + T * H * W, D), the class token first, and their (T, H, W).
@@ -23,7 +23,7 @@ Tokens = tuple[torch.Tensor, Triple]
 
 
 class TokenStem(nn.Module):
-    """Patches of a clip as tokens, the class token before them."""
+    """Patch embedding with a prepended class token."""
 
     def __init__(self, projection: nn.Conv3d, pos_encoding: nn.Module) -> None:
         super().__init__()
@@ -38,10 +38,9 @@ class TokenStem(nn.Module):
 
 
 class TokenStage(Blocks):
-    """Blocks of one scale, the last one with the final norm."""
+    """MViT blocks of one scale."""
 
     def forward(self, state: Tokens) -> Tokens:
-        """Tokens -> tokens, fewer where the scale changes."""
         tokens, size = state
         for block in self.blocks:
             tokens, size = block(tokens, size)
@@ -49,19 +48,15 @@ class TokenStage(Blocks):
 
 
 class ClassTokenBackbone(Backbone):
-    """Stages on tokens; the features are the class token, the map is the other tokens.
-
-    The published classifier reads the class token after the final norm, so the features are
-    that, and not the mean of the map.
-    """
+    """Backbone whose features are the class token, as the pretrained classifier expects."""
 
     def forward_map(self, clips: torch.Tensor) -> torch.Tensor:
-        """Patch tokens after the final norm, (N, C, T, H, W) -> (N, D, T', H', W')."""
+        """Return patch tokens after the final norm, (N, C, T, H, W) -> (N, D, T', H', W')."""
         tokens, size = self._tokens(clips)
         return tokens[:, 1:].transpose(1, 2).reshape(len(tokens), self.num_features, *size)
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:
-        """Class token after the final norm, (N, C, T, H, W) -> (N, D)."""
+        """Return the class token after the final norm, (N, C, T, H, W) -> (N, D)."""
         return self._tokens(clips)[0][:, 0]
 
     def _tokens(self, clips: torch.Tensor) -> Tokens:
@@ -70,7 +65,7 @@ class ClassTokenBackbone(Backbone):
 
 
 class ChannelsLastStage(nn.Sequential):
-    """Layers that expect channels last, between maps with channels first."""
+    """Channels-last layers with channels-first input and output."""
 
     def forward(self, features: torch.Tensor) -> torch.Tensor:
         """(N, C, T, H, W) -> (N, D, T, H', W')."""
@@ -81,7 +76,7 @@ class ChannelsLastStage(nn.Sequential):
 
 
 class ChannelsFirst(nn.Module):
-    """A layer that turns a clip into a map with channels last, turned back."""
+    """Patch embedding whose channels-last output is permuted to channels first."""
 
     def __init__(self, patch_embed: nn.Module) -> None:
         super().__init__()
@@ -94,7 +89,7 @@ class ChannelsFirst(nn.Module):
 
 
 def mvit_v2_s(in_channels: int) -> Backbone:
-    """MViT-v2-S of torchvision without its classifier; D = 768.
+    """Build torchvision's MViT-v2-S without its classifier; D = 768.
 
     34,230,144 parameters with 3 input channels.
     """
@@ -104,10 +99,10 @@ def mvit_v2_s(in_channels: int) -> Backbone:
 
 
 def swin3d_t(in_channels: int) -> Backbone:
-    """Swin3D-T of torchvision without its classifier; D = 768.
+    """Build torchvision's Swin3D-T without its classifier; D = 768.
 
-    27,850,470 parameters with 3 input channels. The features are the mean of the map after
-    the final norm, as the published classifier reads them.
+    27,850,470 parameters with 3 input channels. Features are averaged after the final norm, as the
+    pretrained classifier expects.
     """
     from torchvision.models.video import swin3d_t as torchvision_swin3d_t
 
@@ -115,10 +110,7 @@ def swin3d_t(in_channels: int) -> Backbone:
 
 
 def from_mvit(network: Any, in_channels: int, depths: Sequence[int]) -> Backbone:  # noqa: ANN401 - torchvision publishes no types
-    """The stages of a `torchvision.models.video.MViT` with relative positions.
-
-    Its modules are taken over; `depths` are the blocks of each stage.
-    """
+    """Wrap a torchvision `MViT` with relative positions; `depths` are the blocks per stage."""
     projection = _with_channels(network.conv_proj, in_channels)
     stages: dict[str, nn.Module] = {"stem": TokenStem(projection, network.pos_encoding)}
     first = 0
@@ -130,13 +122,13 @@ def from_mvit(network: Any, in_channels: int, depths: Sequence[int]) -> Backbone
 
 
 def from_swin(network: Any, in_channels: int) -> Backbone:  # noqa: ANN401 - torchvision publishes no types
-    """The stages of a `torchvision.models.video.SwinTransformer3d`, whose modules are taken over.
+    """Wrap a torchvision `SwinTransformer3d` as a backbone.
 
-    Each stage after the first begins with its patch merging; the last ends with the norm.
+    Each stage after the first begins with its patch merging, and the last ends with the norm.
     """
     network.patch_embed.proj = _with_channels(network.patch_embed.proj, in_channels)
     layers = list(network.features)
-    # A stage alone, then a merging and a stage, and so on.
+    # `features` alternates between stages and patch merging layers.
     groups = [layers[:1], *(layers[i : i + 2] for i in range(1, len(layers), 2))]
     groups[-1].append(network.norm)
     stages: dict[str, nn.Module] = {"stem": ChannelsFirst(network.patch_embed)}
@@ -146,7 +138,7 @@ def from_swin(network: Any, in_channels: int) -> Backbone:  # noqa: ANN401 - tor
 
 
 def _with_channels(layer: Any, in_channels: int) -> nn.Conv3d:  # noqa: ANN401 - torchvision publishes no types
-    """The convolution itself for RGB, else a new one for `in_channels`."""
+    """Return the convolution unchanged for RGB, and otherwise a new one for `in_channels`."""
     convolution: nn.Conv3d = layer
     if in_channels != RGB_CHANNELS:
         convolution = nn.Conv3d(

@@ -1,6 +1,6 @@
-"""Trained weights on disk: `model.pt` holds tensors, what they are, and a digest of both.
+"""Reading and writing `model.pt`: a state dict with metadata and a checksum.
 
-The same weights, meta and stamp give the same bytes.
+Equal weights, metadata and provenance give identical bytes.
 """
 
 import hashlib
@@ -33,22 +33,22 @@ class ModelFile(TypedDict):
 
     artifact: str  # The text "model".
     version: int  # Version of this format.
-    meta: str  # What the tensors are, as JSON.
+    meta: str  # Model metadata, as JSON.
     stamp: str  # Provenance, as JSON.
     state: dict[str, torch.Tensor]  # The state dict: float32 tensors and int64 batch counters.
     digest: str  # SHA-256 over meta, stamp and the name, type, shape and bytes of every tensor.
 
 
 class ModelMeta(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The keys of `meta` say what the tensors are."""
+    """The keys of `meta`, which describe the network."""
 
     backbone: str  # Name of the network.
-    modality: str  # Its input, rgb or flow.
-    num_classes: int  # Number of outputs; 0 for a backbone alone.
+    modality: str  # Input modality, rgb or flow.
+    num_classes: int  # Number of outputs; 0 for a backbone without a head.
     dropout: float = 0.0  # Dropout before the classifier, in training.
     classes: tuple[str, ...] = ()  # Class name of each output; empty if the outputs are clusters.
-    # Texts by name. Trainings note step, num_videos and best_validation_score; published weights
-    # have layout, file_sha256 and skipped (keys).
+    # Free-form strings. Training records step, num_videos and best_validation_score; imported
+    # weights have layout, file_sha256 and skipped (keys).
     notes: dict[str, str] = {}
 
 
@@ -64,7 +64,7 @@ class StoredModel:
 def save_model(
     path: Path, meta: ModelMeta, state: Mapping[str, torch.Tensor], stamp: Mapping[str, str]
 ) -> None:
-    """Write the state dict of a `Classifier`; the file appears whole or not at all."""
+    """Write the state dict of a `Classifier` atomically."""
     meta_text, stamp_text = msgspec.json.encode(meta).decode(), json.dumps(dict(stamp))
     tensors = {name: value.detach().cpu().contiguous() for name, value in state.items()}
     content = ModelFile(
@@ -75,7 +75,7 @@ def save_model(
         state=tensors,
         digest=_digest(meta_text, stamp_text, tensors),
     )
-    # It is saved to memory first, since torch.save would write a path's name into the archive.
+    # Serialise in memory, because torch.save would store the file name in the archive.
     buffer = io.BytesIO()
     torch.save(content, buffer)
     write_bytes(path, buffer.getvalue())
@@ -131,12 +131,12 @@ def _digest(meta: str, stamp: str, state: Mapping[str, torch.Tensor]) -> str:
     return content.hexdigest()
 
 
-# Where files of others keep the state dict.
+# Keys under which third-party checkpoints store the state dict.
 CONTAINERS = ("model_state", "state_dict", "model_state_dict", "state", "model")
 
 
 def read_checkpoint(path: Path) -> dict[str, torch.Tensor]:
-    """The tensors of a file written by torch.save, without its optimizer, epoch and so on.
+    """Read the state dict of a third-party checkpoint, ignoring optimizer state and the like.
 
     Only tensors and plain containers are unpickled.
     """
@@ -147,18 +147,18 @@ def read_checkpoint(path: Path) -> dict[str, torch.Tensor]:
     except Exception as error:
         raise_machine_error(error, path)
         raise ContractError(
-            f"{path} holds more than tensors or is damaged ({type(error).__name__}); load it where "
-            "its own code is trusted and save only the state dict with torch.save"
+            f"{path} is damaged or contains pickled objects ({type(error).__name__}); if you "
+            "trust it, load it yourself and save only the state dict with torch.save"
         ) from error
     for name in CONTAINERS:
         if isinstance(content, dict) and isinstance(content.get(name), dict):
             content = content[name]
     if not isinstance(content, dict) or not content:
         raise ContractError(f"{path}: expected a state dict, found {type(content).__name__}")
-    strangers = [name for name, value in content.items() if not isinstance(value, torch.Tensor)]
-    if strangers:
+    non_tensors = [name for name, value in content.items() if not isinstance(value, torch.Tensor)]
+    if non_tensors:
         raise ContractError(
-            f"{path}: expected tensors by name, also under {', '.join(CONTAINERS)}; found "
-            f"{listed([*map(str, strangers)])}"
+            f"{path}: expected a state dict, possibly under {', '.join(CONTAINERS)}; found "
+            f"{listed([*map(str, non_tensors)])}"
         )
     return content

@@ -12,7 +12,7 @@ def test_many_answers_reveal_the_true_factor(factor):
     # With Gumbel noise the largest logit is a sample of their softmax.
     labels = (factor * logits + rng.gumbel(size=logits.shape)).argmax(axis=1)
 
-    assert best_factor(logits, labels, usual=1.0) == pytest.approx(factor, rel=0.15)
+    assert best_factor(logits, labels, default=1.0) == pytest.approx(factor, rel=0.15)
 
 
 @pytest.mark.parametrize(("num", "least", "most"), [(2, 0.7, 0.85), (400, 0.99, 1.0)])
@@ -20,10 +20,10 @@ def test_a_few_right_answers_make_no_classifier_certain(num, least, most):
     labels = np.arange(num) % 2
     logits = np.eye(2)[labels]
 
-    factor = best_factor(logits, labels, usual=1.0)
+    factor = best_factor(logits, labels, default=1.0)
 
     assert least < as_probabilities(factor * logits).max() <= most
 
 
 def test_without_tested_videos_the_factor_is_the_usual_one():
-    assert best_factor(np.full((3, 2), np.nan), np.zeros(3, int), usual=5.0) == pytest.approx(5)
+    assert best_factor(np.full((3, 2), np.nan), np.zeros(3, int), default=5.0) == pytest.approx(5)

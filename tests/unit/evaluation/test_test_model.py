@@ -85,7 +85,7 @@ def test_other_views_are_seen(predict, monkeypatch):
     assert len({found.round(6).tobytes() for found in shares.values()}) == len(shares)
     again = np.stack(predict(placement="random")["probabilities"])
     np.testing.assert_array_equal(again, shares["{'placement': 'random'}"])
-    monkeypatch.setattr(heads, "VIEWS_AT_ONCE", 2)
+    monkeypatch.setattr(heads, "VIEW_BATCH_SIZE", 2)
     parts = np.stack(predict(num_crops=3)["probabilities"])
     np.testing.assert_allclose(parts, shares["{'num_crops': 3}"], rtol=1e-5)
 

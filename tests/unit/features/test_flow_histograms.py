@@ -66,6 +66,6 @@ def test_cells_have_the_sums_of_a_literal_loop():
     sums = np.zeros((1, NUM_ROWS, NUM_COLUMNS, 16), np.float32)
     padded = np.zeros((1, 60, 2, 96), np.float32)
     padded[0, ..., :80] = np.moveaxis(flow, 2, 1)
-    flow_histograms._add_up(padded, camera[None], np.stack([before, after]), fps, sums)
+    flow_histograms._accumulate(padded, camera[None], np.stack([before, after]), fps, sums)
 
     assert sums == pytest.approx(expected.reshape(sums.shape), abs=5e-2)

@@ -7,7 +7,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.classifiers.feature_classifier import Seen, TrainingVideos
+from pipelines.classifiers.feature_classifier import FeaturePair, TrainingVideos
 from pipelines.classifiers.methods import fit
 from pipelines.classifiers.motion_match import COMPARISONS
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
@@ -86,12 +86,12 @@ def main(
         np.stack([looks[key] for key in videos.train]) if looks else None,
         _read_matches(args.matches, [*videos.train, *unlabelled]) if args.matches else None,
         # Legacy (0.1): high spatial frequencies were compared too.
-        has_short_waves=args.motion_height == LEGACY_MOTION_HEIGHT,
+        is_full_band=args.motion_height == LEGACY_MOTION_HEIGHT,
     )
     classifier = fit(args.method, training)
     predictions = []
     for key in scored_videos(videos, args.role, args.manifest, args.split):
-        features = Seen(volumes[key], looks[key]) if looks else volumes[key]
+        features = FeaturePair(volumes[key], looks[key]) if looks else volumes[key]
         probabilities = classifier.score(features).probabilities
         label, predicted = (
             videos.classes[videos.label[key]],

@@ -14,7 +14,7 @@ from pipelines.io.features_store import VideoFeatures, kept_arrays, read_feature
 from pipelines.io.progress import Progress
 
 # Matches do not depend on labels, so relabelling reuses this cache.
-KEPT = Path("scratch/matches")
+CACHE = Path("scratch/matches")
 
 
 class CompareMotion(Arguments):
@@ -33,7 +33,7 @@ def main(args: CompareMotion) -> None:
     names = sorted(volumes, key=digests.__getitem__)
     key = digest_of("".join(digests[name] for name in names).encode())
     cached = kept_arrays(
-        KEPT / stamp["code"] / f"{key}.npz",
+        CACHE / stamp["code"] / f"{key}.npz",
         lambda: {"matches": all_matches([volumes[name] for name in names])},
     )
     matches = cached["matches"].astype(np.float32)

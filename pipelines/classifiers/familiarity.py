@@ -49,7 +49,7 @@ class Scenes(NamedTuple):
         threshold = min(MIN_SCENE_COSINE, float(np.quantile(nearest, MAX_REJECTED_BY_SCENE)))
         return cls(vectors, np.array([threshold]))
 
-    def is_foreign(self, features: FloatArray) -> bool:
+    def is_novel(self, features: FloatArray) -> bool:
         """Return whether mean features (D,) are out of distribution."""
         return bool((self.vectors @ unit(features)).max() < self.least_cosine[0])
 
@@ -59,9 +59,9 @@ class HeldOut(NamedTuple):
 
     logits: DoubleArray  # with the video's recording held out
     familiarity: DoubleArray  # with the video's recording held out
-    foreign_familiarity: DoubleArray  # with the video's whole class held out
+    novel_familiarity: DoubleArray  # with the video's whole class held out
 
-    def sharpened(self, factor: float) -> "HeldOut":
+    def scaled(self, factor: float) -> "HeldOut":
         """Multiply all scores by an inverse temperature."""
         return HeldOut(*(factor * array for array in self))
 

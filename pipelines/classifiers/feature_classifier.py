@@ -31,7 +31,7 @@ class Score(NamedTuple):
     familiarity: DoubleArray | None = None  # (K,), see `pipelines.classifiers.familiarity`
 
 
-class Seen(NamedTuple):
+class FeaturePair(NamedTuple):
     """Motion and appearance features of one video."""
 
     motion: FloatArray  # see `pipelines.features.motion_volume`
@@ -50,13 +50,13 @@ class TrainingVideos(NamedTuple):
     looks: NDArray[np.floating] | None = None  # appearance of the labelled videos, (V, P, D)
     # Precomputed matches of the labelled, then the unlabelled videos; see `motion_match.Compared`.
     matches: FloatArray | None = None
-    has_short_waves: bool = False  # Legacy (0.1): also compare high spatial frequencies.
+    is_full_band: bool = False  # Legacy (0.1): also compare high spatial frequencies.
 
 
 class TrainedClassifier(Protocol):
     """A fitted classifier of video features."""
 
-    def score(self, features: Any, /) -> Score:  # noqa: ANN401 - an array or `Seen`
+    def score(self, features: Any, /) -> Score:  # noqa: ANN401 - an array or `FeaturePair`
         """Classify one video."""
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
@@ -143,7 +143,7 @@ def unit(vector: FloatArray) -> FloatArray:
     return np.asarray(vector / max(float(np.linalg.norm(vector)), 1e-12), np.float32)
 
 
-class SureOfMotionAlone:
+class PriorIfMotionless:
     """Wrapper of a motion classifier that predicts the class prior for motionless videos.
 
     Legacy (0.1): models without a stored prior always use the classifier.

@@ -32,14 +32,14 @@ class LinearProbe:
 
     @classmethod
     def fit(cls, videos: TrainingVideos, num_frames: int = 0) -> "LinearProbe":
-        pooled_videos = summaries_of(videos.features, num_frames)
-        return cls.fit_summaries(pooled_videos, videos.labels, videos.num_classes, num_frames)
+        pooled_videos = pool_features(videos.features, num_frames)
+        return cls.fit_pooled(pooled_videos, videos.labels, videos.num_classes, num_frames)
 
     @classmethod
-    def fit_summaries(
+    def fit_pooled(
         cls, pooled_videos: FloatArray, labels: IntArray, num_classes: int, num_frames: int
     ) -> "LinearProbe":
-        """Fit to the output of `summaries_of`, which folds can share."""
+        """Fit to the output of `pool_features`, which folds can share."""
         from sklearn.linear_model import LogisticRegression
 
         mean, vectors = _vectors(pooled_videos)
@@ -60,15 +60,15 @@ class LinearProbe:
         # Older models use only the first pooling statistics.
         pooled = _pool(features, self.num_frames)[: len(self.mean) // features.shape[1]]
         logits = self.logits(pooled)
-        is_foreign = self.scenes is not None and self.scenes.is_foreign(pooled[0])
-        familiarity = np.full_like(logits, -np.inf) if is_foreign else logits
+        is_novel = self.scenes is not None and self.scenes.is_novel(pooled[0])
+        familiarity = np.full_like(logits, -np.inf) if is_novel else logits
         return Score(as_probabilities(logits[None])[0], _vector(pooled, self.mean), familiarity)
 
     def logits(self, pooled: FloatArray) -> NDArray[np.float64]:
         """Return one video's logits (K,)."""
         return (self.weights @ _vector(pooled, self.mean) + self.bias).astype(np.float64)
 
-    def sharpened(self, factor: float) -> "LinearProbe":
+    def scaled(self, factor: float) -> "LinearProbe":
         """Return a copy whose logits are multiplied by a positive inverse temperature."""
         return replace(self, weights=factor * self.weights, bias=factor * self.bias)
 
@@ -102,7 +102,7 @@ class NeighbourProbe:
 
     @classmethod
     def fit(cls, videos: TrainingVideos) -> "NeighbourProbe":
-        return cls(*_vectors(summaries_of(videos.features)), videos.labels, videos.num_classes)
+        return cls(*_vectors(pool_features(videos.features)), videos.labels, videos.num_classes)
 
     def score(self, features: Features) -> Score:
         vector = _vector(_pool(features), self.mean)
@@ -141,7 +141,7 @@ def _pool(features: Features, num_frames: int = 0) -> FloatArray:
     return np.stack([*rows, changing])
 
 
-def summaries_of(features: Features, num_frames: int = 0) -> FloatArray:
+def pool_features(features: Features, num_frames: int = 0) -> FloatArray:
     """Pool the features of each video; shape (V, 1 or 5, D)."""
     return np.stack([_pool(video, num_frames) for video in features])
 

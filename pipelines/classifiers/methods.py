@@ -10,8 +10,8 @@ from numpy.typing import NDArray
 
 from pipelines.classifiers.feature_classifier import (
     FeatureClassifier,
+    PriorIfMotionless,
     Score,
-    SureOfMotionAlone,
     TrainedClassifier,
     TrainingVideos,
     as_probabilities,
@@ -95,7 +95,7 @@ def fit(method: str, videos: TrainingVideos) -> TrainedClassifier:
     if videos.looks is not None:
         return MotionAndLooks.fit(videos, videos.looks)
     if method in MOTION_CLASSIFIERS:
-        return SureOfMotionAlone(MOTION_CLASSIFIERS[method].fit(videos), class_shares(videos))
+        return PriorIfMotionless(MOTION_CLASSIFIERS[method].fit(videos), class_shares(videos))
     return _probe(method).fit(videos)
 
 
@@ -105,7 +105,7 @@ def restore(method: str, arrays: Arrays, num_classes: int) -> TrainedClassifier:
         return _probe(method).restore(arrays, num_classes)
     # Legacy (0.1): models have no class prior.
     prior = arrays.get("class_shares")
-    return SureOfMotionAlone(
+    return PriorIfMotionless(
         MOTION_CLASSIFIERS[method].restore(arrays, num_classes),
         None if prior is None else prior.astype(np.float32),
     )

@@ -17,9 +17,9 @@ from numpy.typing import NDArray
 from pipelines.classifiers.calibration import best_factor
 from pipelines.classifiers.familiarity import Scenes, class_folds, least_familiarity
 from pipelines.classifiers.feature_classifier import (
+    FeaturePair,
+    PriorIfMotionless,
     Score,
-    Seen,
-    SureOfMotionAlone,
     TrainingVideos,
     as_probabilities,
     class_shares,
@@ -27,12 +27,12 @@ from pipelines.classifiers.feature_classifier import (
     raised,
     unit,
 )
-from pipelines.classifiers.linear_probe import LinearProbe, summaries_of
+from pipelines.classifiers.linear_probe import LinearProbe, pool_features
 from pipelines.classifiers.motion_similarity import (
     MAX_VIDEOS,
     NUM_FOLDS,
     SimilarityClassifier,
-    of_every_class,
+    balanced_sample,
 )
 from pipelines.features.appearance import NUM_FRAMES
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
@@ -51,7 +51,7 @@ DEFAULT_POWER = 2.0
 class MotionAndLooks:
     """Two classifiers whose probabilities are averaged and raised to a power."""
 
-    motion: SureOfMotionAlone
+    motion: PriorIfMotionless
     looks: LinearProbe
     power: float = 1.0
     threshold: float | None = None  # novelty threshold, see `least_familiarity`
@@ -61,36 +61,36 @@ class MotionAndLooks:
     def fit(cls, videos: TrainingVideos, appearance: NDArray[np.floating]) -> "MotionAndLooks":
         """Fit both classifiers; `appearance` holds the labelled videos' features (V, P, D)."""
         similarity, by_motion = SimilarityClassifier.fit_and_hold_out(videos)
-        motion = SureOfMotionAlone(similarity, class_shares(videos))
-        pooled = summaries_of(appearance, NUM_FRAMES)
-        probe = LinearProbe.fit_summaries(pooled, videos.labels, videos.num_classes, NUM_FRAMES)
+        motion = PriorIfMotionless(similarity, class_shares(videos))
+        pooled = pool_features(appearance, NUM_FRAMES)
+        probe = LinearProbe.fit_pooled(pooled, videos.labels, videos.num_classes, NUM_FRAMES)
         folds = held_out_folds(videos.labels.tolist(), videos.groups, NUM_FOLDS)
         if by_motion is None or not folds:
-            return cls(motion, probe.sharpened(DEFAULT_FACTOR))
+            return cls(motion, probe.scaled(DEFAULT_FACTOR))
         appearance_logits = np.full_like(by_motion.logits, np.nan)
         for train, test in folds:
             appearance_logits[test] = _held_out_logits(videos, pooled, train, test)
         is_tested = ~np.isnan(by_motion.logits + appearance_logits)[:, 0]
         labels = videos.labels[is_tested]
         logits = by_motion.logits[is_tested], appearance_logits[is_tested]
-        if are_guesses(logits[1], labels):
+        if is_at_chance(logits[1], labels):
             log.info("appearance features do no better than chance; using motion only")
             return cls(motion, probe, threshold=similarity.threshold, uses_looks=False)
         appearance_factor = best_factor(logits[1], labels, DEFAULT_FACTOR)
         mean = (as_probabilities(logits[0]) + as_probabilities(appearance_factor * logits[1])) / 2
         novel = (
-            by_motion.foreign_familiarity[test]
+            by_motion.novel_familiarity[test]
             + appearance_factor * _held_out_logits(videos, pooled, train, test)
             for train, test in class_folds(videos.labels)
         )
         return cls(
             motion,
-            replace(probe.sharpened(appearance_factor), scenes=_scenes(videos, pooled)),
+            replace(probe.scaled(appearance_factor), scenes=_scenes(videos, pooled)),
             best_factor(np.log(mean + 1e-30, dtype=np.float64), labels, DEFAULT_POWER),
             least_familiarity(by_motion.familiarity + appearance_factor * appearance_logits, novel),
         )
 
-    def score(self, features: Seen) -> Score:
+    def score(self, features: FeaturePair) -> Score:
         scores = [self.motion.score(features.motion)]
         if self.uses_looks:
             scores.append(self.looks.score(features.looks))
@@ -108,7 +108,7 @@ class MotionAndLooks:
         return arrays | {"looks_share": np.array([share]), "power": np.array([self.power])}
 
 
-def are_guesses(logits: DoubleArray, labels: IntArray) -> bool:
+def is_at_chance(logits: DoubleArray, labels: IntArray) -> bool:
     """Return whether the accuracy of logits (V, K) is within chance, given their marginals."""
     if not len(labels):
         return True
@@ -121,7 +121,7 @@ def are_guesses(logits: DoubleArray, labels: IntArray) -> bool:
 def _scenes(videos: TrainingVideos, pooled: FloatArray) -> Scenes:
     """Fit the scene detector to at most `MAX_VIDEOS` labelled videos."""
     rng = np.random.default_rng(videos.seed)
-    sample = of_every_class(np.arange(len(pooled)), videos.labels, MAX_VIDEOS, rng)
+    sample = balanced_sample(np.arange(len(pooled)), videos.labels, MAX_VIDEOS, rng)
     return Scenes.fit(pooled[sample, 0], np.array(videos.groups)[sample])
 
 
@@ -132,6 +132,6 @@ def _held_out_logits(
     labels = videos.labels[train]
     if len({*labels}) < 2:
         return np.full((len(test), videos.num_classes), np.nan)
-    probe = LinearProbe.fit_summaries(pooled[train], labels, videos.num_classes, NUM_FRAMES)
+    probe = LinearProbe.fit_pooled(pooled[train], labels, videos.num_classes, NUM_FRAMES)
     # Classes without training videos get a low but finite logit.
     return np.maximum([probe.logits(summary) for summary in pooled[test]], -1e3)

@@ -42,7 +42,7 @@ MOTION_MOVED = 1
 # Distance between mixtures at which their similarity is 0.
 MIXTURE_SCALE = 0.4
 # Temporal crops to try, as (start, end) fractions of the duration.
-CUTS = ((0.0, 1.0), (0.1, 1.0), (0.0, 0.9), (-0.08, 1.08))
+CROPS = ((0.0, 1.0), (0.1, 1.0), (0.0, 0.9), (-0.08, 1.08))
 # Spatial smoothing kernel as (offset, weight).
 BLUR = ((-1, 0.25), (0, 0.5), (1, 0.25))
 # Time bins after downsampling.
@@ -61,19 +61,17 @@ class References(NamedTuple):
 
     waves: Sequence[FloatArray]  # per comparison, real and imaginary parts, (F, 2 S, N)
     mixture: FloatArray  # (N, 4), see `mixture`
-    has_short_waves: bool
+    is_full_band: bool
 
 
-def references_of(
-    parts: FloatArray, mixture: FloatArray, has_short_waves: bool = False
-) -> References:
+def references_of(parts: FloatArray, mixture: FloatArray, is_full_band: bool = False) -> References:
     """Build references from uncropped `in_parts` (N, 8, 12, 16, 16) and their `mixture`.
 
-    Legacy (0.1): `has_short_waves` disables the low-pass filter.
+    Legacy (0.1): `is_full_band` disables the low-pass filter.
     """
-    spectra = _spectra(parts, has_short_waves)
+    spectra = _spectra(parts, is_full_band)
     waves = [np.concatenate([spectrum.real, spectrum.imag], axis=1) for spectrum in spectra]
-    return References(waves, mixture, has_short_waves)
+    return References(waves, mixture, is_full_band)
 
 
 class Compared:
@@ -87,9 +85,9 @@ class Compared:
         self,
         videos: Sequence[FloatArray],
         matches: FloatArray | None = None,
-        has_short_waves: bool = False,
+        is_full_band: bool = False,
     ) -> None:
-        self._views, self._has_short_waves = by_view(videos), has_short_waves
+        self._views, self._has_short_waves = by_view(videos), is_full_band
         self._matches: Sequence[FloatArray | None] = [None] * len(self._views)
         if matches is not None:
             self._matches = [*matches.reshape(len(self._views), 2, -1, *matches.shape[-2:])]
@@ -160,7 +158,7 @@ def mixture(volumes: Sequence[FloatArray]) -> FloatArray:
     return np.array(mixtures, np.float32)
 
 
-def in_parts(volumes: FloatArray, crops: Sequence[tuple[float, float]] = CUTS[:1]) -> FloatArray:
+def in_parts(volumes: FloatArray, crops: Sequence[tuple[float, float]] = CROPS[:1]) -> FloatArray:
     """Smooth volumes spatially and resample each temporal crop; (crops, V, 8, 12, 16, 16)."""
     down, right = (
         sum(weight * np.eye(size, k=k, dtype=np.float32) for k, weight in BLUR)
@@ -188,32 +186,32 @@ def best_matches(
     best = np.empty((2 * len(COMPARISONS), len(volumes), len(references.mixture)), np.float32)
     for start in range(0, len(volumes), CHUNK):
         chunk = np.stack(volumes[start : start + CHUNK])
-        views = in_parts(mirrored(chunk) if is_mirrored else chunk, CUTS)
-        spectra = _spectra(views.reshape(-1, *views.shape[2:]), references.has_short_waves)
+        views = in_parts(mirrored(chunk) if is_mirrored else chunk, CROPS)
+        spectra = _spectra(views.reshape(-1, *views.shape[2:]), references.is_full_band)
         for number, (waves, stored) in enumerate(zip(spectra, references.waves, strict=True)):
             block = slice(2 * number, 2 * number + 2), slice(start, start + CHUNK)
-            matches = _correlations(waves, stored, COMPARISONS[number], references.has_short_waves)
-            best[block] = matches.reshape(2, len(CUTS), len(chunk), -1).max(axis=1)
+            matches = _correlations(waves, stored, COMPARISONS[number], references.is_full_band)
+            best[block] = matches.reshape(2, len(CROPS), len(chunk), -1).max(axis=1)
     return best
 
 
-def _spectra(parts: FloatArray, has_short_waves: bool) -> list[NDArray[np.complex64]]:
+def _spectra(parts: FloatArray, is_full_band: bool) -> list[NDArray[np.complex64]]:
     """Return each comparison's spatial spectra (F, S, V) of the Hellinger-normalised histograms."""
     spectra = []
     for comparison in COMPARISONS:
         motion = parts[..., comparison.channels]
         roots = np.sqrt(motion / (motion.sum(axis=(1, 2, 3, 4), keepdims=True) + 1e-6))
         maps = np.moveaxis(roots, 4, 2).reshape(-1, NUM_ROWS * NUM_COLUMNS)
-        waves = (maps @ _transform(has_short_waves)).view(np.complex64)
+        waves = (maps @ _transform(is_full_band)).view(np.complex64)
         spectra.append(np.ascontiguousarray(waves.reshape(len(parts), -1, waves.shape[1]).T))
     return spectra
 
 
 @cache
-def _transform(has_short_waves: bool) -> FloatArray:
+def _transform(is_full_band: bool) -> FloatArray:
     """Return the DFT matrix (12 * 16, 2 F), with real and imaginary parts interleaved."""
     row, column = np.indices((NUM_ROWS, NUM_COLUMNS)).reshape(2, -1, 1)
-    down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)[:, _frequencies(has_short_waves)]
+    down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)[:, _frequencies(is_full_band)]
     phase = 2 * np.pi * (row * down / PADDED[0] + column * right / PADDED[1])
     return np.ascontiguousarray(np.exp(-1j * phase), np.complex64).view(np.float32)
 
@@ -222,14 +220,14 @@ def _correlations(
     queries: NDArray[np.complex64],
     stored: FloatArray,
     comparison: Comparison,
-    has_short_waves: bool,
+    is_full_band: bool,
 ) -> FloatArray:
     """Return the correlations (2, V, N) without a shift and at the best shift."""
     real, imaginary = (part.transpose(0, 2, 1) for part in (queries.real, queries.imag))
     rows = [np.concatenate(pair, axis=2) for pair in ((real, imaginary), (-imaginary, real))]
     # One product, (F, 2 V, 2 S) x (F, 2 S, N), gives both real and imaginary parts.
     factors = np.concatenate(rows, axis=1)
-    shifts = _shifts(comparison.rows, comparison.columns, has_short_waves)
+    shifts = _shifts(comparison.rows, comparison.columns, is_full_band)
     num, blocks = queries.shape[2], []
     for start in range(0, stored.shape[2], BLOCK):
         products = factors @ stored[..., start : start + BLOCK]
@@ -239,23 +237,23 @@ def _correlations(
 
 
 @cache
-def _frequencies(has_short_waves: bool) -> NDArray[np.int64]:
+def _frequencies(is_full_band: bool) -> NDArray[np.int64]:
     """Return the indices of the retained frequencies in the flattened real DFT."""
-    rows, columns = NUM_FREQUENCIES if has_short_waves else CUTOFF
+    rows, columns = NUM_FREQUENCIES if is_full_band else CUTOFF
     down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)
     # Vertical frequencies can be negative.
     return np.flatnonzero((np.minimum(down, NUM_FREQUENCIES[0] - down) < rows) & (right < columns))
 
 
 @cache
-def _shifts(rows: int, columns: int, has_short_waves: bool) -> FloatArray:
+def _shifts(rows: int, columns: int, is_full_band: bool) -> FloatArray:
     """Return the inverse DFT matrix (M, 2 F) for M shifts, starting with the zero shift."""
     height, width = PADDED
     shifts = [
         (row, column) for row in range(-rows, rows + 1) for column in range(-columns, columns + 1)
     ]
     row, column = np.array(sorted(shifts, key=lambda shift: shift != (0, 0))).T[..., None]
-    down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)[:, _frequencies(has_short_waves)]
+    down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)[:, _frequencies(is_full_band)]
     phase = 2 * np.pi * (row * down / height + column * right / width)
     # The real DFT omits the conjugate half, so these frequencies count twice.
     times = np.where((right == 0) | (right == width // 2), 1, 2) / (height * width)

@@ -40,7 +40,7 @@ RIDGES = (0.01, 0.05, 0.2)
 NUM_FOLDS = 5
 # Default inverse temperature ("sharpness" in stored models), and the centre of the calibration
 # prior. Legacy (0.1) models and models without held-out videos use it uncalibrated.
-USUAL_SHARPNESS = 5.0
+DEFAULT_LOGIT_SCALE = 5.0
 # Rounds of self-training.
 NUM_ROUNDS = 3
 # Larger training sets are subsampled, balanced by class.
@@ -119,8 +119,8 @@ class SimilarityClassifier:
     mixtures: FloatArray  # (N, P, 4)
     weights: FloatArray  # (P * C, N, K)
     is_mirrored: bool
-    sharpness: float
-    has_short_waves: bool = False
+    logit_scale: float
+    is_full_band: bool = False
     # Legacy (0.1, 0.2): models lack the following fields.
     supervised: SupervisedRidge | None = None  # for novelty detection
     threshold: float | None = None  # novelty threshold when used without appearance
@@ -131,7 +131,7 @@ class SimilarityClassifier:
     @cached_property
     def _references(self) -> list[References]:
         return [
-            references_of(self.volumes[:, view].astype(np.float32), mixtures, self.has_short_waves)
+            references_of(self.volumes[:, view].astype(np.float32), mixtures, self.is_full_band)
             for view, mixtures in enumerate(self.mixtures.swapaxes(0, 1))
         ]
 
@@ -149,12 +149,12 @@ class SimilarityClassifier:
         """
         rng = np.random.default_rng(videos.seed)
         compared = Compared(
-            [*videos.features, *videos.unlabelled], videos.matches, videos.has_short_waves
+            [*videos.features, *videos.unlabelled], videos.matches, videos.is_full_band
         )
-        labelled = of_every_class(np.arange(len(videos.labels)), videos.labels, MAX_VIDEOS, rng)
+        labelled = balanced_sample(np.arange(len(videos.labels)), videos.labels, MAX_VIDEOS, rng)
         labels, recordings = videos.labels[labelled], np.array(videos.groups)[labelled]
         num, truth = len(labelled), np.eye(videos.num_classes)[labels]
-        references = of_every_class(np.arange(num), labels, MAX_REFERENCES, rng)
+        references = balanced_sample(np.arange(num), labels, MAX_REFERENCES, rng)
         pool = len(videos.labels) + np.arange(len(videos.unlabelled))
         if len(pool):
             similarity = compared(np.r_[labelled, pool], labelled[references])[1, MOTION_MOVED]
@@ -164,11 +164,11 @@ class SimilarityClassifier:
         both = _kernel(compared(np.r_[labelled, pool], all_references))
         training = Labelled(both[:, :, :num, : len(references)], references, truth, recordings)
         choice = best_choice(training)
-        held_out, sharpness, threshold = hold_out(training, choice), USUAL_SHARPNESS, None
+        held_out, logit_scale, threshold = hold_out(training, choice), DEFAULT_LOGIT_SCALE, None
         if held_out:
-            sharpness = best_factor(held_out.logits, labels, USUAL_SHARPNESS)
-            held_out = held_out.sharpened(sharpness)
-            threshold = least_familiarity(held_out.familiarity, [held_out.foreign_familiarity])
+            logit_scale = best_factor(held_out.logits, labels, DEFAULT_LOGIT_SCALE)
+            held_out = held_out.scaled(logit_scale)
+            threshold = least_familiarity(held_out.familiarity, [held_out.novel_familiarity])
         log.info(
             f"self-training on {len(pool)} of {len(videos.unlabelled)} unlabelled videos; "
             f"similarity weights {np.round(choice.shares, 2).tolist()}; "
@@ -176,15 +176,15 @@ class SimilarityClassifier:
         )
         supervised = training.regression(choice)
         kernels = both[int(choice.is_mirrored)]
-        weights, pool_scores = _self_train(kernels, truth, supervised, choice, sharpness, rng)
+        weights, pool_scores = _self_train(kernels, truth, supervised, choice, logit_scale, rng)
         volumes = compared.volumes(all_references)
         classifier = cls(
             np.stack([in_parts(np.stack(view))[0] for view in volumes], axis=1).astype(np.float16),
             np.stack([mixture(view) for view in volumes], axis=1),
             weights.astype(np.float32),
             choice.is_mirrored,
-            sharpness,
-            videos.has_short_waves,
+            logit_scale,
+            videos.is_full_band,
             supervised,
             threshold,
             pool_scores.astype(np.float32) if len(pool) else None,
@@ -215,9 +215,9 @@ class SimilarityClassifier:
                 scores = self.unlabelled_scores[nearest, None].astype(np.float64)
         coarse = parts[..., MOTION].reshape(4, 2, 4, 3, 4, 4, -1).sum(axis=(1, 3, 5))
         return Score(
-            _softmax(scores, self.sharpness)[0].astype(np.float32),
+            _softmax(scores, self.logit_scale)[0].astype(np.float32),
             unit(np.sqrt(coarse).ravel()),
-            self.sharpness * self.supervised.familiarity(kernels)[0] if self.supervised else None,
+            self.logit_scale * self.supervised.familiarity(kernels)[0] if self.supervised else None,
         )
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
@@ -227,8 +227,8 @@ class SimilarityClassifier:
             "mixture": self.mixtures,
             "weights": self.weights,
             "is_mirrored": [self.is_mirrored],
-            "sharpness": [self.sharpness],
-            "long_waves": None if self.has_short_waves else [True],
+            "sharpness": [self.logit_scale],
+            "long_waves": None if self.is_full_band else [True],
             "least_familiarity": None if self.threshold is None else [self.threshold],
             "unlabelled_scores": self.unlabelled_scores,
             **{f"supervised.{name}": array for name, array in supervised.items()},
@@ -248,7 +248,7 @@ class SimilarityClassifier:
             mixtures.reshape(*volumes.shape[:2], -1),
             arrays["weights"].astype(np.float32),
             bool(arrays["is_mirrored"][0]),
-            float(arrays.get("sharpness", [USUAL_SHARPNESS])[0]),
+            float(arrays.get("sharpness", [DEFAULT_LOGIT_SCALE])[0]),
             "long_waves" not in arrays,
             SupervisedRidge(**supervised) if supervised else None,
             arrays["least_familiarity"].item() if "least_familiarity" in arrays else None,
@@ -256,7 +256,7 @@ class SimilarityClassifier:
         )
 
 
-def of_every_class(
+def balanced_sample(
     indices: IntArray, labels: IntArray, max_size: int, rng: np.random.Generator
 ) -> IntArray:
     """Draw a class-balanced random sample of at most `max_size` indices, in their given order."""
@@ -288,7 +288,7 @@ def _self_train(
     truth: DoubleArray,
     start: SupervisedRidge,
     choice: Choice,
-    sharpness: float,
+    logit_scale: float,
     rng: np.random.Generator,
 ) -> tuple[DoubleArray, DoubleArray]:
     """Self-train; return the weights and the unlabelled videos' out-of-fold scores.
@@ -302,7 +302,7 @@ def _self_train(
         columns = np.r_[:num_references, num_references + pool]
         part, weights = kernels[:, np.r_[:num, num + pool][:, None], columns], start.weights
         for _ in range(NUM_ROUNDS if len(pool) else 0):
-            pseudo_labels = _softmax(_scores(part[:, num:], weights), sharpness)
+            pseudo_labels = _softmax(_scores(part[:, num:], weights), logit_scale)
             sample_weights = np.concatenate([np.ones(num), pseudo_labels.max(axis=1)])
             weights = _solve(part, np.concatenate([truth, pseudo_labels]), sample_weights, choice)
         return weights, columns
@@ -374,7 +374,7 @@ def hold_out(videos: Labelled, choice: Choice) -> HeldOut | None:
         out_of_fold.logits[test] = training.regression(best).scores(kernels)
         out_of_fold.familiarity[test] = familiarity(train, test)
     for train, test in class_folds(labels):
-        out_of_fold.foreign_familiarity[test] = familiarity(train, test)
+        out_of_fold.novel_familiarity[test] = familiarity(train, test)
     return out_of_fold
 
 
@@ -398,8 +398,8 @@ def _scores(kernels: DoubleArray, weights: NDArray[np.floating]) -> DoubleArray:
     return np.einsum("cvn,cnk->vk", kernels[..., : weights.shape[1]], weights)
 
 
-def _softmax(scores: DoubleArray, sharpness: float) -> DoubleArray:
-    powers = np.exp(sharpness * (scores - scores.max(axis=1, keepdims=True)))
+def _softmax(scores: DoubleArray, logit_scale: float) -> DoubleArray:
+    powers = np.exp(logit_scale * (scores - scores.max(axis=1, keepdims=True)))
     return np.asarray(powers / powers.sum(axis=1, keepdims=True), np.float64)
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.classifiers.motion_similarity import of_every_class
+from pipelines.classifiers.motion_similarity import balanced_sample
 from pipelines.events.learning import Marked
 from pipelines.features.motion_crop import READ_SIZE, moving_part, part_volume, small
 from pipelines.features.motion_volume import motion_between, open_motion, usual_fps
@@ -33,7 +33,7 @@ def with_looks(recordings: Sequence[Marked], seed: int, num_threads: int = 1) ->
     every = [*chain.from_iterable(events)]
     _, classes = np.unique([event.label for _, event in every], return_inverse=True)
     rng = np.random.default_rng(seed)
-    places = of_every_class(np.arange(len(every)), classes, MOST_MARKED, rng)
+    places = balanced_sample(np.arange(len(every)), classes, MOST_MARKED, rng)
     # With a single class there is nothing to re-score.
     sample = [every[place] for place in places] if classes.any() else []
 

@@ -20,8 +20,8 @@ from pipelines.classifiers.calibration import stated_percent
 from pipelines.events.close_look import look_closely
 from pipelines.events.finder import EventFinder, Found, Search
 from pipelines.events.time_budget import Budget, time_budget
-from pipelines.features.appearance import PictureEncoder
-from pipelines.features.step_features import read_summaries
+from pipelines.features.appearance import ImageEncoder
+from pipelines.features.step_features import read_step_features
 from pipelines.io.atomic import short_name, write_bytes
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import MachineError, PipelineError, UnreadableVideoError
@@ -70,7 +70,7 @@ class Searcher:
     def __init__(
         self,
         finder: EventFinder,
-        encoder: PictureEncoder | None,
+        encoder: ImageEncoder | None,
         cutting: Cutting,
         videos: Sequence[str],
     ) -> None:
@@ -90,7 +90,7 @@ class Searcher:
             subject: Search(self._finder, partial(look_closely, video, cut=cut))
             for subject, cut in by_subject(cuts).items()
         }
-        blocks = read_summaries(video, cuts, self._encoder, num_processors(), reached)
+        blocks = read_step_features(video, cuts, self._encoder, num_processors(), reached)
         for block, following in pairwise(chain(blocks, [None])):
             for (subject, search), summary in zip(searches.items(), block, strict=True):  # type: ignore[arg-type]
                 for event in search.add(summary, is_last=following is None):

@@ -18,7 +18,7 @@ from pipelines.events.marked_recordings import cutting_of, read_marked_recording
 from pipelines.events.measures import Tally, agreement, by_group, tally
 from pipelines.features.appearance import read_encoder
 from pipelines.features.motion_windows import STEP_SECONDS
-from pipelines.features.step_cache import KeptSummaries
+from pipelines.features.step_cache import StepFeatureCache
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.parquet import read_rows, write_rows
@@ -141,7 +141,7 @@ def main(args: LearnEvents) -> None:
     recordings = [one for one in listed if one.teaches and one.path in files]
     durations = {path: file.duration_seconds for path, file in files.items()}
     read = read_marked_recordings(
-        args.root, recordings, durations, KeptSummaries(encoder, args.threads)
+        args.root, recordings, durations, StepFeatureCache(encoder, args.threads)
     )
     # Check again, since unreadable recordings were skipped.
     check_testable(recording for recording, _ in read)

@@ -17,7 +17,7 @@ from sklearn.model_selection import GroupKFold
 from pipelines.annotations import intervals
 from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
 from pipelines.classifiers.feature_classifier import TrainingVideos
-from pipelines.classifiers.motion_similarity import SimilarityClassifier, of_every_class
+from pipelines.classifiers.motion_similarity import SimilarityClassifier, balanced_sample
 from pipelines.events import finder, measures, smoothing
 from pipelines.events.best_path import Run
 from pipelines.events.regression import Regression, Space
@@ -482,7 +482,7 @@ def _choose_moments(targets: Sequence[FloatArray], rng: np.random.Generator) -> 
         )
     kinds = np.where((of_all[annotated] > 0).any(axis=1), of_all[annotated].argmax(axis=1), -1)
     kinds[np.isnan(of_all[annotated]).any(axis=1)] = -2
-    used = of_every_class(annotated, kinds, MAX_MOMENTS, rng)
+    used = balanced_sample(annotated, kinds, MAX_MOMENTS, rng)
     return [steps[used[owners[used] == owner]] for owner in range(len(targets))]
 
 
@@ -491,7 +491,7 @@ def _choose_events(recordings: Sequence[Marked], rng: np.random.Generator) -> li
     events = [(n, event) for n, one in enumerate(recordings) for event in with_length(one.events)]
     _, labels = np.unique([event.label for _, event in events], return_inverse=True)
     by_recording: list[list[Event]] = [[] for _ in recordings]
-    for place in of_every_class(np.arange(len(events)), labels, MAX_EVENTS, rng):
+    for place in balanced_sample(np.arange(len(events)), labels, MAX_EVENTS, rng):
         number, event = events[place]
         seconds = len(recordings[number].summary) * STEP_SECONDS
         by_recording[number].append(event._replace(end=min(event.end, seconds + STEP_SECONDS)))

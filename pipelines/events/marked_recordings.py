@@ -12,7 +12,7 @@ from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.events.close_look import look_once
 from pipelines.events.learning import Marked
 from pipelines.features.motion_windows import STEP_SECONDS
-from pipelines.features.step_cache import KeptSummaries, kept_folder
+from pipelines.features.step_cache import StepFeatureCache, cache_folder
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.progress import Progress
@@ -30,7 +30,7 @@ def read_marked_recordings(
     root: Path,
     recordings: Sequence[Recording],
     durations: Mapping[str, float],
-    summaries: KeptSummaries,
+    summaries: StepFeatureCache,
 ) -> list[tuple[Recording, dict[str, Marked]]]:
     """Extract features; return each readable recording with its training data by subject.
 
@@ -92,7 +92,7 @@ def _marked(video: Path, recording: Recording, summary: FloatArray, cut: Cut | N
         recording.group,
         with_confirmed(events, [answer.event for answer in answers if answer.is_yes]),
         stretches if is_watched else [],
-        partial(look_once, kept_folder(video, [cut] if cut else []), video, cut=cut),
+        partial(look_once, cache_folder(video, [cut] if cut else []), video, cut=cut),
         denied=[answer.event for answer in answers if not answer.is_yes],
         is_sampled=not is_watched,
         path=recording.path,

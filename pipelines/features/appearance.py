@@ -32,7 +32,7 @@ GRID = (4, 4)
 MAX_BUFFERED = 8
 
 
-class PictureEncoder(NamedTuple):
+class ImageEncoder(NamedTuple):
     """A pretrained image encoder, as stored by `fetch_encoder`."""
 
     name: str  # local folder or hub name
@@ -41,20 +41,20 @@ class PictureEncoder(NamedTuple):
     weights: Mapping[str, NDArray[Any]]  # float16
 
 
-def read_encoder(path: Path) -> PictureEncoder:
+def read_encoder(path: Path) -> ImageEncoder:
     """Read the output of `fetch_encoder`."""
     with safe_open(path, "numpy") as file:
         metadata = file.metadata()
         weights = {name: file.get_tensor(name) for name in file.keys()}  # noqa: SIM118 - no mapping
-    return PictureEncoder(
+    return ImageEncoder(
         metadata["encoder"], metadata["licence"], int(metadata["num_heads"]), weights
     )
 
 
-class Looks:
+class AppearanceEncoder:
     """Extractor of appearance features."""
 
-    def __init__(self, encoder: PictureEncoder) -> None:
+    def __init__(self, encoder: ImageEncoder) -> None:
         self._encoder = encoder
         self.num_features = len(encoder.weights["layernorm.weight"])
 

@@ -4,14 +4,14 @@ from pathlib import Path
 
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
-from pipelines.features.appearance import Looks, read_encoder
+from pipelines.features.appearance import AppearanceEncoder, read_encoder
 from pipelines.io.command import run
 from pipelines.io.provenance import sampled_digest
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
 # Feature cache, with one folder per encoder and results version.
-KEPT = Path("scratch/looks")
+CACHE = Path("scratch/looks")
 
 
 class DescribeLooks(VideoArguments):
@@ -22,10 +22,10 @@ class DescribeLooks(VideoArguments):
 
 def main(args: DescribeLooks) -> None:
     encoder = read_encoder(args.encoder)
-    extractor = Looks(encoder)
+    extractor = AppearanceEncoder(encoder)
     stamp = args.stamp()
     videos = [video for video in read_probed(args.videos) if video.video_id in args.ids]
-    cache = KEPT / f"{stamp['code']}-{sampled_digest(args.encoder)}"
+    cache = CACHE / f"{stamp['code']}-{sampled_digest(args.encoder)}"
     # Videos run in parallel; additional BLAS threads would mostly busy-wait.
     with threadpool_limits(1, "blas"):
         write_shard_features(

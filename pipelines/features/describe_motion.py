@@ -14,7 +14,7 @@ from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
 # Feature cache, with one folder per results version and frame size.
-KEPT = Path("scratch/motion")
+CACHE = Path("scratch/motion")
 # Features per time bin.
 NUM_FEATURES = int(np.prod(SHAPE[1:]))
 
@@ -35,7 +35,7 @@ def main(args: DescribeMotion) -> None:
         return volume.reshape(-1, NUM_FEATURES)
 
     videos = [video for video in read_probed(args.videos) if video.video_id in args.ids]
-    cache = KEPT / stamp["code"] / f"{args.motion_height}{'-part' if args.moving_part else ''}"
+    cache = CACHE / stamp["code"] / f"{args.motion_height}{'-part' if args.moving_part else ''}"
     write_shard_features(
         args, videos, read, NUM_FEATURES, cache, stamp, np.float32, args.threads, _remark
     )

@@ -6,13 +6,13 @@ from pipelines.features.frozen_encoder import FrozenEncoder
 from pipelines.io.atomic import digest_of
 from pipelines.io.command import run
 from pipelines.models.device import device
-from pipelines.models.encoder_files import EncoderInput, own_weights
+from pipelines.models.encoder_files import EncoderInput, local_digests
 from pipelines.settings.sections import canonical
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
 # Feature cache, with one folder per encoder and results version.
-KEPT = Path("scratch/encoded")
+CACHE = Path("scratch/encoded")
 
 
 class EncodeVideos(VideoArguments):
@@ -26,8 +26,8 @@ def main(args: EncodeVideos) -> None:
     encoder = FrozenEncoder(args.encoder, device(), input_size)
     stamp = args.stamp()
     sizes = input_size.settings().items()
-    cache_key = canonical([stamp["code"], args.encoder, own_weights(args.encoder), *sizes])
-    cache = KEPT / digest_of(cache_key.encode())[:16]
+    cache_key = canonical([stamp["code"], args.encoder, local_digests(args.encoder), *sizes])
+    cache = CACHE / digest_of(cache_key.encode())[:16]
     write_shard_features(args, read_probed(args.videos), encoder.encode_file, None, cache, stamp)
 
 

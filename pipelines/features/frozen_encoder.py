@@ -15,7 +15,7 @@ from torch.nn.functional import adaptive_avg_pool3d
 
 from pipelines.features.appearance import spread, thinned
 from pipelines.models.encoder_files import (
-    PICTURE_ENCODERS,
+    IMAGE_ENCODERS,
     PUBLISHED_INPUT,
     EncoderInput,
     folder_or_name,
@@ -79,7 +79,7 @@ def _processor(name: str, kind: str, side_px: int) -> Any:  # noqa: ANN401 - any
 
     # X-CLIP uses VideoMAE's preprocessing, under a name that AutoVideoProcessor does not recognise.
     video_processors = VideoMAEVideoProcessor if kind == "xclip" else AutoVideoProcessor
-    processors: Any = AutoImageProcessor if kind in PICTURE_ENCODERS else video_processors
+    processors: Any = AutoImageProcessor if kind in IMAGE_ENCODERS else video_processors
     try:
         processor = processors.from_pretrained(folder_or_name(name))
     except (OSError, ValueError) as error:
@@ -99,7 +99,7 @@ def _feature_extractor(model: Any) -> Callable[[torch.Tensor], torch.Tensor]:  #
     if kind == "xclip":
         # X-CLIP gives one vector for the whole clip.
         return lambda clips: model.get_video_features(clips).pooler_output[..., None, None, None]
-    if kind in PICTURE_ENCODERS:
+    if kind in IMAGE_ENCODERS:
         return lambda images: _patch_features(model, images)
     backbone = encoder_backbone(model)
     return lambda clips: backbone.forward_map(clips.transpose(1, 2))

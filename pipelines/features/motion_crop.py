@@ -28,19 +28,19 @@ from pipelines.video.shrinking import shrunk
 MIN_CROP_FRACTION = 0.25
 READ_SIZE = frame_size(round(MOTION_HEIGHT / MIN_CROP_FRACTION))
 # Frames buffered in memory: 40 MB, or half a minute of video.
-MOST_KEPT = 500
+MAX_BUFFERED = 500
 # Fraction of the motion allowed beyond each edge of the crop, and a margin in grid cells.
 TAIL_FRACTION, MARGIN = 0.15, 1.0
 
 
-class PicturePart(NamedTuple):
+class CropRegion(NamedTuple):
     """A crop's start and end, as fractions of the frame's height and width."""
 
     rows: tuple[float, float]
     columns: tuple[float, float]
 
 
-WHOLE = PicturePart((0.0, 1.0), (0.0, 1.0))
+WHOLE = CropRegion((0.0, 1.0), (0.0, 1.0))
 
 
 def read_both(path: Path) -> FloatArray:
@@ -54,7 +54,7 @@ def both_volumes(path: Path, reader: VideoReader) -> FloatArray:
 
     `reader` yields small frames of `path`. Videos too long to buffer are decoded twice.
     """
-    total, buffered = np.zeros(SHAPE[1:], np.float32), deque[FrameArray](maxlen=MOST_KEPT + 1)
+    total, buffered = np.zeros(SHAPE[1:], np.float32), deque[FrameArray](maxlen=MAX_BUFFERED + 1)
 
     def frames() -> Iterator[FrameArray]:
         for frame in reader:
@@ -68,7 +68,7 @@ def both_volumes(path: Path, reader: VideoReader) -> FloatArray:
 
     whole = volume_of(added_up(motion_between(frames(), usual_fps(reader.fps))))
     part = moving_part(total)
-    if len(buffered) <= MOST_KEPT:
+    if len(buffered) <= MAX_BUFFERED:
         return np.stack([whole, part_volume(buffered, reader.fps, part)])
     buffered.clear()
     with open_motion(path, frame_size(MOTION_HEIGHT)) as second_reader:
@@ -76,12 +76,12 @@ def both_volumes(path: Path, reader: VideoReader) -> FloatArray:
         return np.stack([whole, part_volume(large, second_reader.fps, part)])
 
 
-def part_volume(frames: Iterable[FrameArray], fps: float, part: PicturePart) -> FloatArray:
+def part_volume(frames: Iterable[FrameArray], fps: float, part: CropRegion) -> FloatArray:
     """Return the motion volume of a crop of grey frames of `READ_SIZE`."""
     return volume_of(motion_between((small(frame, part) for frame in frames), usual_fps(fps)))
 
 
-def moving_part(motion: FloatArray) -> PicturePart:
+def moving_part(motion: FloatArray) -> CropRegion:
     """Find the crop with most of the motion (12, 16, 16), with the frame's aspect ratio."""
     amount = motion[..., MOTION].sum(axis=2, dtype=np.float64) + 1e-9
     spans = []
@@ -92,10 +92,10 @@ def moving_part(motion: FloatArray) -> PicturePart:
     size = min(max(MIN_CROP_FRACTION, *(end - start for start, end in spans)), 1.0)
     starts = (min(max((start + end - size) / 2, 0.0), 1 - size) for start, end in spans)
     rows, columns = ((start, start + size) for start in starts)
-    return PicturePart(rows, columns)
+    return CropRegion(rows, columns)
 
 
-def small(frame: FrameArray, part: PicturePart = WHOLE) -> FrameArray:
+def small(frame: FrameArray, part: CropRegion = WHOLE) -> FrameArray:
     """Crop a grey frame and resize it for `motion_between`."""
     axes = zip(part, frame.shape, strict=True)
     rows, columns = (slice(*(round(fraction * size) for fraction in span)) for span, size in axes)

@@ -40,10 +40,10 @@ MAX_STEPS = 4096
 STILL_SHARE = 0.03
 
 
-def kept_fps(fps: float, seconds: float) -> float:
+def sampling_fps(fps: float, seconds: float) -> float:
     """Return the target frame rate for a video or window of this duration.
 
-    >>> kept_fps(30, 2), kept_fps(500, 2), kept_fps(500, 0.2)
+    >>> sampling_fps(30, 2), sampling_fps(500, 2), sampling_fps(500, 0.2)
     (15.0, 15.0, 120.0)
     """
     if fps <= FAST:
@@ -61,7 +61,7 @@ def usual_fps(fps: float) -> float:
 
 def are_few_frames(fps: float, seconds: float) -> bool:
     """Return whether a video or window has too few sampled frames to show an action."""
-    return seconds * min(fps, kept_fps(fps, seconds)) < LEAST_FRAMES
+    return seconds * min(fps, sampling_fps(fps, seconds)) < LEAST_FRAMES
 
 
 def frame_size(height: int) -> tuple[int, int]:
@@ -77,7 +77,7 @@ def open_motion(
     """
     reader = VideoReader(path, size, FRAMES_PER_SECOND)
     if reader.recorded_fps > FAST:
-        reader.thin(kept_fps(reader.recorded_fps, part_seconds or video_seconds(path)))
+        reader.thin(sampling_fps(reader.recorded_fps, part_seconds or video_seconds(path)))
     return reader
 
 

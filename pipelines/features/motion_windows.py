@@ -94,7 +94,7 @@ def summaries(steps: FloatArray) -> FloatArray:
     return np.concatenate(flat, axis=1, dtype=np.float32)
 
 
-def summary_blocks(
+def feature_blocks(
     steps: Iterable[Step], size: int, summarise: Callable[[Sequence[Step]], FloatArray]
 ) -> Iterator[FloatArray]:
     """Yield per-step features (..., T, S) of a long recording in blocks of `size` steps.

@@ -7,8 +7,8 @@ from typing import cast
 
 import numpy as np
 
-from pipelines.features.appearance import PictureEncoder
-from pipelines.features.step_features import read_summaries
+from pipelines.features.appearance import ImageEncoder
+from pipelines.features.step_features import read_step_features
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.features_store import kept_arrays
 from pipelines.io.provenance import sampled_digest
@@ -16,21 +16,21 @@ from pipelines.models.dinov2 import Dinov2
 from pipelines.tracks.crops import Cut
 
 # Increase the number when per-step features or the features for re-scoring change.
-KEPT = Path("scratch/events/summaries-1")
+CACHE = Path("scratch/events/summaries-1")
 
 
-def kept_folder(video: Path, crops: Sequence[Cut]) -> Path:
+def cache_folder(video: Path, crops: Sequence[Cut]) -> Path:
     """Return the cache folder for a recording's content and crops."""
     digest = hashlib.sha256()
     for crop in crops:
         digest.update(crop.corners.tobytes() + str(crop.size).encode())
-    return KEPT / sampled_digest(video) / (digest.hexdigest()[:16] if crops else "whole")
+    return CACHE / sampled_digest(video) / (digest.hexdigest()[:16] if crops else "whole")
 
 
-class KeptSummaries:
+class StepFeatureCache:
     """Cached per-step features in float16: 44 MB per animal and hour, with appearance."""
 
-    def __init__(self, encoder: PictureEncoder | None, num_threads: int = 1) -> None:
+    def __init__(self, encoder: ImageEncoder | None, num_threads: int = 1) -> None:
         self._num_threads, self._encoder, self._name = num_threads, None, "without-looks"
         if encoder:
             self._encoder = Dinov2(encoder.weights, encoder.num_heads)
@@ -41,11 +41,11 @@ class KeptSummaries:
     def of(
         self, video: Path, crops: Sequence[Cut] = (), reached: Callable[[float], object] = float
     ) -> FloatArray:
-        """Return features (A, T, S) of each crop or of the full frame; see `read_summaries`."""
+        """Return features (A, T, S) of each crop or of the full frame; see `read_step_features`."""
 
         def read() -> Arrays:
-            blocks = read_summaries(video, crops, self._encoder, self._num_threads, reached)
+            blocks = read_step_features(video, crops, self._encoder, self._num_threads, reached)
             return {"summary": np.concatenate([block.astype("f2") for block in blocks], axis=1)}
 
-        path = kept_folder(video, crops) / f"{self._name}.npz"
+        path = cache_folder(video, crops) / f"{self._name}.npz"
         return cast(FloatArray, kept_arrays(path, read)["summary"])

@@ -62,7 +62,7 @@ class _Step(NamedTuple):
     appearance: FloatArray | None  # None repeats the previous step's features
 
 
-def read_summaries(
+def read_step_features(
     path: Path,
     crops: Sequence[Cut] = (),
     encoder: Encoder | None = None,
@@ -89,14 +89,14 @@ def read_summaries(
         )
         steps = _forward_filled(chain.from_iterable(described), num_appearance)
         block_size = max(10 * STEADY_STEPS, BLOCK_STEPS // max(1, len(crops)))
-        yield from motion_windows.summary_blocks(steps, block_size, _summaries)
+        yield from motion_windows.feature_blocks(steps, block_size, _summaries)
 
 
-def motion_summary(frames: Iterable[FrameArray], fps: float) -> FloatArray:
+def step_motion(frames: Iterable[FrameArray], fps: float) -> FloatArray:
     """Return the `MOTION` columns (T, S) for evenly spaced RGB frames of `MOTION_SIZE`."""
     timed = ((number / fps, grey(frame)) for number, frame in enumerate(frames))
     cells = (_mean_motion(step, usual_fps(fps)) for step in frames_of_steps(timed))
-    blocks = motion_windows.summary_blocks(
+    blocks = motion_windows.feature_blocks(
         cells, BLOCK_STEPS, lambda steps: motion_windows.summaries(np.stack(steps))
     )
     return np.concatenate([*blocks])

@@ -10,10 +10,10 @@ from numpy.typing import NDArray
 
 from pipelines.classifiers.feature_classifier import Score, unit
 from pipelines.events.finder import ENCODER, EventFinder
-from pipelines.features.appearance import PictureEncoder
+from pipelines.features.appearance import ImageEncoder
 from pipelines.features.motion_volume import frame_size, open_motion
 from pipelines.features.motion_windows import STEP_SECONDS
-from pipelines.features.step_features import motion_summary
+from pipelines.features.step_features import step_motion
 from pipelines.inference.members import Member, check_same
 from pipelines.io.arrays import Arrays, below
 from pipelines.settings.values import MOTION_HEIGHT
@@ -45,12 +45,12 @@ class Events(Member):
         # The last class is the background.
         self.finder = EventFinder.restore(arrays, classes[:-1])
         self.cutting = config.cutting
-        encoder = PictureEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
+        encoder = ImageEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
         self.encoder = encoder if config.encoder else None
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         return open_motion(path, frame_size(MOTION_HEIGHT), part_seconds)
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
-        probabilities, embedding = self.finder.judge(motion_summary(frames, fps))
+        probabilities, embedding = self.finder.judge(step_motion(frames, fps))
         return Score(probabilities, unit(embedding))

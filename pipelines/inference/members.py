@@ -22,8 +22,8 @@ from pipelines.classifiers.feature_classifier import Score, TrainedClassifier
 from pipelines.features.appearance import (
     NUM_FRAMES,
     SIDE_PX,
-    Looks,
-    PictureEncoder,
+    AppearanceEncoder,
+    ImageEncoder,
     open_frames,
     spread,
 )
@@ -272,8 +272,8 @@ class LooksMember(FeatureMember):
 
         check_same(config, LooksConfig(config.encoder, config.num_heads, weight=config.weight))
         self._classifier = LinearProbe.restore(arrays, num_classes)
-        encoder = PictureEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
-        self._looks = Looks(encoder)
+        encoder = ImageEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
+        self._looks = AppearanceEncoder(encoder)
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         return open_frames(path, part_seconds)

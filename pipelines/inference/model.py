@@ -197,7 +197,7 @@ class Model:
         Args:
             video: Path of the video, which is not opened.
             *features: One array for each member: from `FrozenEncoder.encode` for an encoder, from
-                `Looks.encode` for appearance, and from `motion_volume` for motion.
+                `AppearanceEncoder.encode` for appearance, and from `motion_volume` for motion.
         """
         members = [member for member in self.members if isinstance(member, FeatureMember)]
         if not self.takes_features or len(features) != len(members):

@@ -20,7 +20,7 @@ from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.csv_adapter import marked_recordings
 from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.events.questions import Question, Questions, question_seconds
-from pipelines.features.step_cache import KeptSummaries
+from pipelines.features.step_cache import StepFeatureCache
 from pipelines.inference.event_member import Events
 from pipelines.inference.model_folder import load_model
 from pipelines.io.command import log
@@ -70,7 +70,7 @@ class Asking:
         return in_seconds(recording, video_seconds(video), video)
 
     def look_through(self) -> None:
-        summaries = KeptSummaries(self._model.encoder, num_processors())
+        summaries = StepFeatureCache(self._model.encoder, num_processors())
         for recording in self._recordings:
             try:
                 self._add(recording, summaries)
@@ -78,7 +78,7 @@ class Asking:
                 log.warning("skipped, %s", error)
             self._num_read += 1
 
-    def _add(self, recording: Recording, summaries: KeptSummaries) -> None:
+    def _add(self, recording: Recording, summaries: StepFeatureCache) -> None:
         video = self._root / recording.path
         cuts = read_cuts(self._tracks[video], video, self._model.cutting) if self._tracks else []
         self._cuts |= {(recording.path, cut.subject): cut for cut in cuts}

@@ -21,7 +21,7 @@ LICENCES = {
 }
 TRAINABLE = ("vjepa2", "videomae")
 # Image encoders, which encode NUM_IMAGES frames of a video independently.
-PICTURE_ENCODERS = ("dinov2", "dinov2_with_registers", "dinov3_vit")
+IMAGE_ENCODERS = ("dinov2", "dinov2_with_registers", "dinov3_vit")
 NUM_IMAGES = 8
 PROCESSORS = ("video_preprocessor_config.json", "preprocessor_config.json")
 # V-JEPA 2 accepts any number of frames; its authors fine-tune with this many.
@@ -62,7 +62,7 @@ def folder_name(encoder: str, input_size: EncoderInput = PUBLISHED_INPUT) -> str
     return "-".join([re.sub(r"[^A-Za-z0-9.]+", "-", encoder).strip("-."), *sizes])
 
 
-def own_weights(encoder: str) -> list[str]:
+def local_digests(encoder: str) -> list[str]:
     """Return digests of a local encoder's files; hub encoders are assumed not to change."""
     files = sorted(path for path in Path(encoder).glob("*") if path.is_file())
     return [f"{path.name} {sampled_digest(path)}" for path in files]
@@ -111,7 +111,7 @@ def transformer(encoder: str, input_size: EncoderInput = PUBLISHED_INPUT) -> Tra
     )
     if size == published:
         return size
-    if read_config(encoder)["model_type"] not in ("vjepa2", *PICTURE_ENCODERS):
+    if read_config(encoder)["model_type"] not in ("vjepa2", *IMAGE_ENCODERS):
         raise ConfigError(
             f"encoder {encoder} has position embeddings for {published.num_frames} frames of "
             f"{published.side_px} px only; remove encoder_frames and encoder_px"
@@ -127,7 +127,7 @@ def transformer(encoder: str, input_size: EncoderInput = PUBLISHED_INPUT) -> Tra
 def _published_transformer(encoder: str) -> Transformer:
     config = read_config(encoder)
     kind = config["model_type"]
-    if kind not in (*TRAINABLE, "xclip", *PICTURE_ENCODERS):
+    if kind not in (*TRAINABLE, "xclip", *IMAGE_ENCODERS):
         raise ConfigError(
             f"encoder {encoder}: expected V-JEPA 2, VideoMAE, X-CLIP, DINOv2 or DINOv3, "
             f"found {kind}"
@@ -136,7 +136,7 @@ def _published_transformer(encoder: str) -> Transformer:
     if kind == "vjepa2":
         frames, side = "frames_per_clip", "crop_size"
     config = config.get("vision_config", config)
-    if is_image_encoder := kind in PICTURE_ENCODERS:
+    if is_image_encoder := kind in IMAGE_ENCODERS:
         config = config | {frames: NUM_IMAGES, side: _image_side(encoder)}
     try:
         width = config["hidden_size"]
@@ -164,7 +164,7 @@ def _image_side(encoder: str) -> int:
     return int(size["height"])
 
 
-def used_frozen_alone(encoder: str) -> str:
+def why_frozen_only(encoder: str) -> str:
     """Return the reason why an encoder cannot be fine-tuned, or "" if it can."""
     kind = read_config(encoder)["model_type"]
     return "" if kind in TRAINABLE else f"{kind} can only be used frozen"
@@ -173,7 +173,7 @@ def used_frozen_alone(encoder: str) -> str:
 def clip_settings(encoder: str) -> dict[str, Any]:
     """Return clip settings for fine-tuning that match an encoder's published preprocessing."""
     kind, size = read_config(encoder)["model_type"], transformer(encoder)
-    if reason := used_frozen_alone(encoder):
+    if reason := why_frozen_only(encoder):
         raise ConfigError(f"encoder {encoder}: expected V-JEPA 2 or VideoMAE, {reason}")
     processor = _read(encoder, *PROCESSORS)
     resized = processor.get("size", size.side_px)

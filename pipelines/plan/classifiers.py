@@ -12,7 +12,7 @@ from pipelines.models.encoder_files import (
     EncoderInput,
     check_name,
     folder_name,
-    own_weights,
+    local_digests,
     size_to_fetch,
     transformer,
 )
@@ -47,7 +47,7 @@ def compare_motion(plan: Plan, datasets: str) -> Stage:
 
 def fetch_encoder(plan: Plan, encoder: str) -> Stage:
     name = _encoder_in(encoder, (preset["looks"] for preset in plan.settings.presets.values()))
-    return Stage({"encoder": name}, content=own_weights(name))
+    return Stage({"encoder": name}, content=local_digests(name))
 
 
 def encode_videos(plan: Plan, encoder: str, dataset: str) -> Stage:
@@ -57,7 +57,7 @@ def encode_videos(plan: Plan, encoder: str, dataset: str) -> Stage:
             if shown.settings():
                 transformer(name, shown)  # It refuses sizes that the encoder can't take.
             settings = {"encoder": name, "root": plan.root(dataset), **shown.settings()}
-            return Stage(settings, content=own_weights(name))
+            return Stage(settings, content=local_digests(name))
     raise ConfigError(f"expected an encoder that the configuration names, found {encoder}")
 
 

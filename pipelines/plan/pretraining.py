@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 
 from pipelines.io.errors import ConfigError, check_one_of
-from pipelines.models.encoder_files import own_weights
+from pipelines.models.encoder_files import local_digests
 from pipelines.plan.flow import clip_stores
 from pipelines.plan.plan import Plan, file_digest
 from pipelines.plan.stage import Stage, addressed
@@ -52,7 +52,7 @@ def import_weights(plan: Plan, preset: str, weights: str) -> Stage:
     path, layout = os.path.expanduser(entries[weights]["path"]), entries[weights]["layout"]  # noqa: PTH111
     settings = {"backbone": plan.setting(preset, "backbones.appearance"), "layout": layout}
     if layout == "transformers":
-        return Stage(settings | {"encoder": path}, content=own_weights(path))
+        return Stage(settings | {"encoder": path}, content=local_digests(path))
     if not Path(path).is_file():
         raise ConfigError(
             f"{place}.{weights}.path: {path}: no such file; put the published file there"

@@ -117,7 +117,7 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
 
 def _row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Section:
     with blaming(f"{table}, row {row.name}"):
-        reason = encoder_files.used_frozen_alone(_encoder(plan, target)) if row.on_encoder else ""
+        reason = encoder_files.why_frozen_only(_encoder(plan, target)) if row.on_encoder else ""
         variants = (target,) if reason else _row_targets(plan, target, table, row)
     values = plan.settings.targets[variants[0]]
     preset = plan.settings.presets[values["preset"]]

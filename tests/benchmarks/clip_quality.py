@@ -33,7 +33,7 @@ from pipelines.classifiers import compare_motion
 from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.methods import fit
 from pipelines.features import fetch_encoder
-from pipelines.features.appearance import NUM_FRAMES, Looks, read_encoder
+from pipelines.features.appearance import NUM_FRAMES, AppearanceEncoder, read_encoder
 from pipelines.features.motion_crop import read_both
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.trained_run import members_of_features
@@ -61,7 +61,7 @@ class Clips:
             run_command(fetch_encoder, encoder="facebook/dinov2-small", out=ENCODER)
 
         def described():
-            looks, motion = Looks(read_encoder(ENCODER)), [*map(read_both, paths)]
+            looks, motion = AppearanceEncoder(read_encoder(ENCODER)), [*map(read_both, paths)]
             return {
                 "motion": np.stack(motion),
                 "looks": np.stack([*map(looks.encode_file, paths)]),
@@ -176,9 +176,9 @@ def measured(clips, splits, num_pairs):
         add_certainty(figures, clips, model, split)
         for pair in rng.permutation(classes)[: 2 * num_pairs].reshape(-1, 2):
             *_, is_unfamiliar = clips.answers(clips.model("motion_and_looks", split, pair), test)
-            is_foreign = np.isin(clips.labels[test], pair)
-            figures["caught"] += [*is_unfamiliar[is_foreign]]
-            figures["lost"] += [*is_unfamiliar[~is_foreign]]
+            is_novel = np.isin(clips.labels[test], pair)
+            figures["caught"] += [*is_unfamiliar[is_novel]]
+            figures["lost"] += [*is_unfamiliar[~is_novel]]
     return figures
 
 

@@ -21,8 +21,8 @@ from pipelines.events.learning import Marked, held_out_folds, learn
 from pipelines.events.marked_recordings import read_marked_recordings
 from pipelines.events.measures import Agreement, agreement, by_group, tally
 from pipelines.features import fetch_encoder
-from pipelines.features.appearance import PictureEncoder, read_encoder
-from pipelines.features.step_cache import KEPT, KeptSummaries
+from pipelines.features.appearance import ImageEncoder, read_encoder
+from pipelines.features.step_cache import CACHE, StepFeatureCache
 from pipelines.features.step_features import LOOKS, MOTION
 from pipelines.models.encoder_files import folder_name
 from pipelines.settings.datasets import CsvOptions
@@ -34,8 +34,8 @@ ENCODER = "facebook/dinov2-small"
 Method = Callable[[Sequence[Marked]], Callable[[Marked], Sequence[Event]]]
 
 
-def fetched_encoder(name: str = ENCODER) -> PictureEncoder:
-    path = KEPT.with_name(f"{folder_name(name)}.safetensors")
+def fetched_encoder(name: str = ENCODER) -> ImageEncoder:
+    path = CACHE.with_name(f"{folder_name(name)}.safetensors")
     if not path.exists():
         fetch_encoder.main(fetch_encoder.FetchEncoder(name, path))
     return read_encoder(path)
@@ -49,7 +49,7 @@ def read(root: Path, pattern: str, encoder: str = ENCODER) -> list[Marked]:
     for recording in recordings:
         with closing(VideoContainer(root / recording.path)) as video:
             durations[recording.path] = video.seconds
-    summaries = KeptSummaries(fetched_encoder(encoder) if encoder else None)
+    summaries = StepFeatureCache(fetched_encoder(encoder) if encoder else None)
     cuts = read_marked_recordings(root, recordings, durations, summaries)
     return with_looks([one for _, by_subject in cuts for one in by_subject.values()], seed=0)
 

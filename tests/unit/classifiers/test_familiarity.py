@@ -53,8 +53,8 @@ def test_another_place_is_no_foreign_scene_and_unrelated_footage_is():
 
     scenes = Scenes.fit(features, np.arange(20).astype(str))
 
-    assert not scenes.is_foreign(place + 1.5 * unrelated)
-    assert scenes.is_foreign(place + 4 * unrelated)
+    assert not scenes.is_novel(place + 1.5 * unrelated)
+    assert scenes.is_novel(place + 4 * unrelated)
 
 
 def test_new_recordings_are_not_foreign_where_every_recording_looks_different():
@@ -62,4 +62,4 @@ def test_new_recordings_are_not_foreign_where_every_recording_looks_different():
 
     scenes = Scenes.fit(recordings.repeat(2, axis=0), np.arange(200).repeat(2).astype(str))
 
-    assert np.mean([*map(scenes.is_foreign, new)]) <= 0.03
+    assert np.mean([*map(scenes.is_novel, new)]) <= 0.03

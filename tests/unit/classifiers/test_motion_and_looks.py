@@ -1,10 +1,10 @@
 import numpy as np
 import pytest
 
-from pipelines.classifiers.feature_classifier import Seen, TrainingVideos
-from pipelines.classifiers.linear_probe import LinearProbe, summaries_of
+from pipelines.classifiers.feature_classifier import FeaturePair, TrainingVideos
+from pipelines.classifiers.linear_probe import LinearProbe, pool_features
 from pipelines.classifiers.methods import fit
-from pipelines.classifiers.motion_and_looks import are_guesses
+from pipelines.classifiers.motion_and_looks import is_at_chance
 from pipelines.features.motion_volume import SHAPE
 from pipelines.io.arrays import below
 
@@ -32,7 +32,7 @@ def test_what_tells_the_classes_decides(moves, looks):
     training = TrainingVideos(volumes, labels, groups, NUM_CLASSES, 0, looks=features)
     classifier = fit("motion_and_looks", training)
 
-    scores = [classifier.score(Seen(*video)) for video in zip(asked, shown, strict=True)]
+    scores = [classifier.score(FeaturePair(*video)) for video in zip(asked, shown, strict=True)]
     probabilities = np.stack([score.probabilities for score in scores])
     assert (probabilities.argmax(axis=1) == expected).mean() > 0.9
     np.testing.assert_allclose(probabilities.sum(axis=1), 1, atol=1e-5)
@@ -54,7 +54,8 @@ def test_classes_that_differ_in_how_the_picture_changes_are_told_apart():
     )
 
     answers = [
-        classifier.score(Seen(*one)).probabilities.argmax() for one in zip(*asked, strict=True)
+        classifier.score(FeaturePair(*one)).probabilities.argmax()
+        for one in zip(*asked, strict=True)
     ]
     assert np.mean(answers == expected) > 0.9
 
@@ -92,15 +93,15 @@ def test_the_summary_has_the_middle_and_the_places_that_change():
     grid[:, 1:3, 1:3, 0] = 1
     grid[:, 0, 3, 1:] = [[1, 0], [1, 8], [1, 0], [1, 8]]
 
-    *_, middle, changing = summaries_of(grid.reshape(1, -1, 3), num_frames=4)[0]
+    *_, middle, changing = pool_features(grid.reshape(1, -1, 3), num_frames=4)[0]
 
     np.testing.assert_allclose([middle, changing], [[1, 0, 0], [0, 1, 4]], atol=1e-4)
 
 
 def test_a_probe_of_mean_and_deviation_alone_keeps_its_answers():
     _, features, labels, _ = seen(8, False, True, 0)
-    summaries = summaries_of(features, num_frames=4)[:, :2]
-    probe = LinearProbe.fit_summaries(summaries, labels, NUM_CLASSES, num_frames=4)
+    summaries = pool_features(features, num_frames=4)[:, :2]
+    probe = LinearProbe.fit_pooled(summaries, labels, NUM_CLASSES, num_frames=4)
 
     score = LinearProbe.restore(probe.arrays(), NUM_CLASSES).score(features[0])
 
@@ -117,7 +118,7 @@ def test_any_few_clips_of_any_few_recordings_give_a_model(seed):
     groups = [*map(str, recordings)]
     videos = TrainingVideos(volumes[kept], labels[kept], groups, 3, 0, volumes[:2], features[kept])
 
-    score = fit("motion_and_looks", videos).score(Seen(volumes[-1], features[-1]))
+    score = fit("motion_and_looks", videos).score(FeaturePair(volumes[-1], features[-1]))
 
     assert score.probabilities.sum() == pytest.approx(1)
 
@@ -128,9 +129,9 @@ def test_looks_that_only_guess_stay_out():
     guesses = np.eye(NUM_CLASSES)[np.repeat(np.arange(NUM_CLASSES), 10)]
     better = np.where(rng.random((30, 1)) < 0.4, np.eye(NUM_CLASSES)[labels], guesses)
 
-    assert are_guesses(guesses, labels)
-    assert are_guesses(np.zeros((30, NUM_CLASSES)), labels)
-    assert not are_guesses(better, labels)
+    assert is_at_chance(guesses, labels)
+    assert is_at_chance(np.zeros((30, NUM_CLASSES)), labels)
+    assert not is_at_chance(better, labels)
 
 
 def test_answers_are_as_sure_as_they_are_right():
@@ -142,7 +143,8 @@ def test_answers_are_as_sure_as_they_are_right():
     classifier = fit("motion_and_looks", videos)
 
     probabilities = [
-        classifier.score(Seen(*video)).probabilities for video in zip(*asked[:2], strict=True)
+        classifier.score(FeaturePair(*video)).probabilities
+        for video in zip(*asked[:2], strict=True)
     ]
     right = np.mean(np.argmax(probabilities, axis=1) == asked[2])
     assert 0.4 < right < 0.95

@@ -17,9 +17,9 @@ from pipelines.classifiers.motion_match import (
 from pipelines.classifiers.motion_similarity import (
     Labelled,
     SimilarityClassifier,
+    balanced_sample,
     best_choice,
     hold_out,
-    of_every_class,
 )
 from pipelines.features.motion_grid import MOTION, SHAPE, mirrored
 
@@ -38,8 +38,8 @@ def clips(directions, num, seed=0, columns=(5, 8), noise=0.2):
     return volumes, labels
 
 
-def known_clips(volumes, has_short_waves=True):
-    return references_of(in_parts(volumes)[0], mixture(volumes), has_short_waves)
+def known_clips(volumes, is_full_band=True):
+    return references_of(in_parts(volumes)[0], mixture(volumes), is_full_band)
 
 
 def accuracy(classifier, volumes, labels):
@@ -74,16 +74,16 @@ def test_the_best_match_is_that_of_a_literal_loop_over_moves():
     assert similar[MOTION_MOVED] == pytest.approx(expected, abs=0.03)
 
 
-@pytest.mark.parametrize("has_short_waves", [True, False])
-def test_a_moved_clip_is_as_similar_as_the_clip_itself(has_short_waves):
+@pytest.mark.parametrize("is_full_band", [True, False])
+def test_a_moved_clip_is_as_similar_as_the_clip_itself(is_full_band):
     volumes, _ = clips([(RIGHT, UP)], 1, noise=0)
     moved = np.roll(volumes, (2, 4), axis=(2, 3))
 
-    references = known_clips(volumes, has_short_waves)
+    references = known_clips(volumes, is_full_band)
     plain, both = (similarities(moved, references, is_mirrored) for is_mirrored in (False, True))
 
     assert plain[0, 0, 0] < 0.5
-    assert plain[MOTION_MOVED, 0, 0] == pytest.approx(1, abs=1e-3 if has_short_waves else 0.05)
+    assert plain[MOTION_MOVED, 0, 0] == pytest.approx(1, abs=1e-3 if is_full_band else 0.05)
     assert similarities(mirrored(moved), references, is_mirrored=True) == pytest.approx(both)
 
 
@@ -158,7 +158,7 @@ def test_known_matches_are_not_computed_again(monkeypatch):
     volumes, labels = clips([(RIGHT, UP), (DOWN, DOWN)], 4)
     pool, _ = clips([(RIGHT, UP), (DOWN, DOWN)], 2, seed=1)
     every = np.concatenate([volumes, pool])
-    matches = both_matches(every, known_clips(every, has_short_waves=False))
+    matches = both_matches(every, known_clips(every, is_full_band=False))
     training = TrainingVideos(volumes, labels, names(labels), 2, 0, pool)
     expected = SimilarityClassifier.fit(training).arrays()
     monkeypatch.setattr(motion_match, "both_matches", None)
@@ -259,7 +259,7 @@ def test_clips_of_another_class_are_unfamiliar_although_unlabelled_ones_show_it(
 def test_the_first_clips_of_every_class_come_before_the_second_ones():
     labels = np.array([2] * 9 + [-1] * 2 + [0] * 5)
 
-    places = of_every_class(np.arange(16), labels, 8, np.random.default_rng(0))
+    places = balanced_sample(np.arange(16), labels, 8, np.random.default_rng(0))
 
     assert sorted(labels[places]) == [-1, -1, 0, 0, 0, 2, 2, 2]
 

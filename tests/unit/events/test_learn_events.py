@@ -33,7 +33,7 @@ def test_events_are_learned_tested_and_looked_at_once(tmp_path, monkeypatch, ask
     days = {f"{seed}.mp4": marked(seed) for seed in range(4)}
     files = []
     monkeypatch.setattr(
-        "pipelines.features.step_cache.read_summaries",
+        "pipelines.features.step_cache.read_step_features",
         lambda path, *_: [days.pop(path.name).summary[None]],
     )
     for name in days:

@@ -12,7 +12,7 @@ from pipelines.data.own.csv_adapter import marked_recordings
 from pipelines.events import learn_events
 from pipelines.events.compare_observers import compare, read_pairs
 from pipelines.events.marked_recordings import read_marked_recordings
-from pipelines.features.step_cache import KeptSummaries
+from pipelines.features.step_cache import StepFeatureCache
 from pipelines.inference import export_finder
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
@@ -34,7 +34,9 @@ def test_an_answer_about_an_animal_does_not_make_it_watched(tmp_path, monkeypatc
     )
     recordings = marked_recordings(CsvOptions(root=str(root), fully_marked=True))
 
-    ((_, cuts),) = read_marked_recordings(root, recordings, {"pair0.mp4": 4}, KeptSummaries(None))
+    ((_, cuts),) = read_marked_recordings(
+        root, recordings, {"pair0.mp4": 4}, StepFeatureCache(None)
+    )
 
     assert (cuts["male"].is_sampled, cuts["male"].marked) == (False, [(0, 4)])
     assert (cuts["female"].is_sampled, cuts["female"].marked) == (True, [])

@@ -49,6 +49,6 @@ def test_a_small_thing_fills_its_part(film):
 def test_a_long_film_is_read_again_for_its_part(film, monkeypatch):
     expected = read_both(film)
 
-    monkeypatch.setattr("pipelines.features.motion_crop.MOST_KEPT", 5)
+    monkeypatch.setattr("pipelines.features.motion_crop.MAX_BUFFERED", 5)
 
     np.testing.assert_array_equal(read_both(film), expected)

@@ -5,9 +5,9 @@ from pipelines.events.views import MOTION
 from pipelines.features.motion_volume import MIRRORED
 from pipelines.features.motion_windows import (
     NUM_SUMMARY,
+    feature_blocks,
     mirrored,
     summaries,
-    summary_blocks,
 )
 
 rng = np.random.default_rng(0)
@@ -20,7 +20,7 @@ def describe_moments(summary):
 
 @pytest.mark.parametrize("size", [7, 20, 55, 60, 100])
 def test_a_recording_is_summed_up_alike_in_blocks(size):
-    blocks = [*summary_blocks(iter(STEPS), size, lambda steps: summaries(np.stack(steps)))]
+    blocks = [*feature_blocks(iter(STEPS), size, lambda steps: summaries(np.stack(steps)))]
     np.testing.assert_allclose(np.concatenate(blocks), summaries(STEPS), rtol=1e-5, atol=1e-6)
 
 

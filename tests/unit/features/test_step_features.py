@@ -4,7 +4,7 @@ import av
 import numpy as np
 import pytest
 
-from pipelines.features.step_features import LOOKS, MOTION, PLACES, absent_steps, read_summaries
+from pipelines.features.step_features import LOOKS, MOTION, PLACES, absent_steps, read_step_features
 from pipelines.io.errors import DatasetError
 from pipelines.tracks.crops import Box, read_cuts, required_tracks
 
@@ -46,7 +46,7 @@ def tracks(folder, lost=(), scale=1):
 
 
 def summary(video, *args, **options):
-    return np.concatenate([*read_summaries(video, *args, **options)], axis=1)
+    return np.concatenate([*read_step_features(video, *args, **options)], axis=1)
 
 
 def test_each_cut_shows_the_motion_of_its_animal(video, tmp_path):

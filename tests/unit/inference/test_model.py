@@ -11,7 +11,7 @@ from pipelines import load_model
 from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.methods import fit
 from pipelines.clips.clip_dataset import ViewDataset
-from pipelines.features.appearance import Looks, PictureEncoder, open_frames
+from pipelines.features.appearance import AppearanceEncoder, ImageEncoder, open_frames
 from pipelines.features.frozen_encoder import spread
 from pipelines.features.motion_crop import read_both
 from pipelines.features.motion_volume import SHAPE, frame_size, motion_volume, read_motion
@@ -249,16 +249,16 @@ def test_looks_at_a_frame_once_for_all_parts_that_show_it(make_video, tmp_path, 
         arrays[f"0.{name}"] = rng.normal(size=shape).astype(np.float32)
     config = ModelConfig(CLASSES, 1.0, (LooksConfig("encoder", 2),))
     model = Model(config, arrays)
-    encoder = Looks(PictureEncoder("encoder", "", 2, weights))
+    encoder = AppearanceEncoder(ImageEncoder("encoder", "", 2, weights))
     long = make_video(tmp_path / "long.avi", num_frames=120, size=(48, 64))
     seen = []
-    look = Looks.encode_frames
+    look = AppearanceEncoder.encode_frames
 
     def counted(self, frames):
         seen.append(len(frames))
         return look(self, frames)
 
-    monkeypatch.setattr(Looks, "encode_frames", counted)
+    monkeypatch.setattr(AppearanceEncoder, "encode_frames", counted)
     parts = model.timeline(long, every=1, shown=4)
 
     # 10 s at 12 frames a second, of which each part shows four.

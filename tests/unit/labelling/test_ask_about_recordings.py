@@ -7,7 +7,7 @@ from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.cli.main import build_parser, main
 from pipelines.data.own.csv_adapter import marked_recordings
 from pipelines.events.learning import Marked, learn
-from pipelines.features.step_features import read_summaries
+from pipelines.features.step_features import read_step_features
 from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
 from pipelines.inference.model_folder import write_model
@@ -26,7 +26,7 @@ def args(tmp_path, monkeypatch):
     root, marked, rows = tmp_path / "days", [], ["video,start,end,label"]
     for start in (3, 7):
         write_recording(root / f"{start}.avi", start, start + 4)
-        (summary,) = np.concatenate([*read_summaries(root / f"{start}.avi")], axis=1)
+        (summary,) = np.concatenate([*read_step_features(root / f"{start}.avi")], axis=1)
         marked.append(Marked(summary, str(start), [Event(start, start + 4, LABEL)], [(0, SECONDS)]))
         rows.append(f"{start}.avi,{start},{start + 4},{LABEL}")
     (root / "annotations.csv").write_text("\n".join(rows))

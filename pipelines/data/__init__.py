@@ -1,1 +1,1 @@
-"""Datasets: which videos there are, their labels, groups and splits."""
+"""Datasets: their videos, labels, groups and splits."""

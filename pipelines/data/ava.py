@@ -1,10 +1,9 @@
-"""AVA: boxes of people with atomic actions once a second, from the official files.
+"""AVA: person boxes with atomic actions at 1 fps, from the official files.
 
-The CSV files have no header; a row is video, timestamp (second of the film), x1, y1, x2, y2 (0..1),
-action, person. The label map of the 60 evaluated classes is a text in the form of protocol
-buffers. Excluded timestamps are left out of training and test. A video is `<id>.<extension>`,
-anywhere below `root`. The one split is `split1`: train is train, val is test. A film as a whole
-has no label.
+The CSV files have no header. Their columns are video, timestamp (second of the movie), x1, y1, x2,
+y2 (0..1), action and person. The label map of the 60 evaluated classes is in protobuf text format.
+Excluded timestamps are dropped from training and test. Videos are `<id>.<extension>`, anywhere
+below `root`, and have no video-level label. The only split is `split1`, with val as its test set.
 
 Reference: Gu et al., "AVA: A Video Dataset of Spatio-temporally Localized Atomic Visual
 Actions", CVPR 2018.
@@ -27,20 +26,20 @@ SPLIT = "split1"
 ROLE_OF_PART = {"train": "train", "val": "test"}
 # The challenge whose label map has the 60 classes.
 YEAR_OF_VERSION = {"v2.1": 2018, "v2.2": 2019}
-# Columns of the files with boxes, with excluded times, and with boxes that a detector has found.
+# Columns of the annotation, excluded-timestamp and detection files.
 BOXES = "video,timestamp,x1,y1,x2,y2,action,person"
 EXCLUDED = "video,timestamp"
 DETECTED = "video,timestamp,x1,y1,x2,y2,action,score"
-# Of a detector's boxes that training sees, as in SlowFast.
-LEAST_SCORE = 0.9
+# Minimum score of detected boxes for training, as in SlowFast.
+MIN_SCORE = 0.9
 
 LAYOUT = """\
 {root}/
   annotations/ava_train_v2.2.csv, ava_train_excluded_timestamps_v2.2.csv, the same with val,
     ava_action_list_v2.2_for_activitynet_2019.pbtxt   (or version: v2.1 and _2018; or in {root})
-  videos/-5KQ66BBWC4.mkv ...   (anywhere below {root}; the whole films, or minutes 15 to 30)"""
+  videos/-5KQ66BBWC4.mkv ...   (anywhere below {root}; whole movies, or minutes 15 to 30)"""
 ORIGIN = (
-    "AVA's annotations are had from its page at Google Research, the films from the mirror of the "
+    "AVA's annotations are available from Google Research, and the videos from the mirror of the "
     "Common Visual Data Foundation (CVDF)."
 )
 
@@ -49,7 +48,7 @@ _CLASS = re.compile(r'name:\s*"([^"]*)"\s*(?:label_)?id:\s*(\d+)')
 
 
 def required_paths(root: Path, options: AvaOptions) -> list[Path]:
-    """Boxes of both parts, their excluded timestamps, the label map, and maybe detected boxes."""
+    """Return the paths of the boxes, excluded timestamps, label map and optional detections."""
     year = YEAR_OF_VERSION[options.version]
     names = [
         f"ava_{part}_{kind}{options.version}.csv"
@@ -77,19 +76,19 @@ def list_videos(root: Path, options: AvaOptions) -> listing.Listing:
 
 
 def list_boxes(root: Path, options: AvaOptions) -> list[listing.ActionBox]:
-    """List every action of both parts, without those at excluded timestamps.
+    """List the training and validation actions, except at excluded timestamps.
 
-    Actions that are not evaluated are called by their number.
+    Actions that are not evaluated are named by their number.
     """
     paths = required_paths(root, options)
     classes = read_label_map(paths[4])
     train, val = ([*_read_rows(path, BOXES)] for path in paths[:2])
     for path in paths[5:]:
-        # The last column is a score here, and not the person's number.
+        # The last column is a score here, not a person id.
         train += [
             row._replace(numbers=[*row.numbers[:-1], -1])
             for row in _read_rows(path, DETECTED)
-            if row.numbers[-1] >= LEAST_SCORE
+            if row.numbers[-1] >= MIN_SCORE
         ]
     boxes = []
     for rows, path in ((train, paths[2]), (val, paths[3])):
@@ -97,14 +96,14 @@ def list_boxes(root: Path, options: AvaOptions) -> list[listing.ActionBox]:
         boxes += [
             _box(row, classes, options.first_second)
             for row in rows
-            # There are rows for times at which nobody is seen.
+            # Skip rows for timestamps without a person.
             if any(row.numbers[1:]) and (row.video, row.numbers[0]) not in excluded
         ]
     return boxes
 
 
 def read_label_map(path: Path) -> dict[int, str]:
-    """Names of the evaluated classes by number."""
+    """Return the names of the evaluated classes by id."""
     entries = _CLASS.findall(path.read_text(encoding="utf-8"))
     if not entries:
         raise DatasetError(f'{path}: expected entries such as item {{ name: "stand" id: 12 }}')
@@ -112,13 +111,13 @@ def read_label_map(path: Path) -> dict[int, str]:
 
 
 class _Row(NamedTuple):
-    place: str  # for messages
+    location: str  # file and line, for messages
     video: str
     numbers: list[float]  # the other cells; 0 for an empty one
 
 
 def _read_rows(path: Path, columns: str) -> Iterator[_Row]:
-    """Rows of a CSV file without header."""
+    """Yield the rows of a CSV file without a header."""
     with path.open(newline="", encoding="utf-8") as source:
         reader = csv.reader(source, strict=True)
         try:
@@ -137,13 +136,13 @@ def _box(row: _Row, classes: Mapping[int, str], first_second: float) -> listing.
     timestamp, x1, y1, x2, y2, action, person = row.numbers
     if not (0 <= x1 <= x2 <= 1 and 0 <= y1 <= y2 <= 1):
         raise DatasetError(
-            f"{row.place}: expected a box with 0 <= x1 <= x2 <= 1 and 0 <= y1 <= y2 <= 1, found "
+            f"{row.location}: expected a box with 0 <= x1 <= x2 <= 1 and 0 <= y1 <= y2 <= 1, found "
             f"{x1}, {y1}, {x2}, {y2}"
         )
     if timestamp < first_second:
         raise DatasetError(
-            f"{row.place}: second {timestamp:g} comes before first_second {first_second:g}, with "
-            "which the video files are said to begin; set datasets.<name>.first_second"
+            f"{row.location}: timestamp {timestamp:g} is before the start of the video files "
+            f"(first_second {first_second:g}); set datasets.<name>.first_second"
         )
     return listing.ActionBox(
         video_id_of(f"{row.video}.mp4"),
@@ -167,17 +166,17 @@ ADAPTER = listing.Adapter(
 
 
 def demo_film(part: str, number: int) -> Path:
-    """Where rule generate_action_demo writes a film of "train" or "val", below the root."""
+    """Return the relative path of a synthetic "train" or "val" video."""
     return Path(f"videos/{part}{number:03d}.avi")
 
 
 def list_demo_videos(root: Path, options: AvaDemoOptions) -> listing.Listing:
-    """The films that rule generate_action_demo makes, whether made or not."""
+    """List the videos of rule generate_action_demo, whether or not they exist yet."""
     counts = {"train": options.scenes.num_train, "val": options.scenes.num_test}
     videos = [
-        Video(film.stem, str(film), None, None, {SPLIT: ROLE_OF_PART[part]})
+        Video(video_path.stem, str(video_path), None, None, {SPLIT: ROLE_OF_PART[part]})
         for part, count in counts.items()
-        for film in (demo_film(part, number) for number in range(count))
+        for video_path in (demo_film(part, number) for number in range(count))
     ]
     return listing.Listing(videos, [])
 
@@ -188,6 +187,6 @@ DEMO_ADAPTER = replace(
     layout="""\
 {root}/annotations/ava_train_v2.2.csv ..., {root}/videos/...avi
   generated by rule generate_action_demo""",
-    origin="Rule generate_action_demo makes these videos.",
+    origin="Rule generate_action_demo creates these videos.",
     is_generated=True,
 )

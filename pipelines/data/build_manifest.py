@@ -1,7 +1,6 @@
-"""Join what annotations say of a dataset and what its files do, and report what is wrong.
+"""Command: join a dataset's annotations with its probed files, and report problems.
 
-Fails if more than the allowed share of the annotated videos is unusable; nothing is written
-then.
+Fails without writing anything if too many of the annotated videos are unusable.
 """
 
 from collections import Counter, defaultdict
@@ -26,18 +25,18 @@ from pipelines.video.probed_files import (
 )
 
 STAGE = "build_manifest"
-NUM_EXAMPLES = 5  # in the readable report beside a manifest
+NUM_EXAMPLES = 5  # per kind of problem in the report
 
-# Videos whose files are byte for byte those of others, with the splits that train and test on them.
+# Byte-identical videos, each with the splits in which it leaks from training to test.
 Duplicates = Sequence[tuple[Problem, Sequence[str]]]
 
 
 def render_report(
     videos: Sequence[ProbedVideo], problems: Sequence[Problem], duplicates: Duplicates
 ) -> str:
-    """Render counts, split sizes and examples of every kind of problem as Markdown.
+    """Render counts, split sizes and examples of each kind of problem as Markdown.
 
-    Duplicates are among the problems, and stand alone with the splits that they leak between.
+    `duplicates` are also in `problems`; they are passed separately for the leakage warning.
     """
     hours = sum(video.duration_seconds for video in videos) / 3600
     lines = [
@@ -66,18 +65,18 @@ def render_report(
 
 
 def warning_lines(videos: Sequence[ProbedVideo], duplicates: Duplicates) -> list[str]:
-    """What makes a split's test scores too high or too low, a line each; harmless for the rest.
+    """Return warnings about leakage and about test classes without training videos.
 
-    A recording group counts where both sides have videos of one class: HMDB51's official splits
-    divide no movie within a class, but have other classes' clips of it on the other side.
+    A shared group counts as leakage only within a class: HMDB51's official splits keep a movie on
+    one side per class, but not across classes.
     """
     lines, shared, untrained = [], [], []
     if leaking := [problem for problem, splits in duplicates if splits]:
         splits = sorted({split for _, trained in duplicates for split in trained})
         lines.append(
-            f"WARNING: {len(leaking)} duplicate files stand on both sides of a split "
-            f"({', '.join(splits)}): test scores there are too high. "
-            f"First: {leaking[0].video_id} has the {leaking[0].detail}."
+            f"WARNING: {len(leaking)} duplicate files are on both sides of a split "
+            f"({', '.join(splits)}), which inflates its test scores. First: {leaking[0].video_id} "
+            f"has the {leaking[0].detail}."
         )
     for split in split_names_of(videos):
         train, test = (videos_in_role(videos, split, [role]) for role in ("train", "test"))
@@ -90,31 +89,31 @@ def warning_lines(videos: Sequence[ProbedVideo], duplicates: Duplicates) -> list
             untrained += [f"{label} in {split} ({tested[label]})" for label in new]
     if shared:
         lines.append(
-            "WARNING: recording groups with training and test videos of one class, by which test "
-            f"scores are too high: {'; '.join(shared)}"
+            "WARNING: recording groups with training and test videos of one class, which "
+            f"inflates test scores: {'; '.join(shared)}"
         )
     if untrained:
         lines.append(
-            "WARNING: classes with test videos and no training video, which no network can get "
-            f"right: {listed(untrained, NUM_EXAMPLES)}"
+            "WARNING: classes with test videos and no training video, which cannot be predicted "
+            f"correctly: {listed(untrained, NUM_EXAMPLES)}"
         )
     return [with_real_paths(line, videos) for line in lines]
 
 
 class JoinArguments(Arguments, kw_only=True):
-    """What a command takes that joins annotations with what was probed."""
+    """Arguments of a command that joins annotations with probe results."""
 
-    probed: Files  # shards of files that can be used
-    problem_tables: Files  # the other files, by shard
+    probed: Files  # tables of usable files, by shard
+    problem_tables: Files  # tables of unusable files, by shard
     out: Output
 
 
 def join_files(
     args: JoinArguments, videos: Sequence[Video], listed: Sequence[Problem] = ()
 ) -> tuple[list[ProbedVideo], list[Problem]]:
-    """Set what annotations say of each video beside what its file does, where that can be used.
+    """Join annotations with probe results; return the usable videos and the file problems.
 
-    Gives these videos and the problems of the other files; those of the annotations are `listed`.
+    `listed` holds the annotation problems, which count towards the limit on skipped videos.
     """
     ids = {video.video_id for video in videos}
     probed = {file.video_id: file for path in args.probed for file in read_probed(path)}
@@ -126,7 +125,7 @@ def join_files(
     }
     if new := sorted(ids - probed.keys() - {problem.video_id for problem in problems}):
         raise DatasetError(
-            f"{len(new)} videos have come since this run was planned, first: {new[0]}; run the "
+            f"{len(new)} videos were added since this run was planned, first: {new[0]}; run the "
             "same command again"
         )
     usable = [
@@ -140,9 +139,9 @@ def join_files(
 
 class BuildManifest(JoinArguments):
     dataset: str
-    entry: dict[str, Any]  # what the configuration says of it
+    entry: dict[str, Any]  # the dataset's configuration
     problems: Output
-    report: Output  # markdown to write
+    report: Output  # Markdown report
 
 
 def main(args: BuildManifest) -> None:
@@ -150,10 +149,10 @@ def main(args: BuildManifest) -> None:
     videos, unusable = join_files(args, listing.videos, listing.problems)
     duplicates = find_duplicates(videos)
     problems = [*listing.problems, *unusable, *(problem for problem, _ in duplicates)]
-    mark = args.stamp()
-    write_problems(args.problems, problems, mark)
+    stamp = args.stamp()
+    write_problems(args.problems, problems, stamp)
     write_text(args.report, render_report(videos, problems, duplicates))
-    write_manifest(args.out, videos, mark)
+    write_manifest(args.out, videos, stamp)
     counts = Counter(problem.kind for problem in problems)
     log.info("%d videos; %s", len(videos), named_counts(counts) or "no problems")
     for line in warning_lines(videos, duplicates):
@@ -161,24 +160,24 @@ def main(args: BuildManifest) -> None:
 
 
 def find_duplicates(videos: Iterable[ProbedVideo]) -> Duplicates:
-    """Find all videos with the checksum of an earlier one.
+    """Find the videos with the same checksum as an earlier one.
 
-    Unlabelled videos of a split are trained on, too, and count as such.
+    Unlabelled videos count as training data when checking for leakage.
     """
     by_checksum: dict[str, list[ProbedVideo]] = defaultdict(list)
     for video in sorted(videos, key=lambda video: video.video_id):
         by_checksum[video.checksum].append(video)
     duplicates: list[tuple[Problem, Sequence[str]]] = []
-    for twins in by_checksum.values():
+    for copies in by_checksum.values():
         roles: dict[str, set[str]] = defaultdict(set)
-        for split, role in (item for video in twins for item in video.roles.items()):
+        for split, role in (item for video in copies for item in video.roles.items()):
             roles[split].add(role)
         leaking = sorted(split for split, split_roles in roles.items() if {"test"} < split_roles)
-        detail = f"same content as {twins[0].video_id}"
+        detail = f"same content as {copies[0].video_id}"
         if leaking:
             detail += f"; both trained and tested on in {', '.join(leaking)}"
         duplicates += [
-            (Problem(v.video_id, STAGE, "duplicate", detail), leaking) for v in twins[1:]
+            (Problem(v.video_id, STAGE, "duplicate", detail), leaking) for v in copies[1:]
         ]
     return duplicates
 

@@ -1,6 +1,6 @@
-"""What can be known of a dataset before any job.
+"""Dataset adapters, and the queries on datasets that planning needs.
 
-A *stanza* is one entry of `datasets` in config.yaml as a mapping.
+A *stanza* is one entry of `datasets` in config.yaml, as a mapping.
 """
 
 import hashlib
@@ -38,27 +38,27 @@ ADAPTERS: Mapping[str, Adapter] = {
 
 
 def options_of(name: str, stanza: Mapping[str, Any]) -> tuple[Adapter, DatasetOptions]:
-    """The adapter of a stanza and the stanza as the adapter's structure."""
+    """Return a stanza's adapter and its validated options."""
     adapter = str(stanza.get("adapter"))
     check_one_of(f"datasets.{name}.adapter", adapter, ADAPTERS)
     return ADAPTERS[adapter], converted(stanza, DATASETS[adapter], f"datasets.{name}")
 
 
 def split_names(name: str, stanza: Mapping[str, Any]) -> tuple[str, ...]:
-    """Names of the dataset's splits; official ones are known without its files."""
+    """Return a dataset's split names. Official ones do not require its files."""
     adapter, options = options_of(name, stanza)
     with explain_permission_error(name):
         return adapter.read_splits(options) if adapter.read_splits else adapter.splits
 
 
 def split_columns(name: str, stanza: Mapping[str, Any]) -> list[str]:
-    """Columns of a dataset's table that may be splits; none where its splits are no columns."""
+    """Return the columns of a csv dataset's table that could be splits; otherwise empty."""
     _, options = options_of(name, stanza)
     return csv_adapter.split_columns(options) if isinstance(options, CsvOptions) else []
 
 
 def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
-    """List a dataset's videos with its adapter, or those that a rule will make.
+    """List a dataset's videos, including those that a rule has yet to generate.
 
     Ids begin with the dataset's name, so that they are unique across datasets.
     """
@@ -76,13 +76,13 @@ def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
 
 
 def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:
-    """List the boxes of people with their actions, by video and time."""
+    """List the person boxes with their actions, sorted by video and time."""
     adapter, options = options_of(name, stanza)
     if adapter.list_boxes is None:
         with_boxes = ", ".join(key for key, candidate in ADAPTERS.items() if candidate.list_boxes)
         raise ConfigError(
-            f"datasets.{name}: adapter {stanza['adapter']} has no boxes of actions; adapters that "
-            f"have: {with_boxes}"
+            f"datasets.{name}: adapter {stanza['adapter']} has no boxes of actions; choose one "
+            f"of: {with_boxes}"
         )
     check_dataset(name, stanza)
     with explain_permission_error(name):
@@ -91,26 +91,31 @@ def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:
 
 
 def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
-    """What lies beside videos of one's own and is left out, as a sentence; empty for nothing."""
+    """Return a message about ignored files in a user's dataset, or "" if there are none."""
     adapter, options = options_of(name, stanza)
     root = Path(options.root)
     if adapter not in (csv_adapter.ADAPTER, folder_adapter.ADAPTER) or root.resolve() in [
         Path.cwd(),
         *Path.cwd().parents,
     ]:
-        return ""  # Where the project lies in the folder, most files are not meant.
+        return ""  # The project is inside the root, so other files are expected.
     expected: list[Path] = []
     if isinstance(options, CsvOptions):
-        marked = csv_adapter.annotated(options)
-        reported = {file for _, file in marked.passed_over} | marked.unread.keys()
-        expected = [csv_adapter.table_path(root, options), *marked.sources.values(), *reported]
-        expected += find_track_files(root / one.path for one in marked.recordings).values()
-        expected += [root / ANSWERS] if marked.recordings else []
+        annotations = csv_adapter.annotated(options)
+        reported = {file for _, file in annotations.passed_over} | annotations.unread.keys()
+        expected = [csv_adapter.table_path(root, options), *annotations.sources.values(), *reported]
+        expected += find_track_files(
+            root / recording.path for recording in annotations.recordings
+        ).values()
+        expected += [root / ANSWERS] if annotations.recordings else []
     return told_left_out(root, adapter.medium, expected)
 
 
 def listing_digest(listing: Listing) -> str:
-    """Digest of all that annotations and folders say of a dataset, 16 hexadecimal digits."""
+    """Hash a listing to 16 hexadecimal digits.
+
+    The hash covers the text of the problems, so rewording one repeats jobs in finished projects.
+    """
     digest = hashlib.sha256()
     for item in (*listing.videos, *listing.problems):
         digest.update(f"{item};".encode(errors="surrogateescape"))
@@ -118,7 +123,7 @@ def listing_digest(listing: Listing) -> str:
 
 
 def annotation_digest(name: str, stanza: Mapping[str, Any]) -> str:
-    """Digest of the annotation files that must be there, 16 hexadecimal digits."""
+    """Hash the required annotation files to 16 hexadecimal digits."""
     adapter, options = options_of(name, stanza)
     digest = hashlib.sha256()
     for path in adapter.required_paths(Path(options.root), options):
@@ -127,10 +132,9 @@ def annotation_digest(name: str, stanza: Mapping[str, Any]) -> str:
 
 
 def check_dataset(name: str, stanza: Mapping[str, Any]) -> None:
-    """Check, without reading annotations or videos, that a dataset is where it should be.
+    """Check that a dataset's files exist, without reading annotations or videos.
 
-    The error says how its files should lie, and where to get them. A generated dataset passes: its
-    videos are made later.
+    The error shows the expected layout and where to get the data. Synthetic datasets always pass.
     """
     adapter, options = options_of(name, stanza)
     root = Path(options.root)
@@ -146,22 +150,21 @@ def check_dataset(name: str, stanza: Mapping[str, Any]) -> None:
     indented = "\n".join(f"  {line}" for line in layout.splitlines())
     command = download_command(name, str(stanza["adapter"]), root)
     raise DatasetError(
-        f"dataset {name} is not there: looked for {', '.join(missing)} and found nothing "
+        f"dataset {name} is not there: looked for {', '.join(missing)} "
         f"(in {Path.cwd()}).\nExpected layout:\n{indented}\n{adapter.origin}\n"
-        f"Another place is named by datasets.{name}.root."
+        f"Set datasets.{name}.root to use another location."
         + (f"\nTo download it, run: {command}" if command else "")
     )
 
 
 @contextmanager
 def explain_permission_error(name: str) -> Iterator[None]:
-    """Turn a file that may not be read into a message of its dataset."""
+    """Convert a PermissionError to a DatasetError that names the dataset."""
     try:
         yield
     except PermissionError as error:
         raise DatasetError(
-            f"dataset {name}: expected a file that may be read, found {error.filename}: permission "
-            "denied; make it readable"
+            f"dataset {name}: cannot read {error.filename}: permission denied; make it readable"
         ) from error
 
 
@@ -172,7 +175,7 @@ def _missing(adapter: Adapter, options: DatasetOptions) -> list[str]:
             return [f"folder {root}"]
         absent = [str(path) for path in adapter.required_paths(root, options) if not path.exists()]
     except PermissionError as error:
-        return [f"{error.filename} (permission denied: a folder above it may not be entered)"]
+        return [f"{error.filename} (permission denied: a parent folder is not accessible)"]
     if adapter.lies_below_root and next(find_video_files(root, adapter.medium), None) is None:
         left_out = told_left_out(root, adapter.medium)
         absent.append(f"any {adapter.medium.name} file below {root}{left_out and f' ({left_out})'}")

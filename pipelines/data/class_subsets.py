@@ -19,27 +19,29 @@ def sorted_classes(listing: Listing) -> list[str]:
     return sorted(labels, key=lambda label: (label.casefold(), label))
 
 
-def select_classes(listing: Listing, options: DatasetOptions, place: str) -> Listing:
+def select_classes(listing: Listing, options: DatasetOptions, key_path: str) -> Listing:
     """Move the videos of unselected classes to `omitted` and drop their problems.
 
-    Videos without a label stay. `place` is the dataset's key, for messages.
+    Unlabelled videos are kept. `key_path` is the dataset's key, for messages.
     """
     wanted, excluded = options.classes, options.exclude_classes
     if wanted is None and not excluded:
         return listing
     classes = sorted_classes(listing)
     if not classes:
-        raise ConfigError(f"{place}: its videos have no class labels, so none can be selected")
+        raise ConfigError(f"{key_path}: its videos have no class labels, so none can be selected")
     if isinstance(wanted, int):
         if wanted > len(classes):
-            raise ConfigError(f"{place}.classes: expected at most {len(classes)}, found {wanted}")
+            raise ConfigError(
+                f"{key_path}.classes: expected at most {len(classes)}, found {wanted}"
+            )
         selected = set(classes[:wanted])
     else:
-        selected = _match(wanted or classes, classes, f"{place}.classes")
+        selected = _match(wanted or classes, classes, f"{key_path}.classes")
     names = read_classes(Path(excluded)) if isinstance(excluded, str) else excluded or ()
-    selected -= _match(names, classes, f"{place}.exclude_classes")
+    selected -= _match(names, classes, f"{key_path}.exclude_classes")
     if not selected:
-        raise ConfigError(f"{place}.exclude_classes: no class is left; exclude fewer")
+        raise ConfigError(f"{key_path}.exclude_classes: no class is left; exclude fewer")
     dropped = set(classes) - selected
     removed = [video for video in listing.videos if video.label in dropped]
     omitted = [*listing.omitted, *removed]
@@ -51,14 +53,14 @@ def select_classes(listing: Listing, options: DatasetOptions, place: str) -> Lis
     )
 
 
-def _match(names: Iterable[str | int], classes: Collection[str], place: str) -> set[str]:
+def _match(names: Iterable[str | int], classes: Collection[str], key_path: str) -> set[str]:
     """Return the classes with these names, ignoring case."""
     by_folded = {folded(label): label for label in classes}
     matches = set()
     for name in map(str, names):
         if folded(name) not in by_folded:
             raise ConfigError(
-                f"{place}: expected a class of the dataset, found {name!r}"
+                f"{key_path}: expected a class of the dataset, found {name!r}"
                 f"{did_you_mean(name, classes)}; it has {listed(list(classes), NUM_NAMED)}"
             )
         matches.add(name if name in classes else by_folded[folded(name)])
@@ -77,6 +79,6 @@ def subset_advice(listing: Listing, dataset: str) -> str:
     value = len(available) if is_prefix else json.dumps(available, ensure_ascii=False)
     return (
         f"{len(missing)} of {len(missing) + len(available)} classes have no video at all. To use "
-        f"only the other {len(available)}, write in config.yaml:\n"
+        f"only the other {len(available)}, add to config.yaml:\n"
         f"  datasets: {{{dataset}: {{classes: {value}}}}}"
     )

@@ -1,8 +1,8 @@
-"""Adapter demo: which videos are generated, and the annotation table written with them.
+"""Adapter demo: the plan, motions and annotation table of the synthetic videos.
 
-Every video draws from its own generator, seeded by (seed, stream, class, index): it does not
-depend on which other videos are made, or when. Labelled videos are recorded in groups: videos
-of one group, of all classes, stand before crops of one scene, as real recordings do.
+Each video has its own random generator, seeded by (seed, stream, class, index), so it is
+independent of the other videos. Labelled videos are grouped like real recordings: the videos of a
+group, across classes, use crops of the same background.
 """
 
 import os
@@ -20,12 +20,12 @@ from pipelines.data.manifest import Video
 from pipelines.io.atomic import write_bytes
 from pipelines.settings.datasets import DemoConfig, DemoOptions
 
-# How a sprite of the demo videos moves: ten action classes and six other motions.
+# Sprite motions: ten action classes and six other motions.
 #
 # - x grows rightward, y grows downward, in pixels relative to the clip's centre position.
 # - Angles are radians; a positive angle turns clockwise on the screen.
 # - Every class is closed under horizontal mirroring, so that flipped clips keep their label:
-#   motions with a handedness are drawn in either direction.
+#   motions with a handedness get a random direction.
 # - A motion is active during one window of the clip and at rest before and after it.
 
 Array = NDArray[np.float64]
@@ -33,8 +33,7 @@ Array = NDArray[np.float64]
 SPEED_PX_PER_SECOND = (32.0, 60.0)
 FREQUENCY_HZ = (1.1, 1.9)
 AMPLITUDE_PX = (13.0, 22.0)
-# The rim of a growing sprite moves slower than a sliding one: over two seconds its radius
-# would otherwise reach zero.
+# Growth is slower than sliding; otherwise a shrinking sprite would vanish within two seconds.
 GROWTH_SHARE_OF_SPEED = 0.6
 # Uniform rotation at v / r moves a disc's points by two thirds of v on average.
 SPIN_SHARE_OF_SPEED = 1.5
@@ -47,7 +46,7 @@ MIN_RADIUS_PX = 2.0
 
 @dataclass(frozen=True)
 class Pace:
-    """Magnitudes drawn once per sprite; each motion uses those that it needs."""
+    """Motion parameters, sampled once per sprite. Each motion uses a subset."""
 
     speed: float  # px per second
     frequency: float  # cycles per second
@@ -57,17 +56,17 @@ class Pace:
     span: float  # length of the active window in seconds
 
     def angle(self, time: Array) -> Array:
-        """Angle of the sprite's own cycle at `time` seconds, in radians."""
+        """Return the phase angle in radians at `time` seconds."""
         return 2 * np.pi * self.frequency * time + self.phase
 
     def travel(self, time: Array) -> Array:
-        """Pixels moved at constant speed, zero in the middle of the active window."""
+        """Return the displacement in px at constant speed, zero at the middle of the window."""
         return self.speed * (time - self.span / 2)
 
 
 @dataclass(frozen=True)
 class Trajectory:
-    """Pose of a sprite in each of T frames, arrays (T,)."""
+    """A sprite's pose in each frame; all arrays have shape (T,)."""
 
     x: Array  # rightward offset from the sprite's centre position, px
     y: Array  # downward offset, px
@@ -146,7 +145,7 @@ def draw_trajectory(
     active_fraction: float,
     rng: np.random.Generator,
 ) -> Trajectory:
-    """Draw one sprite's motion, a key of `MOTIONS`, during a share of the clip."""
+    """Sample a trajectory of the motion `name`, active during a fraction of the clip."""
     clip_seconds = num_frames / fps
     span = active_fraction * clip_seconds
     pace = Pace(
@@ -191,10 +190,10 @@ class PlannedVideo:
 
 
 def plan_videos(config: DemoConfig) -> list[PlannedVideo]:
-    """List the dataset's videos; greater counts only append, within each class and role.
+    """List the dataset's videos. Raising a count only appends videos within a class and role.
 
-    Training videos of a class are divided among the groups from g01, test videos among the next.
-    Each unlabelled video stands before a scene of its own.
+    Training videos are spread over the first groups (from g01) and test videos over the following
+    ones. Each unlabelled video has its own background.
     """
     planned, seed = [], config.seed
     parts = (
@@ -216,13 +215,13 @@ def plan_videos(config: DemoConfig) -> list[PlannedVideo]:
 
 
 def annotation_table(planned: Iterable[PlannedVideo]) -> str:
-    """One row per video; what an unlabelled video shows is nowhere recorded."""
+    """Return the CSV table with one row per video. Motions of unlabelled videos are omitted."""
     rows = [(video.path, video.label, video.group, video.role) for video in planned]
     return "".join(f"{','.join(row)}\n" for row in [("video", "label", "group", SPLIT), *rows])
 
 
 def mend_annotations(path: Path, demo_videos: Mapping[str, Any]) -> None:
-    """Write a damaged table anew; its time stays, since what was made of it is up to date."""
+    """Rewrite a damaged table, preserving its modification time so that no job reruns."""
     table = annotation_table(plan_videos(msgspec.convert(demo_videos, DemoConfig))).encode()
     if path.is_file() and path.read_bytes() != table:
         before = path.stat()
@@ -231,7 +230,7 @@ def mend_annotations(path: Path, demo_videos: Mapping[str, Any]) -> None:
 
 
 def list_videos(root: Path, options: DemoOptions) -> Listing:
-    """The videos that rule generate_demo makes, whether made or not."""
+    """List the videos of rule generate_demo, whether or not they exist yet."""
     videos = [
         Video(v.video_id, v.path, v.label or None, v.group or None, {SPLIT: v.role})
         for v in plan_videos(options.demo_videos)
@@ -244,7 +243,7 @@ ADAPTER = Adapter(
     layout="""\
 {root}/...avi      generated by rule generate_demo
 {root}/../annotations.csv""",
-    origin="Rule generate_demo makes these videos.",
+    origin="Rule generate_demo creates these videos.",
     has_labels=False,
     is_generated=True,
 )

@@ -1,7 +1,7 @@
 """Download a public dataset and unpack it, one archive at a time.
 
-An archive is deleted once its files are in place, and a record of it stays in `.downloads/` of the
-folder that it was unpacked into. Existing files are never replaced.
+Each archive is deleted after extraction and recorded in the destination's `.downloads/` folder.
+Existing files are never replaced.
 """
 
 import csv
@@ -21,7 +21,7 @@ from pipelines.io.errors import ConfigError, MachineError, PipelineError
 from pipelines.io.fetching import DownloadError, checksum_mismatch, fetch, partial_path, remote_size
 from pipelines.io.progress import Progress
 
-NUM_SIZE_REQUESTS = 8  # at the same time
+NUM_SIZE_REQUESTS = 8  # concurrent
 
 log = logging.getLogger(__name__)
 
@@ -29,10 +29,10 @@ log = logging.getLogger(__name__)
 def download(
     source: Source, root: Path, command: str, num_archives: int | None = None, is_dry: bool = False
 ) -> None:
-    """Download what `root` lacks of a dataset.
+    """Download the files of a dataset that are missing from `root`.
 
-    `command` is named to whoever uses the dataset before it is complete. `num_archives` limits the
-    archives that are taken from each of the source's lists.
+    `command` is shown as the way to resume if the dataset is used while incomplete. `num_archives`
+    limits the archives taken from each of the source's lists.
     """
     _check_rar_program([file for file in source.files if not _is_done(file, root)])
     listed = [file for urls in source.archive_lists for file in _read_list(urls)[:num_archives]]
@@ -41,7 +41,7 @@ def download(
     if missing:
         _announce(source, missing, len(files), root)
     else:
-        log.info("All was downloaded before. To repeat it, delete the folders %s there.", STATE)
+        log.info("Already downloaded. To download again, delete the dataset's %s folders.", STATE)
     if is_dry:
         return
     marker = root / STATE / UNFINISHED
@@ -52,11 +52,11 @@ def download(
             _install(file, root, f"{number}/{len(files)} {_name(file)}")
         except DownloadError as error:
             raise DownloadError(
-                f"{error}.\nThe same command continues from here. Or get {_name(file)} from "
+                f"{error}.\nThe same command resumes the download. Or get {_name(file)} from "
                 f"{source.page}, save it as {_saved_path(file, root)}, and run the command again"
             ) from error
         finally:
-            # A download that brought nothing must not block data that were there before.
+            # If nothing was downloaded, do not flag existing data as incomplete.
             if len(missing) == len(files) and not _is_done(missing[0], root):
                 marker.unlink()
     if source.is_part:
@@ -70,7 +70,7 @@ def _name(file: RemoteFile) -> str:
 
 
 def _saved_path(file: RemoteFile, root: Path) -> Path:
-    """Return where users put a file that they downloaded themselves."""
+    """Return the path at which users can save a manually downloaded file."""
     return root / file.folder / _name(file)
 
 
@@ -127,7 +127,7 @@ def _with_sizes(files: Sequence[RemoteFile], root: Path) -> list[RemoteFile]:
 
 
 def _announce(source: Source, missing: Sequence[RemoteFile], num_files: int, root: Path) -> None:
-    """Say what will be downloaded, and raise a MachineError if the disk is too small."""
+    """Log the download size, and raise a MachineError if there is not enough disk space."""
     sizes = [file.size_bytes or 0 for file in missing]
     paths = [
         path
@@ -136,7 +136,7 @@ def _announce(source: Source, missing: Sequence[RemoteFile], num_files: int, roo
         for path in (path, partial_path(path))
     ]
     present = sum(path.stat().st_size for path in paths if path.is_file())
-    # Videos hardly compress. The largest archive is on disk together with its content.
+    # Videos barely compress, and an archive coexists with its extracted content.
     needed = sum(sizes) + max(sizes) - present
     free = shutil.disk_usage(next(filter(Path.exists, (root, *root.absolute().parents)))).free
     at_least = "" if all(sizes) else "at least "
@@ -154,7 +154,7 @@ def _announce(source: Source, missing: Sequence[RemoteFile], num_files: int, roo
         smaller = ", or `motion download kinetics400_part`" if source.archive_lists else ""
         raise MachineError(
             f"nothing was downloaded: expected {needed / 1e9:.1f} GB of free space for {root}, "
-            f"found {free / 1e9:.1f} GB; free some, name another disk with --root{smaller}"
+            f"found {free / 1e9:.1f} GB; free some space, choose another disk with --root{smaller}"
         )
 
 
@@ -201,7 +201,7 @@ def _move_files(staging: Path, folder: Path) -> None:
 
 
 def _annotate_part(root: Path) -> None:
-    """Write the annotations of the Kinetics videos that are present, so that none is missing."""
+    """Write an annotation table restricted to the downloaded Kinetics videos."""
     youtube_ids = {path.name[:11] for path in (root / "train").rglob("*.mp4")}
     with (root / "annotations/complete/train.csv").open(encoding="utf-8", newline="") as file:
         reader = csv.DictReader(file)

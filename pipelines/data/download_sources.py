@@ -12,9 +12,9 @@ import shlex
 from pathlib import Path
 from typing import NamedTuple
 
-# Below a dataset's folder: partial downloads, and a record of each unpacked archive.
+# Subfolder of a dataset with partial downloads and a record of each unpacked archive.
 STATE = ".downloads"
-# In STATE while a download is under way; it holds the command that continues it.
+# File in STATE during a download, containing the command that resumes it.
 UNFINISHED = "unfinished"
 
 
@@ -26,11 +26,11 @@ class RemoteFile(NamedTuple):
 
 
 class Source(NamedTuple):
-    """One name that `motion download` takes, which is also the name of a built-in dataset."""
+    """A dataset that `motion download` supports, named like the built-in dataset."""
 
     adapter: str
     root: str
-    page: str  # of the publisher, with the terms of use
+    page: str  # publisher's URL, with the terms of use
     files: tuple[RemoteFile, ...] = ()
     archive_lists: tuple[RemoteFile, ...] = ()  # text files with the URL of an archive on each line
     is_part: bool = False  # whether only the first archives are downloaded
@@ -96,7 +96,7 @@ SOURCES = {
         "kinetics",
         "data/kinetics400_part",
         _CVDF_PAGE,
-        # The part's own annotations/train.csv is cut from this.
+        # Filtered later to produce the subset's annotations/train.csv.
         (_annotations(400, "train.csv")[0]._replace(folder="annotations/complete"),),
         (_archives(400, "train", "train"),),
         is_part=True,
@@ -113,7 +113,7 @@ SOURCES = {
 
 def download_command(dataset: str, adapter: str, root: Path) -> str:
     """Return the command that downloads a dataset of the configuration; "" if there is none."""
-    # These two adapters read only one dataset, whatever the configuration calls it.
+    # These adapters imply the dataset, whatever its configured name.
     name = adapter if adapter in ("ucf101", "hmdb51") else dataset
     if name not in SOURCES or SOURCES[name].adapter != adapter:
         return ""
@@ -124,5 +124,5 @@ def download_command(dataset: str, adapter: str, root: Path) -> str:
 def unfinished_command(root: Path) -> str:
     """Return the command that continues an interrupted download into `root`, or ""."""
     marker = root / STATE / UNFINISHED
-    # Path.is_file raises where a folder may not be entered, which the caller explains.
+    # Path.is_file would raise for an inaccessible folder, which the caller reports instead.
     return marker.read_text("utf-8") if os.path.isfile(marker) else ""  # noqa: PTH113

@@ -1,8 +1,7 @@
-"""Generate a small detection dataset: videos with boxes, in the form of AVA's official files.
+"""Command: generate a small synthetic action detection dataset in AVA's format.
 
-It proves that the path of action detection holds together and can learn what moves how. Two
-sprites share a scene, each in its own half, and move as their actions say; what they look like says
-nothing. Frames are RGB uint8, row 0 at the top.
+It tests the detection pipeline end to end. Each scene has two sprites, one in each half, whose
+motion determines their action; their appearance is uninformative. Frames are uint8 RGB.
 """
 
 from collections import Counter
@@ -22,15 +21,15 @@ from pipelines.io.progress import Progress
 from pipelines.settings.datasets import ActionDemoConfig
 
 Frames = NDArray[np.uint8]
-Place = tuple[float, float]
+Position = tuple[float, float]
 
-NUM_PEOPLE = 2  # of a scene
+NUM_PEOPLE = 2  # per scene
 CONTRAST = 0.5
-# Side of a sprite, share of the frame's height.
+# Side of a sprite as a fraction of the frame height.
 SIDE = 0.4
 
-# Action -> offset (right, down) from the start at a time in seconds, in shares of the freedom.
-ACTIONS: dict[str, Callable[[float], Place]] = {
+# Action -> (right, down) offset at a time in seconds, as a fraction of the available range.
+ACTIONS: dict[str, Callable[[float], Position]] = {
     "rest": lambda time: (0.0, 0.0),
     "slide": lambda time: (0.5 * float(np.sin(1.6 * np.pi * time)), 0.0),
     "bounce": lambda time: (0.0, 0.5 * float(np.sin(1.6 * np.pi * time))),
@@ -38,14 +37,14 @@ ACTIONS: dict[str, Callable[[float], Place]] = {
 }
 NUMBERS = {name: number for number, name in enumerate(ACTIONS, start=1)}
 NOT_EVALUATED = "tremble"
-# As AVA's: annotated times are counted in a film of which the files show a part.
+# As in AVA, timestamps refer to a full movie, of which each file is an excerpt.
 FIRST_SECOND = 900
 
 
 class GenerateActionDemo(Arguments):
-    scenes: ActionDemoConfig  # how many, and what they are like
-    videos: Output  # root folder of the dataset to write
-    report: Output  # Markdown to write
+    scenes: ActionDemoConfig  # number and properties of the scenes
+    videos: Output  # root folder of the dataset
+    report: Output  # Markdown report
 
 
 def main(args: GenerateActionDemo) -> None:
@@ -78,24 +77,24 @@ def main(args: GenerateActionDemo) -> None:
 
 
 class Person(NamedTuple):
-    """A sprite, RGBA with premultiplied colour, where its middle is at rest, and its action."""
+    """A sprite (premultiplied RGBA), its centre at rest, and its action."""
 
     sprite: NDArray[np.float32]
-    middle: Place
+    middle: Position
     action: str
 
     def corner(self, time: float, height: int, width: int) -> tuple[int, int]:
-        """Column and row of the sprite's upper left px at a time; it stays in its half."""
+        """Return the (column, row) of the sprite's top left pixel at a time in seconds."""
         side = len(self.sprite)
         right, down = ACTIONS[self.action](time)
-        freedom = (width / NUM_PEOPLE - side, height - side)
-        column = self.middle[0] - side / 2 + right * freedom[0]
-        row = self.middle[1] - side / 2 + down * freedom[1]
+        free_range = (width / NUM_PEOPLE - side, height - side)
+        column = self.middle[0] - side / 2 + right * free_range[0]
+        row = self.middle[1] - side / 2 + down * free_range[1]
         return round(column), round(row)
 
 
 def draw_frame(background: NDArray[np.float32], people: Iterable[Person], time: float) -> Frames:
-    """The scene at a time in seconds, (H, W, 3)."""
+    """Render the scene at a time in seconds, shape (H, W, 3)."""
     canvas = background.copy()
     for person in people:
         side = len(person.sprite)
@@ -107,24 +106,27 @@ def draw_frame(background: NDArray[np.float32], people: Iterable[Person], time: 
 
 
 def _make_video(out: Path, part: str, number: int, config: ActionDemoConfig) -> list[list[str]]:
-    """Write one video and return its rows; every pair of actions comes in turn.
+    """Write one video and return its annotation rows. Videos cycle through all action pairs.
 
-    A row is video, timestamp, x1, y1, x2, y2 (0..1), action, person. Every whole second but the
-    first and the last has one of each person.
+    The columns are video, timestamp, x1, y1, x2, y2 (0..1), action and person. Each person has a
+    row for every whole second except the start and the end.
     """
     rng = np.random.default_rng([config.seed, part == "val", number])
     names, size = list(ACTIONS), (config.height, config.width)
-    actions = [names[(number // len(names) ** place) % len(names)] for place in range(NUM_PEOPLE)]
+    actions = [
+        names[(number // len(names) ** person_index) % len(names)]
+        for person_index in range(NUM_PEOPLE)
+    ]
     background = draw_background(*size, CONTRAST, rng)
     side, people = max(4, round(SIDE * config.height)), []
-    for place, action in enumerate(actions):
+    for person_index, action in enumerate(actions):
         sprite = draw_sprite(int(rng.integers(NUM_FAMILIES)), rng)
         small = cv2.resize(sprite, (side, side), interpolation=cv2.INTER_AREA)
-        middle = (config.width / NUM_PEOPLE * (place + 0.5), config.height / 2)
+        middle = (config.width / NUM_PEOPLE * (person_index + 0.5), config.height / 2)
         people.append(Person(np.asarray(small, np.float32), middle, action))
     times = [index / config.fps for index in range(config.num_seconds * config.fps)]
-    film = demo_film(part, number)
-    with atomic_path(out / film) as partial:
+    video_path = demo_film(part, number)
+    with atomic_path(out / video_path) as partial:
         _write_video(partial, [draw_frame(background, people, time) for time in times], config.fps)
     rows = []
     for second in range(1, config.num_seconds):
@@ -134,15 +136,17 @@ def _make_video(out: Path, part: str, number: int, config: ActionDemoConfig) -> 
             corners = (column / size[1], row / size[0], right / size[1], below / size[0])
             box = [f"{round(value, 3):.3f}" for value in corners]
             timestamp = f"{FIRST_SECOND + second:04d}"
-            rows.append([film.stem, timestamp, *box, str(NUMBERS[person.action]), str(person_id)])
+            rows.append(
+                [video_path.stem, timestamp, *box, str(NUMBERS[person.action]), str(person_id)]
+            )
     return rows
 
 
 def _write_video(path: Path, frames: Sequence[Frames], fps: int) -> None:
-    """Write RGB frames (H, W, 3) as MJPEG in AVI, not as `generate_demo`: results depend on it."""
+    """Write RGB frames as MJPEG in AVI. Using `generate_demo`'s writer would change results."""
     height, width = frames[0].shape[:2]
     form = cv2.VideoWriter.fourcc(*"MJPG")
-    # The writer goes by the ending, which an unfinished file does not have.
+    # OpenCV selects the container by the file extension.
     named = path.with_name(f"{path.name}.avi")
     writer = cv2.VideoWriter(str(named), form, fps, (width, height))
     if not writer.isOpened():

@@ -1,7 +1,7 @@
-"""Generate the demo dataset: real video files and their annotations.
+"""Command: generate the synthetic demo videos and their annotations.
 
-Videos that stand finished from an interrupted run are kept: each file carries a digest of the
-code and settings that made it, so that files of another configuration are made anew.
+An interrupted run resumes. Each file embeds a hash of the code version and settings, and is
+regenerated only if that differs.
 """
 
 import hashlib
@@ -37,11 +37,9 @@ from pipelines.io.progress import Progress
 from pipelines.io.provenance import results_version
 from pipelines.settings.datasets import DemoConfig, Difficulty
 
-# What the frames of the demo videos look like.
-#
-# One textured sprite performs the video's motion anywhere in the picture. Smaller ones move
-# otherwise behind it, and the camera pans, zooms and shakes. The scene says nothing about the
-# motion, and neither do the sprite's looks unless `typical_looks` is set.
+# One textured sprite performs the video's motion at a random position. Smaller distractors move
+# behind it, and the camera pans, zooms and shakes. The background is independent of the class, as
+# is the sprite's appearance unless `typical_looks` is set.
 
 Frames = NDArray[np.uint8]
 # RGB in [0, 255], row index downward. A sprite is RGBA with colour already multiplied by alpha,
@@ -49,19 +47,19 @@ Frames = NDArray[np.uint8]
 Image = NDArray[np.float32]
 Vector = NDArray[np.float64]
 
-# Of the unlabelled videos; the others show motions that are no class.
+# Fraction of unlabelled videos that show a class motion; the rest show other motions.
 TARGET_MOTION_SHARE = 0.7
-# Room around a scene within which videos of one group are framed differently.
+# Maximum random offset of the camera within a group's shared background.
 FRAMING_PX = 16
 DISTRACTOR_RADIUS_SHARE = 0.5
 NOISE_TILE_EXTRA_PX = 48
 SPRITE_SIZE_PX = 96
-# Leaves a transparent border, so that warps interpolate the sprite's edge towards nothing.
+# Leaves a transparent border, so that warping antialiases the sprite's edge.
 SPRITE_RADIUS_PX = 44
 
 
 def render_video(video: PlannedVideo, config: DemoConfig) -> Frames:
-    """Draw all RGB frames of one video, (T, H, W, 3)."""
+    """Render a video's RGB frames, shape (T, H, W, 3)."""
     num_frames, height, width = config.num_frames, config.height, config.width
     rng = np.random.default_rng(video.entropy)
     motion = video.label
@@ -77,16 +75,16 @@ def render_video(video: PlannedVideo, config: DemoConfig) -> Frames:
         config.difficulty.background_contrast,
         np.random.default_rng(video.scene),
     )
-    looked_at = (np.array(scene.shape[1::-1]) - 1) / 2 + rng.uniform(-FRAMING_PX, FRAMING_PX, 2)
+    view_centre = (np.array(scene.shape[1::-1]) - 1) / 2 + rng.uniform(-FRAMING_PX, FRAMING_PX, 2)
     frames = np.empty((num_frames, height, width, 3), np.uint8)
     for index, (zoom, shift) in enumerate(zip(zooms, shifts, strict=True)):
         middle = (np.array([width, height]) - 1) / 2 + shift
-        corner = middle - zoom * looked_at
+        corner = middle - zoom * view_centre
         matrix = np.array([[zoom, 0, corner[0]], [0, zoom, corner[1]]])
-        picture = np.asarray(cv2.warpAffine(scene, matrix, (width, height)), np.float32)
+        canvas = np.asarray(cv2.warpAffine(scene, matrix, (width, height)), np.float32)
         for sprite in sprites:
-            sprite.paste(picture, index, zoom, middle)
-        frames[index] = np.rint(picture)
+            sprite.paste(canvas, index, zoom, middle)
+        frames[index] = np.rint(canvas)
     return _degrade(frames, config.difficulty, rng)
 
 
@@ -97,19 +95,19 @@ class _Sprite:
     centre: Vector  # x, y from the middle of the scene, px
     orientation: float  # radians
 
-    def paste(self, picture: Image, index: int, zoom: float, middle: Vector) -> None:
-        """Blend frame `index` of the sprite into `picture`, the centre of the scene at `middle`."""
+    def paste(self, canvas: Image, index: int, zoom: float, middle: Vector) -> None:
+        """Composite the sprite at frame `index` onto `canvas`; `middle` is the scene's centre."""
         path = self.trajectory
         radius = zoom * float(path.radius[index])
         x, y = middle + zoom * (self.centre + np.array([path.x[index], path.y[index]]))
-        left, right = max(int(x - radius - 1), 0), min(int(x + radius + 3), picture.shape[1])
-        top, bottom = max(int(y - radius - 1), 0), min(int(y + radius + 3), picture.shape[0])
+        left, right = max(int(x - radius - 1), 0), min(int(x + radius + 3), canvas.shape[1])
+        top, bottom = max(int(y - radius - 1), 0), min(int(y + radius + 3), canvas.shape[0])
         if left >= right or top >= bottom:
             return
         angle = self.orientation + path.rotation[index]
         matrix = self._sprite_to_window(x - left, y - top, radius, angle)
         patch = cv2.warpAffine(self.image, matrix, (right - left, bottom - top))
-        window = picture[top:bottom, left:right]
+        window = canvas[top:bottom, left:right]
         clear = 1 - patch[..., 3]
         behind = cv2.multiply(window, cv2.merge([clear, clear, clear]))
         window[:] = cv2.add(behind, cv2.cvtColor(patch, cv2.COLOR_BGRA2BGR))
@@ -126,7 +124,7 @@ class _Sprite:
 
 
 def _draw_sprites(motion: str, config: DemoConfig, rng: np.random.Generator) -> list[_Sprite]:
-    """Distractors, then the acting sprite, which passes before them."""
+    """Sample the distractors, then the main sprite, which is rendered on top."""
     difficulty = config.difficulty
     least, greatest = difficulty.num_distractors
     num_distractors = int(rng.integers(least, greatest + 1))
@@ -139,7 +137,7 @@ def _draw_sprites(motion: str, config: DemoConfig, rng: np.random.Generator) -> 
         active = rng.uniform(*difficulty.active_fraction)
         room = np.maximum(np.array([config.width, config.height]) / 2 - radius, 0)
         family = int(rng.integers(NUM_FAMILIES))
-        # At 0 no number is drawn, which would change everything that is drawn after it.
+        # At 0, consume no random number, which would change all later samples.
         if name in ACTIONS and config.typical_looks and rng.random() < config.typical_looks:
             family = ACTIONS.index(name)
         sprites.append(
@@ -156,7 +154,7 @@ def _draw_sprites(motion: str, config: DemoConfig, rng: np.random.Generator) -> 
 
 
 def _draw_camera(config: DemoConfig, rng: np.random.Generator) -> tuple[Vector, Vector]:
-    """Zoom (T,) and the picture's shift (T, 2) as (x, y), pixels, in each frame."""
+    """Sample the camera's zoom (T,) and its (x, y) shift in px (T, 2)."""
     difficulty, num_frames = config.difficulty, config.num_frames
     time = (np.arange(num_frames) - (num_frames - 1) / 2) / config.fps
     zoom = np.exp(time * rng.uniform(-1, 1) * difficulty.zoom_per_second)
@@ -166,10 +164,10 @@ def _draw_camera(config: DemoConfig, rng: np.random.Generator) -> tuple[Vector, 
 
 
 def _degrade(frames: Frames, difficulty: Difficulty, rng: np.random.Generator) -> Frames:
-    """Blur each frame, then add noise of one strength for the whole video, in place.
+    """Add blur and noise in place, with constant strength over the video.
 
-    Each frame's noise is a random window of one tile: drawing fresh normal numbers for every
-    pixel would take longer than everything else.
+    Each frame's noise is a random window of one tile, because sampling Gaussian noise for every
+    pixel would dominate the run time.
     """
     blur = rng.uniform(0, difficulty.blur_px)
     strength = rng.uniform(0, difficulty.noise_levels)
@@ -186,14 +184,14 @@ def _degrade(frames: Frames, difficulty: Difficulty, rng: np.random.Generator) -
 
 
 def _star(num_points: int, inner: float) -> NDArray[np.float64]:
-    """Corners (2 * num_points, 2) alternating between radius 1 and `inner`."""
+    """Return vertices (2 * num_points, 2) alternating between radius 1 and `inner`."""
     angle = np.pi * np.arange(2 * num_points) / num_points
     radius = np.where(np.arange(2 * num_points) % 2 == 0, 1.0, inner)
     return np.stack([radius * np.cos(angle), radius * np.sin(angle)], axis=1)
 
 
 def _regular(num_corners: int) -> NDArray[np.float64]:
-    """Corners (num_corners, 2) on the unit circle."""
+    """Return a regular polygon's vertices (num_corners, 2) on the unit circle."""
     return _star(num_corners, 1.0)[::2]
 
 
@@ -240,11 +238,10 @@ TEXTURES: tuple[Callable[[Image, Image, np.random.Generator], Image], ...] = (
 
 
 def draw_sprite(family: int, rng: np.random.Generator) -> Image:
-    """Draw one member of an appearance family.
+    """Render a random sprite of an appearance family, as premultiplied RGBA (S, S, 4).
 
-    The family, in [0, `NUM_FAMILIES`), fixes shape, texture and hue; everything else (second
-    colour, texture scale) varies between members. Gives premultiplied RGBA, (S, S, 4), where the
-    shape has radius `SPRITE_RADIUS_PX` about the centre.
+    `family`, in [0, `NUM_FAMILIES`), fixes shape, texture and hue; the second colour and the
+    texture scale vary. The shape is centred, with radius `SPRITE_RADIUS_PX`.
     """
     axis = (np.arange(SPRITE_SIZE_PX, dtype=np.float32) - (SPRITE_SIZE_PX - 1) / 2) / np.float32(
         SPRITE_RADIUS_PX
@@ -260,14 +257,14 @@ def draw_sprite(family: int, rng: np.random.Generator) -> Image:
 
 
 def draw_background(height: int, width: int, contrast: float, rng: np.random.Generator) -> Image:
-    """Draw a textured scene (H, W, 3): smooth colour noise at four scales about a base colour.
+    """Render a background (H, W, 3): smooth colour noise at four scales around a base colour.
 
     A contrast of 1 gives a standard deviation of 40 grey levels, 0 a plain colour.
     """
     texture = np.zeros((height, width, 3), np.float32)
     for cells, weight in ((3, 1.0), (6, 0.8), (13, 0.6), (28, 0.5)):
         grid = rng.standard_normal((cells, cells, 3)).astype(np.float32)
-        # Half of every grid is grey, so that scenes are textured more than they are coloured.
+        # Mix in grey noise, so that brightness varies more than colour.
         grid = 0.5 * grid + 0.5 * grid[..., :1]
         texture += weight * cv2.resize(grid, (width, height), interpolation=cv2.INTER_CUBIC)
     texture *= 40 * contrast / max(float(texture.std()), 1e-6)
@@ -291,15 +288,15 @@ def _rgb(hue_degrees: float, saturation: float, value: float) -> NDArray[np.floa
 
 
 MODULE = "pipelines.data.generate_demo"
-# About 115 kB for 50 frames of 160x120, as the recorded trial had them.
+# Gives about 115 kB for 50 frames of 160x120.
 MJPEG_QUALITY_SCALE = "4"
 
 
 class GenerateDemo(Arguments):
-    demo: DemoConfig  # how many, and what they are like
-    videos: Output  # folder to write them to
-    annotations: Output  # table to write, CSV
-    threads: int = 1  # processes to run side by side
+    demo: DemoConfig  # number and properties of the videos
+    videos: Output  # output folder
+    annotations: Output  # CSV annotation table
+    threads: int = 1  # number of worker processes
 
 
 def main(args: GenerateDemo) -> None:
@@ -307,7 +304,7 @@ def main(args: GenerateDemo) -> None:
     planned = plan_videos(config)
     digest = video_digest(config)
     missing = [video for video in planned if read_digest(args.videos / video.path) != digest]
-    log.info("demo: %d videos, %d stand finished", len(planned), len(planned) - len(missing))
+    log.info("demo: %d videos, %d already generated", len(planned), len(planned) - len(missing))
     make = partial(make_video, out=args.videos, config=config, digest=digest)
     with Progress("demo", len(planned), "videos", len(planned) - len(missing)) as progress:
         for _ in _in_processes(make, missing, args.threads):
@@ -316,21 +313,21 @@ def main(args: GenerateDemo) -> None:
 
 
 def video_digest(config: DemoConfig) -> str:
-    """Digest of all that one video's content depends on besides its place in the plan.
+    """Hash the settings and code version that determine a video's content.
 
-    The numbers of videos are left out: a larger dataset keeps the videos of a smaller one.
+    Video counts are excluded, so that a larger dataset reuses the videos of a smaller one.
     """
     settings = msgspec.to_builtins(config)
     content = {key: value for key, value in settings.items() if not key.startswith("num_")}
     content["num_frames"] = config.num_frames
-    if not config.typical_looks:  # Videos that were drawn without this setting stay valid.
+    if not config.typical_looks:  # Keeps the hash of videos from before this setting.
         del content["typical_looks"]
     text = msgspec.json.encode(content, order="sorted").decode() + results_version(MODULE)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
 def make_video(video: PlannedVideo, out: Path, config: DemoConfig, digest: str) -> None:
-    """Draw one video and publish its file."""
+    """Render one video and write it atomically."""
     cv2.setNumThreads(1)
     frames = render_video(video, config)
     with atomic_path(out / video.path) as unfinished:
@@ -355,7 +352,7 @@ def write_video(path: Path, frames: Frames, fps: float, digest: str) -> None:
 
 
 def read_digest(path: Path) -> str | None:
-    """The digest that `write_video` left in a file; None if there is no such file."""
+    """Return the hash embedded by `write_video`, or None for a missing or invalid file."""
     with suppress(FileNotFoundError, av.error.InvalidDataError), av.open(str(path)) as container:
         return container.metadata.get("comment")
     return None
@@ -367,7 +364,7 @@ def _in_processes(
     if num_processes == 1:
         yield from map(make, videos)
         return
-    # Workers would wait for ever for a parent that is killed.
+    # Without `end_with`, workers would outlive a killed parent.
     with ProcessPoolExecutor(
         num_processes, multiprocessing.get_context("spawn"), end_with, (os.getpid(),)
     ) as pool:

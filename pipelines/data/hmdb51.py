@@ -3,8 +3,8 @@
 Lines of split files are `<file> <number>`, where 1 is train, 2 is test and 0 is unused
 (`unused_videos`).
 
-HMDB51 names no recording groups. The group here is the source, such as the movie, that the
-file name begins with: what stands before the class and the fixed tail of attributes (visible
+HMDB51 defines no recording groups, so the group is the source (such as a movie) with which the
+file name begins: the part before the class and the fixed tail of attributes (visible
 body, camera motion, number of people, viewpoint, quality, number), as in
 `April_09` + `_brush_hair` + `_u_nm_np1_ba_goo_0`.
 
@@ -30,14 +30,14 @@ LAYOUT = """\
     or frames: rawframes/brush_hair/April_09_brush_hair_u_nm_np1_ba_goo_0/img_00001.jpg ..."""
 ORIGIN = (
     "The videos (hmdb51_org, one archive per class) and the split files "
-    "(test_train_splits) are had from the HMDB page of the Serre Lab, Brown University."
+    "(test_train_splits) are available from the HMDB page of the Serre Lab, Brown University."
 )
 
 _TAIL = re.compile(r"_[fhlu]_[cn]m_np\d+_(ba|fr|le|ri)_(bad|med|goo)_\d+$")
 
 
 def required_paths(root: Path, options: Hmdb51Options) -> list[Path]:
-    """The split files that are there; one pattern for each split that has none."""
+    """Return the existing split files, or a glob pattern for each split without any."""
     with_lists = (root / name for name in LISTS if any((root / name).glob("*_test_split?.txt")))
     folder, paths = next(with_lists, root / LISTS[0]), []
     for split in SPLITS:
@@ -49,16 +49,18 @@ def required_paths(root: Path, options: Hmdb51Options) -> list[Path]:
 def list_videos(root: Path, options: Hmdb51Options) -> listing.Listing:
     files, problems = listing.nameable_files(root)
     paths = paths_by_name(files)
-    # A list is called <class>_test_<split>.txt.
+    # Split files are named <class>_test_<split>.txt.
     lists = {path: path.stem.rpartition("_test_") for path in required_paths(root, options)}
     classes = {label for label, _, _ in lists.values()}
     role_of_code = {"1": "train", "2": "test", "0": options.unused_videos}
     entries = []
     for path, (label, _, split) in lists.items():
-        for place, (*words, code) in listing.read_lines(path):
+        for location, (*words, code) in listing.read_lines(path):
             name = " ".join(words)
             if code not in role_of_code or not name:
-                raise DatasetError(f"{place}: expected '<file> <0, 1 or 2>', found {name} {code}")
+                raise DatasetError(
+                    f"{location}: expected '<file> <0, 1 or 2>', found {name} {code}"
+                )
             candidates = paths[name] or paths[name.removesuffix(".avi")]  # a folder of frames
             file, fault = choose_in_class_folder(candidates, label, classes)
             listed, role = f"{label}/{name}", role_of_code[code]

@@ -1,11 +1,10 @@
-"""Adapter images: single pictures in a folder per class, such as ImageNet's.
+"""Adapter images: still images in one folder per class, such as ImageNet.
 
-ImageNet's classes are folders named after a WordNet synset, n and 8 digits. They are found at
-any depth, so that the root may be the folder of the classes or any above it; what is then in no
-such folder, and the validation and test parts, are left alone.
+ImageNet's class folders are named by WordNet synset (n and 8 digits) and are found at any depth. If
+there are any, images outside them and the validation and test sets are ignored.
 
-Each picture is a video of one frame. All are `train` in the one split `all`; `images_per_class`
-draws so many of every class (ImageNet-S5 to S30 of MoSI, Huang et al. 2021, Table 4).
+Each image is a one-frame video with the role `train` in the only split, `all`. `images_per_class`
+samples a subset (ImageNet-S5 to S30 of MoSI, Huang et al. 2021, Table 4).
 """
 
 import re
@@ -32,12 +31,12 @@ LAYOUT = """\
   <class>/first.jpg ...     (.jpg .jpeg .png .bmp .tif .tiff .webp)
 For ImageNet n01440764/n01440764_10026.JPEG ..., also below train/ or ILSVRC/Data/CLS-LOC/train/"""
 ORIGIN = """\
-ImageNet (ILSVRC2012) is had from image-net.org after registration: unpack its training images
-(the archive holds one archive per class, unpack these too). Pictures of your own do as well."""
+ImageNet (ILSVRC2012) is available from image-net.org after registration: unpack its training
+archive and the per-class archives inside it. You can also use your own images."""
 
 
 def list_videos(root: Path, options: ImagesOptions) -> listing.Listing:
-    """List the images that are drawn, with their folder as class."""
+    """List the sampled images, with their folder as the class."""
     files, problems = listing.nameable_files(root, IMAGES, are_list=True)
     paths, duplicates = listing.one_per_id(files)
     problems += duplicates
@@ -58,23 +57,23 @@ def list_videos(root: Path, options: ImagesOptions) -> listing.Listing:
     for label, members in classes.items():
         entries += [
             listing.Entry(key, paths[key], label, None, {SPLIT: "train"}, paths[key])
-            for key in _drawn(label, members, options)
+            for key in _sample(label, members, options)
         ]
     return listing.merge_entries(entries, problems)
 
 
-def _drawn(label: str, members: Sequence[str], options: ImagesOptions) -> list[str]:
-    """Ids of a class that are used; other classes do not matter."""
+def _sample(label: str, members: Sequence[str], options: ImagesOptions) -> list[str]:
+    """Sample a class's image ids, independently of the other classes."""
     count, ids = options.images_per_class, sorted(members)
     if count is None:
         return ids
     if count > len(ids):
         raise DatasetError(
             f"class {label} has {len(ids)} images, images_per_class asks for {count}; lower it, or "
-            "leave it out to take all images"
+            "omit it to use all images"
         )
     rng = np.random.default_rng([options.seed, zlib.crc32(label.encode())])
-    return [ids[place] for place in rng.permutation(len(ids))[:count].tolist()]
+    return [ids[index] for index in rng.permutation(len(ids))[:count].tolist()]
 
 
 ADAPTER = listing.Adapter(

@@ -1,12 +1,12 @@
-"""Kinetics: a folder per class, or the official annotation files beside the videos.
+"""Kinetics: one folder per class, or the official annotation files next to the videos.
 
-With `root/annotations/train.csv` (columns label, youtube_id, time_start, time_end) the labels
-come from there and the files, anywhere below `root`, are called
-`<youtube_id>_<start:06d>_<end:06d>.mp4` or `<youtube_id>.mp4`. Without it they stand in
-`root/{train,val}/<class>/`. The one split is `split1`: train is train, val is test.
+If `root/annotations/train.csv` exists (columns label, youtube_id, time_start, time_end), it
+provides the labels, and videos anywhere below `root` are named
+`<youtube_id>_<start:06d>_<end:06d>.mp4` or `<youtube_id>.mp4`. Otherwise the videos are in
+`root/{train,val}/<class>/`. The only split is `split1`, with val as its test set.
 
-Kinetics-400, 600 and 700 have the same columns and differ in what the files are called: CVDF's
-of Kinetics-600 are train.txt and val.txt, DeepMind's validation part is validate.csv.
+Kinetics-400, 600 and 700 share these columns but differ in file names: CVDF's Kinetics-600 has
+train.txt and val.txt, and DeepMind's validation file is validate.csv.
 
 mmaction2 has kinetics_train.csv, and the folders videos_train or rawframes_train. Its copy without
 class folders has the labels in `kinetics400_train_list_videos.txt`: a file and a number per line.
@@ -27,7 +27,7 @@ from pipelines.video.video_files import choose_in_class_folder, paths_by_name
 
 SPLIT = "split1"
 ROLE_OF_PART = {"train": "train", "val": "test"}
-# First what is asked for where there is none.
+# The first name is the one reported if none exists.
 FILES_OF_PART = {
     "train": ("train.csv", "train.txt", "kinetics_train.csv"),
     "val": ("val.csv", "val.txt", "validate.csv", "kinetics_val.csv"),
@@ -44,18 +44,18 @@ LAYOUT = """\
 or, with annotations/train.csv and annotations/val.csv (for Kinetics-600 .txt; val or validate;
 columns label, youtube_id, time_start, time_end), the videos anywhere below {root}"""
 ORIGIN = (
-    "Kinetics-400, 600 and 700 are had from the mirror of the Common Visual Data Foundation "
-    "(CVDF); the annotations also from the Kinetics page of DeepMind. Without Kinetics, name "
-    "another source in config.yaml, for example UCF101 itself: targets.<target>.source: [ucf101]"
-    ", or [kinetics400_part] for a small part of Kinetics-400"
+    "Kinetics-400, 600 and 700 are available from the mirror of the Common Visual Data "
+    "Foundation (CVDF), and the annotations also from DeepMind. Without Kinetics, set another "
+    "source in config.yaml, for example UCF101 itself: targets.<target>.source: [ucf101], or "
+    "[kinetics400_part] for a small part of Kinetics-400"
 )
 
-# A clip's file name is the 11 characters of its source on YouTube and two times in seconds.
+# A clip is named by its 11-character YouTube id and its start and end in seconds.
 _CLIP_NAME = re.compile(r"(?P<youtube_id>.{11})_\d{6}_\d{6}")
 
 
 def required_paths(root: Path, options: KineticsOptions) -> list[Path]:
-    """The annotation files, or the folder of training videos where there are none."""
+    """Return the annotation files, or the training folder if there are none."""
     tables = _annotation_files(root)
     if not any(path.is_file() for path in tables.values()):
         folders = [root / name for name, part in PART_OF_FOLDER.items() if part == "train"]
@@ -64,7 +64,7 @@ def required_paths(root: Path, options: KineticsOptions) -> list[Path]:
 
 
 def _annotation_files(root: Path) -> dict[str, Path]:
-    """The annotation file of every part: where it is, or is looked for first."""
+    """Return each part's annotation file, or its default path if it is missing."""
     tables = {}
     for part, names in FILES_OF_PART.items():
         usual = listing.first_present(*(root / "annotations" / name for name in names))
@@ -79,7 +79,7 @@ def list_videos(root: Path, options: KineticsOptions) -> listing.Listing:
     files, problems = listing.nameable_files(root, are_list=not annotations)
     if not annotations:
         numbers = _class_numbers(root)
-        # mmaction2's folders count only without train/, of which they may be resized copies.
+        # Use mmaction2's folders only if train/ is absent, since they may be resized copies of it.
         folders = ROLE_OF_PART if (root / "train").is_dir() else PART_OF_FOLDER
         entries = [_in_folder(path, numbers) for path in files if path.split("/", 1)[0] in folders]
         return listing.merge_entries(entries, problems, files)
@@ -107,7 +107,7 @@ def _of_row(
         ) from error
     clip = f"{youtube_id}_{times[0]:06d}_{times[1]:06d}"
     candidates = paths[clip] or paths[youtube_id]
-    # CVDF's files for those that are corrupted in train/ lie in a folder of their own.
+    # CVDF provides replacements for corrupted videos in a separate folder.
     replacements = [file for file in candidates if file.startswith("replacement")] or [
         file for file in candidates if file.startswith(f"{part}/")
     ]

@@ -1,4 +1,4 @@
-"""Labelled videos of a split: which are trained on, held out, and predicted."""
+"""The labelled training, validation and test videos of a split."""
 
 import hashlib
 import math
@@ -14,18 +14,17 @@ from pipelines.data.splits import hold_out, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.settings.training import LabelsConfig
 
-# MoSI's Table 3 and Video LA's Table 2 take n videos of every class, MoDist's Table 6 and
-# MotionFit's Table 8 a share of them. A subset depends on the split, the draw and the set of videos
-# alone, class by class, so that another class or another order of the videos changes nothing; of
-# one draw, a larger subset holds every smaller one.
+# MoSI's Table 3 and Video LA's Table 2 use n videos per class; MoDist's Table 6 and MotionFit's
+# Table 8 use a fraction. Each class is sampled independently, based only on the split, `draw` and
+# its set of videos. For the same `draw`, smaller subsets are nested in larger ones.
 
 
 def label_subset(
     video_ids: Sequence[str], label: Mapping[str, object], split: str, config: LabelsConfig
 ) -> list[str]:
-    """The videos whose labels are known, in the order of `video_ids`.
+    """Select a per-class subset of the training videos, in the order of `video_ids`.
 
-    These are the training videos without those held out for validation. Another split draws anew.
+    `video_ids` must exclude the validation set. Each split gets a different sample.
     """
     members: dict[str, list[str]] = defaultdict(list)
     for video_id in video_ids:
@@ -35,23 +34,23 @@ def label_subset(
     if short:
         raise DatasetError(
             f"labels.per_class: expected {wanted} training videos of every class in {split}, "
-            f"{len(short)} classes have fewer: {', '.join(short[:5])}; take a smaller number or "
+            f"{len(short)} classes have fewer: {', '.join(short[:5])}; lower it or "
             "hold out fewer (validation.fraction)"
         )
-    chosen: set[str] = set()
+    selected: set[str] = set()
     for name, ids in members.items():
-        # Every subset is a beginning of this list.
+        # Every subset is a prefix of this list.
         ordered = sorted(ids)
         if config.choice != "first":
             digest = hashlib.sha256(f"{split}\n{name}".encode()).digest()
             words = np.frombuffer(digest[:16], np.uint32).tolist()
             order = np.random.default_rng([config.draw, *words]).permutation(len(ids))
             ordered = [ordered[index] for index in order.tolist()]
-        # Halves are rounded up; the tiny number keeps 0.07 * 50 at 3.5. 1 % of UCF101's classes is
-        # one video, as MoDist counts them.
+        # Round halves up; the epsilon keeps 0.07 * 50 at 3.5. 1 % of a UCF101 class is one video,
+        # as in MoDist.
         share = max(1, math.floor(config.fraction * len(ids) + 0.5 + 1e-9))
-        chosen.update(ordered[: config.per_class or share])
-    return [video_id for video_id in video_ids if video_id in chosen]
+        selected.update(ordered[: config.per_class or share])
+    return [video_id for video_id in video_ids if video_id in selected]
 
 
 ALL_LABELS = LabelsConfig()
@@ -61,14 +60,14 @@ ALL_LABELS = LabelsConfig()
 class LabelledVideos:
     """Videos of one split with class indices."""
 
-    classes: tuple[str, ...]  # names by index, sorted: all of the training and test videos
-    train: list[str]  # ids, as in the next two
-    validation: list[str]  # held out, maybe none
+    classes: tuple[str, ...]  # sorted names of all training and test classes
+    train: list[str]  # video ids
+    validation: list[str]  # may be empty
     test: list[str]
     label: Mapping[str, int]  # class index by id
 
     def of_clip(self, video_id: str, first_frame: int, last_frame: int) -> int:
-        """Class index of a clip: its video's."""
+        """Return a clip's class index, which is that of its video."""
         return self.label[video_id]
 
 
@@ -80,33 +79,33 @@ def read_labelled_videos(
     seed: int,
     labels: LabelsConfig = ALL_LABELS,
 ) -> LabelledVideos:
-    """Read who is in a split and hold out a fraction for validation by recording group.
+    """Read a split and hold out a fraction of its recording groups for validation.
 
-    Few labels are drawn from the videos that are left, so that no group is on both sides. The
-    labels of validation videos come on top of them: where nothing beyond the few may be known,
-    use no validation (`checkpoint: last` and no plateau).
+    The label subset is sampled from the remaining videos, so that no group is on both sides.
+    Validation labels are additional to it; for a strict label budget, disable validation
+    (`checkpoint: last` and no plateau schedule).
     """
-    everyone = read_manifest(manifest, "select_split")
-    videos = [video for video in everyone if video.video_id in usable]
+    all_videos = read_manifest(manifest, "select_split")
+    videos = [video for video in all_videos if video.video_id in usable]
     train = videos_in_role(videos, split, ["train", "test"] if labels.test_clips else ["train"])
     test = videos_in_role(videos, split, ["test"])
     if not train:
         raise DatasetError(f"{manifest}: split {split} has no usable training video")
     classes = tuple(sorted({str(video.label) for video in [*train, *test]}))
     position = {name: index for index, name in enumerate(classes)}
-    kept, held = hold_out(train, 0.0 if labels.test_clips else fraction, seed)
-    names = {video.video_id: video.label for video in kept}
+    remaining, held_out = hold_out(train, 0.0 if labels.test_clips else fraction, seed)
+    names = {video.video_id: video.label for video in remaining}
     return LabelledVideos(
         classes=classes,
-        train=label_subset(_ids(kept), names, split, labels),
-        validation=_ids(held),
+        train=label_subset(_ids(remaining), names, split, labels),
+        validation=_ids(held_out),
         test=_ids(test),
         label={video.video_id: position[str(video.label)] for video in [*train, *test]},
     )
 
 
 def scored_videos(videos: LabelledVideos, role: str, manifest: Path, split: str) -> list[str]:
-    """Ids to predict: "test" videos, or those of "validation" for a sweep."""
+    """Return the ids of the "test" videos, or of the "validation" videos for a sweep."""
     if role == "test":
         if not videos.test:
             raise DatasetError(f"{manifest}: split {split} has no usable test video")

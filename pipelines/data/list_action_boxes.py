@@ -1,4 +1,4 @@
-"""Command: collect a dataset's boxes of people with their actions from its annotations."""
+"""Command: collect a dataset's person boxes and actions from its annotations."""
 
 from typing import Any
 
@@ -10,14 +10,14 @@ from pipelines.io.errors import DatasetError
 
 class ListActionBoxes(Arguments):
     dataset: str
-    entry: dict[str, Any]  # what the configuration says of it
-    out: Output  # boxes to write, parquet
+    entry: dict[str, Any]  # the dataset's configuration
+    out: Output  # Parquet table of boxes
 
 
 def main(args: ListActionBoxes) -> None:
     boxes = list_boxes(args.dataset, args.entry)
     if not boxes:
-        raise DatasetError(f"dataset {args.dataset}: its annotations hold no box")
+        raise DatasetError(f"dataset {args.dataset}: its annotations contain no boxes")
     log.info("%d actions in %d videos", len(boxes), len({box.video_id for box in boxes}))
     write_action_boxes(args.out, boxes, args.fixed_stamp())
 

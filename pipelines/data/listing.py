@@ -1,4 +1,4 @@
-"""What a kind of dataset has to tell, and how annotated entries become a listing."""
+"""The dataset adapter interface, and the merging of annotation entries into a listing."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -11,27 +11,27 @@ from pipelines.io.parquet import read_rows, write_rows
 from pipelines.video.probed_files import Problem
 from pipelines.video.video_files import VIDEOS, Medium, find_video_files
 
-# This is the action of a person who does nothing that has a name.
+# The action of a person box without an action label.
 NO_ACTION = ""
 
 
 class ActionBox(NamedTuple):
-    """Boxes of people with their actions, for datasets that have them (`ava`, `ava_demo`).
+    """Person boxes with their actions, for datasets that have them (`ava`, `ava_demo`).
 
-    A person who does several things at once has a row for each. Rows are sorted by video and time.
-    Excluded timestamps are left out.
+    A person with several simultaneous actions has a row for each. Rows are sorted by video and
+    time. Excluded timestamps are omitted.
     """
 
     video_id: str
-    timestamp: int  # Second of the annotated frame in the film, as officially counted.
-    at_seconds: float  # The same moment in seconds from the first frame of the video file.
-    x1: float  # Left side, as a share of the width.
-    y1: float  # Top side, as a share of the height.
-    x2: float  # Right side, as a share of the width.
-    y2: float  # Bottom side, as a share of the height.
-    action: str  # What the person does; "action" and its number if the label map has no name.
+    timestamp: int  # Official timestamp: the annotated frame's second in the full movie.
+    at_seconds: float  # The same time in seconds since the first frame of the video file.
+    x1: float  # Left edge, as a fraction of the width.
+    y1: float  # Top edge, as a fraction of the height.
+    x2: float  # Right edge, as a fraction of the width.
+    y2: float  # Bottom edge, as a fraction of the height.
+    action: str  # Action name; "action" and its number if it is not in the label map.
     is_evaluated: bool  # Whether the official evaluation covers the action.
-    person_id: int  # Number of the person in the video, or -1 if it is not known.
+    person_id: int  # Id of the person within the video, or -1 if unknown.
 
 
 def write_action_boxes(path: Path, boxes: Iterable[ActionBox], stamp: Mapping[str, str]) -> None:
@@ -42,12 +42,13 @@ def read_action_boxes(path: Path) -> list[ActionBox]:
     return read_rows(path, ActionBox, "list_action_boxes")
 
 
+# Do not reword the problems of a listing: see `catalog.listing_digest`.
 STAGE = "list_videos"
 
 
 @dataclass(frozen=True)
 class Listing:
-    """The videos of a dataset, sorted by id, and what is wrong with the others."""
+    """A dataset's videos, sorted by id, and the problems of the skipped ones."""
 
     videos: Sequence[Video]
     problems: Sequence[Problem]
@@ -61,42 +62,41 @@ class Adapter:
 
     list_videos: Callable[[Path, Any], Listing]
     layout: str  # expected files as a small tree with `{root}`
-    origin: str  # where the dataset is officially had
-    # Whether every training or unlabelled video has a class, as row `supervised` needs it. Tables
-    # may hold videos without one.
+    origin: str  # where to obtain the dataset
+    # Whether every training and unlabelled video has a class, as the method `supervised` requires.
+    # User tables do not guarantee that.
     has_labels: bool
     splits: tuple[str, ...] = ("split1",)
-    # Names of the splits, where they are not always the same.
+    # Reads the split names if they are not fixed.
     read_splits: Callable[[Any], tuple[str, ...]] | None = None
-    # Annotation files or folders that must be there.
+    # Annotation files or folders that must exist.
     required_paths: Callable[[Path, Any], list[Path]] = lambda root, options: []
-    # Whether a rule makes the videos, which are listed before they are there.
-    is_generated: bool = False
+    is_generated: bool = False  # A rule generates the videos after they are listed.
     medium: Medium = VIDEOS
-    # Boxes of people with their actions.
+    # Lists person boxes with their actions.
     list_boxes: Callable[[Path, Any], list[ActionBox]] | None = None
-    lies_below_root: bool = True  # a table may name videos elsewhere
+    lies_below_root: bool = True  # False if a table may list videos elsewhere
 
 
 class Entry(NamedTuple):
     """One mention of a video in the annotations."""
 
     video_id: str
-    path: str | None  # its file, relative to the root or absolute; None if there is none
-    label: str | None  # class that this mention names
+    path: str | None  # relative to the root, or absolute; None if the file is missing
+    label: str | None
     group: str | None  # recording group, if known
-    roles: Mapping[str, str]  # split -> role, as far as this mention says
-    expected: str  # the file that was looked for
-    fault: str | None = None  # what contradicts the label
+    roles: Mapping[str, str]  # split -> role
+    expected: str  # expected file name, for messages
+    fault: str | None = None  # description of a conflict with the label
 
 
 def first_present(*candidates: Path) -> Path:
-    """Where an official file is, or where it is looked for first."""
+    """Return the first existing file, or else the first candidate."""
     return next((path for path in candidates if path.is_file()), candidates[0])
 
 
 def read_lines(path: Path) -> Iterator[tuple[str, list[str]]]:
-    """The words of each line that has any, after its place for messages."""
+    """Yield (location for messages, words) for each non-empty line."""
     for number, line in enumerate(path.read_text().splitlines(), start=1):
         if words := line.split():
             yield f"{path} line {number}", words
@@ -105,27 +105,27 @@ def read_lines(path: Path) -> Iterator[tuple[str, list[str]]]:
 def nameable_files(
     root: Path, medium: Medium = VIDEOS, are_list: bool = False
 ) -> tuple[list[str], list[Problem]]:
-    """Paths of the video files below a folder, and those whose names are no valid text.
+    """Return the video paths below a folder, and problems for names that are not UTF-8.
 
-    Where the files alone say which videos there are (`are_list`), links that lead to nothing are
+    With `are_list`, the files themselves define the dataset, so broken links are reported as
     missing videos.
     """
     files, problems = [], []
     for file in find_video_files(root, medium):
-        shown = file.path.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
-        if shown != file.path:
-            detail = f"the name of file {shown} is not UTF-8; rename the file"
-            problems.append(Problem(video_id_of(shown), STAGE, "unreadable", detail))
+        printable = file.path.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
+        if printable != file.path:
+            detail = f"the name of file {printable} is not UTF-8; rename the file"
+            problems.append(Problem(video_id_of(printable), STAGE, "unreadable", detail))
         elif file.is_there:
             files.append(file.path)
         elif are_list:
-            detail = f"link {shown} leads to no file; mend it"
-            problems.append(Problem(video_id_of(shown), STAGE, "missing", detail))
+            detail = f"link {printable} leads to no file; mend it"
+            problems.append(Problem(video_id_of(printable), STAGE, "missing", detail))
     return files, problems
 
 
 def one_per_id(files: Iterable[str]) -> tuple[dict[str, str], list[Problem]]:
-    """Path by video id, and the files whose id another one has: the first in order keeps it."""
+    """Return the first path for each video id, and problems for other files with that id."""
     owners: dict[str, str] = {}
     problems = []
     for path in sorted(files):
@@ -143,13 +143,12 @@ def merge_entries(
     files: Iterable[str] = (),
     needs_labels: bool = True,
 ) -> Listing:
-    """Merge all mentions of each video and set the contradictory ones aside.
+    """Merge the entries of each video, and report inconsistent ones as problems.
 
-    A video is *mislabelled* and skipped if its mentions disagree on label or role, if it has a
-    role that needs a label but has none, if an entry carries a fault, or if another entry of
-    another label or role claims the same file. It is *missing* if it has no file. Of all `files`,
-    those that no entry names are *unlisted*. `needs_labels` is off where parts of a video are
-    labelled, not the whole.
+    A video is *mislabelled* and skipped if its entries disagree on label or role, if its role needs
+    a label that it lacks, if an entry has a fault, or if its file is also listed with another label
+    or role. It is *missing* if it has no file. `files` that no entry refers to are *unlisted*.
+    Disable `needs_labels` if labels apply to parts of a video rather than the whole.
     """
     mentions: dict[str, list[Entry]] = defaultdict(list)
     for entry in entries:
@@ -171,10 +170,7 @@ def merge_entries(
 
 
 def repeated(entries: Sequence[Entry]) -> list[Problem]:
-    """A problem for every video that entries mention in the same words more than once.
-
-    For tables that have one row per video.
-    """
+    """Report identical repeated entries, for tables that should have one row per video."""
     mentions = Counter(entry.video_id for entry in entries)
     counts = Counter(
         (entry.video_id, str((entry.path, entry.label, entry.group, sorted(entry.roles.items()))))
@@ -206,7 +202,7 @@ def _merge(video_id: str, mentions: Sequence[Entry], needs_labels: bool) -> Vide
     if fault is not None:
         return Problem(video_id, STAGE, "mislabelled", fault)
     if not roles:
-        # Without a file there is no video that goes unused.
+        # An unused entry without a file is not worth reporting.
         detail = "annotated, but no split uses it"
         return None if first.path is None else Problem(video_id, STAGE, "unlisted", detail)
     if first.path is None:
@@ -228,17 +224,17 @@ def _disagreement(mentions: Sequence[Entry]) -> str | None:
 
 
 def _uncontested(videos: Iterable[Video]) -> tuple[list[Video], list[Problem]]:
-    """The videos whose file no other one claims with another label or role, and the others."""
+    """Separate the videos whose file is also listed with another label or role."""
     claimants: dict[str, list[Video]] = defaultdict(list)
     for video in videos:
         claimants[video.path].append(video)
     kept, problems = [], []
-    for path, rivals in claimants.items():
-        first, *rest = rivals
+    for path, same_file in claimants.items():
+        first, *rest = same_file
         if all((video.label, video.roles) == (first.label, first.roles) for video in rest):
             kept.append(first)
             continue
-        ids = ", ".join(video.video_id for video in rivals)
+        ids = ", ".join(video.video_id for video in same_file)
         detail = f"file {path} is listed with different labels or roles as {ids}"
-        problems += [Problem(video.video_id, STAGE, "mislabelled", detail) for video in rivals]
+        problems += [Problem(video.video_id, STAGE, "mislabelled", detail) for video in same_file]
     return sorted(kept, key=lambda video: video.video_id), problems

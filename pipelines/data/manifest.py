@@ -1,10 +1,10 @@
-"""The records of a dataset's videos, and how they are kept in Parquet.
+"""Video records and their Parquet manifest.
 
-- A *video id* is the dataset's name and the video's path or official name without extension, with
-  `/` between parts. It is unique across datasets and never changes when other videos come or go.
-- A *role* is what a video is for in one named split: "train", "test" or "unlabelled". A split
-  that a video does not name does not use it.
-- A *shard* is a number below the dataset's fixed `num_shards`; it depends on the id alone.
+- A *video id* is the dataset's name plus the video's path or official name without extension,
+  joined by `/`. It is unique across datasets and independent of other videos.
+- A *role* is a video's use in one split: "train", "test" or "unlabelled". A video without a role in
+  a split is not part of it.
+- A *shard* is an index below the dataset's `num_shards`, determined by the id alone.
 """
 
 import hashlib
@@ -22,8 +22,8 @@ from pipelines.video.probed_files import read_problems as read_problems
 
 ROLES = ("train", "test", "unlabelled")
 
-# Encoded rather than replaced, so that two file names never become one id. A comma or a line
-# break in an id would break lists and tables of ids. The sign of codes comes first.
+# Commas and line breaks would break lists and tables of ids. Percent-encoding keeps distinct names
+# distinct; % itself must be encoded first.
 _ENCODED_CHARACTERS = {"%": "%25", ",": "%2C", "\n": "%0A", "\r": "%0D", "\t": "%09"}
 
 
@@ -33,24 +33,23 @@ class Video:
 
     video_id: str
     path: str  # file, relative to the dataset's root or absolute
-    label: str | None  # Its class, if it is known.
-    # Its recording or scene, if it is known. Videos of one group are never divided between training
-    # and validation.
+    label: str | None  # Class, if known.
+    # Recording or scene, if known. A group is never divided between training and validation.
     group: str | None
-    roles: Mapping[str, str]  # Its role in each split: train, test or unlabelled.
+    roles: Mapping[str, str]  # Role in each split: train, test or unlabelled.
 
 
 @dataclass
 class ProbedVideo(ProbedFile, Video):
-    """One row for each video, sorted by id, with its annotations and the facts of its file.
+    """One row per video, sorted by id, with its annotations and file metadata.
 
-    A dataset has a manifest, and so has each split, with its own roles only. Trainings and tests
-    read the split's, so editing another split does not repeat them.
+    Each dataset has a manifest, and each split has one with only its own roles. Training and
+    testing read the split's, so editing another split does not repeat them.
     """
 
 
 def video_id_of(path: str) -> str:
-    """The id of a file: its path, relative or absolute, without extension.
+    """Return a file's video id: its normalised path without the extension.
 
     >>> video_id_of("../pool/a.mp4")
     'up/pool/a'
@@ -62,9 +61,9 @@ def video_id_of(path: str) -> str:
 
 
 def with_real_paths(text: str, videos: Iterable[ProbedVideo]) -> str:
-    """A message in which videos outside their dataset's folder have a path that exists.
+    """Restore ".." in the ids in a message, for videos outside their dataset's folder.
 
-    Their ids have "up" for "..", which looks like the folder of a class.
+    Ids encode ".." as "up", which readers could mistake for a class folder.
     """
     for video in videos:
         if num_steps := video.path.count("../"):
@@ -73,7 +72,7 @@ def with_real_paths(text: str, videos: Iterable[ProbedVideo]) -> str:
 
 
 def shard_of(video_id: str, num_shards: int) -> int:
-    """The shard of a video: the id's SHA-256, first 8 bytes big-endian, modulo `num_shards`."""
+    """Return a video's shard: the first 8 bytes of its id's SHA-256 modulo `num_shards`."""
     digest = hashlib.sha256(video_id.encode()).digest()
     return int.from_bytes(digest[:8], "big") % num_shards
 
@@ -88,5 +87,5 @@ def write_manifest(path: Path, videos: Iterable[ProbedVideo], stamp: Mapping[str
 
 
 def read_manifest(path: Path, rule: str = "build_manifest") -> list[ProbedVideo]:
-    """Read what `write_manifest` wrote: the manifest of a dataset, or by `rule` that of a split."""
+    """Read a dataset's or split's manifest. `rule` names its producer in error messages."""
     return read_rows(path, ProbedVideo, rule)

@@ -1,4 +1,4 @@
-"""Report the test videos of a target that its sources or its own training videos hold, too."""
+"""Command: report a target's test videos that also occur in its training set or sources."""
 
 import logging
 from collections import defaultdict
@@ -14,17 +14,18 @@ from pipelines.settings.datasets import parse_entry
 
 RULE = "report_overlap"
 
-# In the place of a source: the labelled training videos of the target's own split.
+# Source name for the labelled training videos of the target's own split.
 TRAINING = "training"
 
 
 class Overlap(NamedTuple):
-    """Test videos of a target that a source, or its own training split, offers for training."""
+    """Test videos of a target that also occur in a source or in its own training set."""
 
     split: str  # The target's split.
     target_video_id: str  # Id of the test video.
-    source: str  # The source as the configuration names it, or `training` for the target's own.
-    source_video_id: str  # Id of the video there that has the same content.
+    # The source's name in the configuration, or `training` for the target's training set.
+    source: str
+    source_video_id: str  # Id of the identical video in the source.
     checksum: str  # SHA-256 of both files.
 
 
@@ -39,17 +40,18 @@ def find_overlaps(
 ) -> list[Overlap]:
     """Find the test videos of each split that a source would train on.
 
-    A source, an entry of the target's `source`, trains on videos of the split that `source_split`
-    chooses, but for classes that are `excluded`. Only byte-identical files are found; a copy that
-    was encoded anew is not.
+    A source contributes the split chosen by `source_split`, without its `excluded` classes. Only
+    byte-identical files are detected, not re-encoded copies.
     """
     overlaps: list[Overlap] = []
     for split in splits:
         for source, videos in sources.items():
             entry = parse_entry(source)
-            chosen = source_split(split_names_of(videos), split, entry.split)
-            offered = videos_in_share(videos_in_role(videos, chosen, entry.roles), entry.percent)
-            trained = [video for video in offered if video.label not in excluded[source]]
+            split_name = source_split(split_names_of(videos), split, entry.split)
+            candidates = videos_in_share(
+                videos_in_role(videos, split_name, entry.roles), entry.percent
+            )
+            trained = [video for video in candidates if video.label not in excluded[source]]
             overlaps += _matches(target, split, source, trained)
     return overlaps
 
@@ -57,20 +59,20 @@ def find_overlaps(
 def _matches(
     target: Sequence[ProbedVideo], split: str, source: str, trained: Iterable[ProbedVideo]
 ) -> Iterator[Overlap]:
-    offered: dict[str, list[str]] = defaultdict(list)
+    candidates: dict[str, list[str]] = defaultdict(list)
     for video in trained:
-        offered[video.checksum].append(video.video_id)
+        candidates[video.checksum].append(video.video_id)
     for video in videos_in_role(target, split, ("test",)):
-        for source_video_id in offered.get(video.checksum, ()):
+        for source_video_id in candidates.get(video.checksum, ()):
             yield Overlap(split, video.video_id, source, source_video_id, video.checksum)
 
 
 class ReportOverlap(Arguments):
     target: Path  # the target's manifest
     sources: Files  # the sources' manifests
-    names: tuple[str, ...]  # entries of the target's `source`, one for each of them
+    names: tuple[str, ...]  # entry of the target's `source` for each manifest
     splits: tuple[str, ...]  # the target's splits
-    excluded_classes: tuple[tuple[str, ...], ...]  # classes that each source leaves out
+    excluded_classes: tuple[tuple[str, ...], ...]  # classes excluded from each source
     out: Output
 
 
@@ -85,9 +87,9 @@ def main(args: ReportOverlap) -> None:
         for overlap in _matches(target, split, TRAINING, videos_in_role(target, split, ["train"]))
     ]
     write_rows(args.out, [*trained, *overlaps], Overlap, args.stamp())
-    # Clips that somebody has labelled may still lie among those without labels.
+    # Labelled clips may have copies in the unlabelled folder.
     message = "%d test videos (counted per split) are also %s"
-    log.info(message, _count(overlaps), "offered by a source")
+    log.info(message, _count(overlaps), "in a source")
     log.log(
         logging.WARNING if trained else logging.INFO, message, _count(trained), "training videos"
     )

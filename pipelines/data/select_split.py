@@ -1,7 +1,7 @@
-"""Command: list the videos of one split that have a usable file, as a manifest of it alone.
+"""Command: write the manifest of one split, with its usable videos.
 
-What trains and tests on a split reads this and not the dataset's manifest, so that an edit of
-another split trains nothing anew.
+Training and testing read this instead of the dataset's manifest, so that editing another split does
+not repeat them.
 """
 
 import os
@@ -21,17 +21,14 @@ from pipelines.io.provenance import sampled_digest
 from pipelines.video.frame_folders import fingerprint
 from pipelines.video.probed_files import ListedFile, read_list
 
-# Lists that planning hands to jobs: the files of a shard, the videos of a split.
-#
-# A shard's list knows nothing of labels, groups or splits, and a split's nothing of other splits:
-# an edit of annotations re-runs what is told another list, and nothing else. The number of bytes is
-# there so that a file of another size makes another list, and a digest where several have one size,
-# as films without compression do. Times count for nothing: a copy of a dataset would re-run
-# everything.
+# Planning gives each job its own list: the files of a shard (without labels, groups or splits), or
+# the videos of one split. An edit therefore reruns only the jobs whose list changes. A changed file
+# is detected by its size, plus a sampled hash if several files have the same size, as uncompressed
+# videos do. Modification times are ignored, or copying a dataset would rerun everything.
 
 
 class ListedVideo(NamedTuple):
-    """What annotations say of one video in one split."""
+    """A video's annotations in one split."""
 
     video_id: str
     label: str | None
@@ -42,20 +39,20 @@ class ListedVideo(NamedTuple):
 def shard_files(
     videos: Iterable[Video], root: str | None, num_shards: int
 ) -> list[list[ListedFile]]:
-    """The files of every shard, in the order of `videos`.
+    """Return the files of each shard, in the order of `videos`.
 
-    Their sizes are looked up below `root`; None where a rule makes the videos: a list must be the
-    same before and after.
+    Sizes are read below `root`. Pass None for generated videos, so that the lists are the same
+    before and after generation.
     """
-    # The system follows paths faster from an open folder.
+    # Path lookups are faster relative to an open directory.
     folder = None if root is None else os.open(root, os.O_RDONLY)
     files = [_listed_file(video, root, folder) for video in videos]
     if folder is not None:
         os.close(folder)
-    alike = Counter(file.size_bytes for file in files)
+    size_counts = Counter(file.size_bytes for file in files)
     shards: list[list[ListedFile]] = [[] for _ in range(num_shards)]
     for file in files:
-        if root is not None and file.size_bytes and alike[file.size_bytes] > 1:
+        if root is not None and file.size_bytes and size_counts[file.size_bytes] > 1:
             with suppress(OSError):
                 file = file._replace(digest=sampled_digest(Path(root, file.path)))
         shards[shard_of(file.video_id, num_shards)].append(file)
@@ -63,7 +60,7 @@ def shard_files(
 
 
 def split_videos(videos: Iterable[Video], splits: Iterable[str]) -> dict[str, list[ListedVideo]]:
-    """The videos of every split, in the order of `videos`."""
+    """Return the videos of each split, in the order of `videos`."""
     by_split: dict[str, list[ListedVideo]] = {split: [] for split in splits}
     for video in videos:
         for split, role in video.roles.items():
@@ -72,7 +69,7 @@ def split_videos(videos: Iterable[Video], splits: Iterable[str]) -> dict[str, li
 
 
 def encode_list(rows: Sequence[ListedFile] | Sequence[ListedVideo]) -> str:
-    """The list as one line of JSON; equal lists give equal text."""
+    """Encode a list as one line of deterministic JSON."""
     return msgspec.json.encode(rows).decode()
 
 
@@ -88,7 +85,7 @@ def _listed_file(video: Video, root: str | None, folder: int | None) -> ListedFi
 
 
 class SelectSplit(JoinArguments):
-    videos: Path  # list of the split's videos, as planning writes it
+    videos: Path  # list of the split's videos, written during planning
     split: str
 
 

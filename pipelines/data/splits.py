@@ -1,4 +1,4 @@
-"""Which videos a split uses for what, shares of them, and validation parts by recording group."""
+"""Selection by role, nested subsets, and grouped hold-out and k-fold splitting."""
 
 import hashlib
 import math
@@ -17,14 +17,14 @@ ClassCounts = Counter[str | None]
 
 
 def split_names_of(videos: Sequence[Video]) -> list[str]:
-    """Names of the splits that some video has a role in, sorted."""
+    """Return the sorted names of the splits in which any video has a role."""
     return sorted({split for video in videos for split in video.roles})
 
 
 def videos_in_role(
     videos: Sequence[AnyVideo], split: str, roles: Collection[str]
 ) -> list[AnyVideo]:
-    """The videos that a split uses in one of the given roles, in their order."""
+    """Return the videos that have one of the roles in a split, in their original order."""
     available = split_names_of(videos)
     if split not in available:
         raise DatasetError(f"no split {split!r}; splits of this dataset: {', '.join(available)}")
@@ -32,28 +32,26 @@ def videos_in_role(
 
 
 def source_split(available: Sequence[str], split: str, named: str) -> str:
-    """The split by which a dataset serves as a source for another dataset's split.
+    """Choose the split of a source dataset to use for a target's split.
 
-    It is the one named in config.yaml, else the one of the same name, else the only one; "" where
-    there are others.
+    Prefer the split `named` in config.yaml, then the one with the same name, then the only one.
+    Return "" if the choice is ambiguous.
     """
     return named or (split if split in available else available[0] if len(available) == 1 else "")
 
 
 def videos_in_share(videos: Sequence[AnyVideo], percent: int) -> list[AnyVideo]:
-    """About so many percent of a source's videos, in their order.
+    """Select about `percent` % of the videos by a hash of their ids, in their original order.
 
-    As in Video LA + IDT, section 4.7: 135,000 and 185,000 of 235,000.
-
-    A video's own id decides whether it is in. So a larger share holds the smaller one, and adding
-    videos changes nothing for the others. Of n videos the number has a standard deviation of
-    ``sqrt(n p (1 - p))``, 240 of 235,000.
+    Used for Video LA + IDT, section 4.7 (135,000 and 185,000 of 235,000 videos). Subsets are
+    nested, and adding videos does not affect the others. The count is binomial, with standard
+    deviation ``sqrt(n p (1 - p))``: 240 for 235,000 videos.
     """
     return [video for video in videos if percent_of(video.video_id) < percent]
 
 
 def percent_of(video_id: str) -> float:
-    """Uniform in [0, 100), by other bytes of the id's SHA-256 than those that choose its shard."""
+    """Hash an id uniformly to [0, 100), independently of its shard."""
     digest = hashlib.sha256(video_id.encode()).digest()
     return 100 * int.from_bytes(digest[8:16], "big") / 2**64
 
@@ -61,13 +59,13 @@ def percent_of(video_id: str) -> float:
 def hold_out(
     videos: Sequence[AnyVideo], fraction: float, seed: int
 ) -> tuple[list[AnyVideo], list[AnyVideo]]:
-    """Divide training videos into a training and a validation part.
+    """Split videos into training and validation sets, stratified by class and keeping groups.
 
-    Videos of one group go together, videos without a group go alone. Groups are taken in a
-    random order as long as each brings the classes nearer to `fraction` of their videos; then
-    as long as each brings the whole nearer to it. No class loses its last training video, so
-    the validation part can be empty, but only if any choice would do that. The result depends on
-    the seed and on the set of videos, not on their order; a missing label counts as a class.
+    A video without a group is its own group. Groups are added greedily in random order, first while
+    they bring the class counts closer to `fraction`, then while they bring the total closer. No
+    class loses its last training video, so the validation set is empty if every choice would cause
+    that. The result depends on the seed and the set of videos, not their order. A missing label
+    counts as a class.
 
     MotionFit (section 4.2) holds out about 10 % of the training videos.
     """
@@ -75,8 +73,8 @@ def hold_out(
         return list(videos), []
     units = _shuffled_units(videos, seed)
     totals = Counter(video.label for video in videos)
-    chosen = _choose_units([counts for counts, _ in units], totals, fraction)
-    validation = {video_id for index in chosen for video_id in units[index][1]}
+    selected = _choose_units([counts for counts, _ in units], totals, fraction)
+    validation = {video_id for index in selected for video_id in units[index][1]}
     return (
         [video for video in videos if video.video_id not in validation],
         [video for video in videos if video.video_id in validation],
@@ -86,14 +84,12 @@ def hold_out(
 def draw_folds(
     videos: Sequence[Video], dealt: Mapping[str, int | None], num_folds: int, seed: int
 ) -> dict[str, int]:
-    """Deal labelled videos out to folds of equal size with the same share of every class.
+    """Assign labelled videos to folds by stratified group k-fold.
 
-    Videos of one group go together. Each fold is to be the test set of one split. `dealt` has the
-    folds of videos that were dealt out before, None for those that no split tests; their groups'
-    other videos follow them.
+    Each fold is the test set of one split. `dealt` holds earlier assignments (None for videos that
+    no split tests), which the other videos of their groups inherit.
 
-    A class with a single group, or a single video without a group, is left out: if that were
-    tested, nothing would be left to train on.
+    A class with only one group is left unassigned, because testing it would leave no training data.
     """
     units = _shuffled_units(videos, seed)
     totals = Counter(video.label for video in videos)
@@ -115,7 +111,7 @@ def draw_folds(
             fold_of |= dict.fromkeys(ids, fold)
         elif not folds and any(num_units[label] > 1 for label in counts):
             free.append((counts, ids))
-    # Large groups first: small ones even out what is left.
+    # Assign large groups first, so that small ones can balance the folds.
     for counts, ids in sorted(free, key=lambda unit: -unit[0].total()):
         fold = min(range(num_folds), key=lambda fold: crowding(fold, counts))
         sizes[fold].update(counts)
@@ -124,7 +120,7 @@ def draw_folds(
 
 
 def _shuffled_units(videos: Sequence[Video], seed: int) -> list[tuple[ClassCounts, list[str]]]:
-    """Units that must stay together, as (videos per class, ids), in random order."""
+    """Return (class counts, ids) for each group, in random order."""
     members: dict[tuple[bool, str], list[Video]] = defaultdict(list)
     for video in videos:
         members[(video.group is None, video.group or video.video_id)].append(video)
@@ -139,19 +135,19 @@ def _choose_units(
 ) -> Collection[int]:
     targets = {label: fraction * count for label, count in totals.items()}
     held: ClassCounts = Counter()
-    chosen: set[int] = set()
+    selected: set[int] = set()
     for gain in (_class_gain, _total_gain):
         for index, counts in enumerate(units):
-            is_free = index not in chosen and _keeps_every_class(counts, held, totals)
+            is_free = index not in selected and _keeps_every_class(counts, held, totals)
             if is_free and gain(counts, held, targets) > 0:
                 held.update(counts)
-                chosen.add(index)
-    if chosen:
-        return chosen
+                selected.add(index)
+    if selected:
+        return selected
     allowed = [
         index for index, counts in enumerate(units) if _keeps_every_class(counts, held, totals)
     ]
-    # The first of equal gains: the order is random already.
+    # Ties go to the first group, since the order is already random.
     return sorted(allowed, key=lambda index: -_class_gain(units[index], held, targets))[:1]
 
 
@@ -162,19 +158,19 @@ def _keeps_every_class(counts: ClassCounts, held: ClassCounts, totals: ClassCoun
 def _class_gain(
     counts: ClassCounts, held: ClassCounts, targets: Mapping[str | None, float]
 ) -> float:
-    """By how much the classes come nearer to their targets, summed over classes."""
+    """Return the reduction in L1 distance between the held-out class counts and their targets."""
     gains = (
         abs(targets[label] - held[label]) - abs(targets[label] - held[label] - count)
         for label, count in counts.items()
     )
-    # Exact zeros matter: 0.1 * 5 videos must count as half a video on every machine.
+    # Round away floating-point noise, so that ties are exact on every machine.
     return round(math.fsum(gains), 9)
 
 
 def _total_gain(
     counts: ClassCounts, held: ClassCounts, targets: Mapping[str | None, float]
 ) -> float:
-    """By how much the whole comes nearer; nothing if a class stands at its target already."""
+    """Return the reduction in distance to the total target; 0 if a class is already full."""
     if any(held[label] >= targets[label] for label in counts):
         return 0.0
     open_share = math.fsum(targets.values()) - held.total()

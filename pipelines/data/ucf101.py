@@ -49,21 +49,21 @@ def list_videos(root: Path, options: Ucf101Options) -> listing.Listing:
     # Frames have no extension, and the THUMOS archive spells v_HandStandPushups in another case.
     for stem, same_stem in paths_by_name(files, has_extension=False).items():
         paths.setdefault(f"{stem}.avi".casefold(), same_stem)
-    for place, words in listing.read_lines(lists / "classInd.txt"):
+    for location, words in listing.read_lines(lists / "classInd.txt"):
         if len(words) != 2:
-            raise DatasetError(f"{place}: expected 'number class', found {' '.join(words)!r}")
+            raise DatasetError(f"{location}: expected 'number class', found {' '.join(words)!r}")
         classes[words[0]] = words[1]
     entries = [
-        _entry(place, words, {split: role}, paths, classes)
+        _entry(location, words, {split: role}, paths, classes)
         for number, split in enumerate(SPLITS, start=1)
         for role in ("train", "test")
-        for place, words in listing.read_lines(lists / f"{role}list0{number}.txt")
+        for location, words in listing.read_lines(lists / f"{role}list0{number}.txt")
     ]
     return listing.merge_entries(entries, problems, files)
 
 
 def _entry(
-    place: str,
+    location: str,
     words: Sequence[str],
     roles: Mapping[str, str],
     paths: Mapping[str, list[str]],
@@ -72,7 +72,7 @@ def _entry(
     listed, *numbers = words
     if listed.count("/") != 1 or len(numbers) > 1:
         raise DatasetError(
-            f"{place}: expected 'Class/v_Class_gXX_cYY.avi', found {' '.join(words)!r}"
+            f"{location}: expected 'Class/v_Class_gXX_cYY.avi', found {' '.join(words)!r}"
         )
     label, name = listed.split("/")
     claimed = [classes.get(number, number) for number in numbers]

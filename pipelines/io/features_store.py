@@ -1,4 +1,4 @@
-"""Arrays on disk: features of clips or of parts of videos, and what is computed once."""
+"""Storage of feature shards, cached arrays and safetensors files."""
 
 import json
 import zipfile
@@ -22,40 +22,39 @@ ARTIFACT = "features"
 VERSION = 1
 RULE = "extract_features"
 
-# A chunk has 1 MB at 512 features, so a read touches few chunks and a checksum covers little.
+# 1 MB per chunk at 512 features: reads touch few chunks, and checksums stay cheap.
 _CHUNK_ROWS = 512
 
 
 class FeaturesLayout(hdf5.VideoRowsLayout):
-    """Rows of features for each video. What a row is depends on the folder in `results/`.
+    """Feature rows for each video. The meaning of a row depends on the folder in `results/`.
 
-    - `clustering/features/`: a densely sampled clip, as the global average pool of the backbone,
-      not normalised.
-    - `descriptors/`: one of 24 equal parts of the video's time, with optical flow and edges of what
-      moves in 12 x 16 parts of the picture (`pipelines.features.motion_volume`). 24 more rows
-      hold the same for the part of the picture with most motion, cut out and enlarged
-      (`pipelines.features.motion_crop`). Motion is measured in frames 60 px high. A project that
-      has motion from frames of 120 px, or without that part, keeps making it that way until you
-      delete the folder, so that all of it can be compared.
-    - `encoders/`: what a published encoder sees in one of up to 8 x 4 x 4 parts of time, height and
-      width, as float16 (`pipelines.features.frozen_encoder`).
-    - `looks/`: the same in one of 4 x 4 x 4 parts, from four frames, as float16
+    - `clustering/features/`: the backbone's global average pooling of a densely sampled clip, not
+      normalised.
+    - `descriptors/`: optical flow and motion edges on a 12 x 16 grid, for one of 24 equal time bins
+      (`pipelines.features.motion_volume`). Another 24 rows hold the same for an enlarged crop of
+      the region with the most motion (`pipelines.features.motion_crop`). Motion is computed at a
+      frame height of 60 px. A project with features at 120 px, or without the crop, keeps that
+      format until you delete the folder, so that its features stay comparable.
+    - `encoders/`: a pretrained encoder's features in one cell of a grid of up to 8 x 4 x 4 (time,
+      height, width), as float16 (`pipelines.features.frozen_encoder`).
+    - `looks/`: appearance features of four frames in one cell of a 4 x 4 x 4 grid, as float16
       (`pipelines.features.appearance`).
-    - `recordings/`: a fifth of a second, with its motion by direction in the whole picture and
-      around the place of most motion, as float16 (`pipelines.features.motion_windows`).
-    - `matches/`: one way to compare motion, with a column for each video in the file's order
-      (`pipelines.classifiers.motion_match`). Four rows leave out mirror images, the next four
-      include them, and eight more compare the moving parts.
+    - `recordings/`: motion by direction during 0.2 s, in the whole frame and around the region with
+      the most motion, as float16 (`pipelines.features.motion_windows`).
+    - `matches/`: one motion similarity measure, with a column for each video in file order
+      (`pipelines.classifiers.motion_match`). Four rows exclude horizontal flips, the next four
+      include them, and eight more compare the motion crops.
     """
 
     first_frame: Annotated[np.int64, "rows"]  # First stored frame of a clip; ascending in a video.
     last_frame: Annotated[np.int64, "rows"]  # Last stored frame of the clip.
-    features: Annotated[np.float32 | np.float16, "rows, features"]  # The features.
+    features: Annotated[np.float32 | np.float16, "rows, features"]  # Feature vectors.
 
 
 @dataclass(frozen=True)
 class VideoFeatures:
-    """Clips of one video in temporal order, or units of several clips."""
+    """The features of one video's clips (or groups of clips), in temporal order."""
 
     video_id: str
     first_frame: NDArray[np.int64]  # (T,), inclusive
@@ -70,10 +69,9 @@ def write_features(
     stamp: Mapping[str, str],
     kind: type[np.floating] = np.float32,
 ) -> None:
-    """Write one shard, video by video as they come.
+    """Write a feature shard, streaming video by video. It may be empty.
 
-    Without videos the shard is empty. `kind` is that of the stored numbers; where the number of
-    features is None, the first video has as many as all.
+    `kind` is the stored dtype. If `num_features` is None, it is taken from the first video.
     """
     first = next(videos := iter(videos), None)
     videos = chain([first] if first else [], videos)
@@ -87,7 +85,7 @@ def write_features(
         for video in videos:
             if not np.isfinite(video.features).all():
                 raise PipelineError(
-                    f"{video.video_id}: features are not finite; the model that made them has "
+                    f"{video.video_id}: features are not finite; the model has "
                     "diverged, train it again"
                 )
             hdf5.append_rows(features, video.features)
@@ -98,7 +96,7 @@ def write_features(
 
 
 def read_features(*paths: Path) -> Iterator[VideoFeatures]:
-    """Read shards video by video, in file order."""
+    """Yield the features of each video in the shards, in file order."""
     for path in paths:
         with hdf5.open_checked(path, ARTIFACT, VERSION, RULE) as source:
             # An open dataset caches the chunk that it read last.
@@ -111,7 +109,7 @@ DAMAGED = (ValueError, KeyError, EOFError, zipfile.BadZipFile, zlib.error)
 
 
 def kept_arrays(path: Path, compute: Callable[[], Arrays]) -> Arrays:
-    """Arrays of a file; where it is not there or damaged they are computed, and written."""
+    """Load arrays from an .npz cache; compute and save them if it is missing or damaged."""
     try:
         with path.open("rb") as file, np.load(file, allow_pickle=False) as archive:
             return {name: archive[name] for name in archive.files}
@@ -129,10 +127,10 @@ def kept_arrays(path: Path, compute: Callable[[], Arrays]) -> Arrays:
 
 
 def packed(arrays: Mapping[str, NDArray[Any]], about: Mapping[str, str]) -> bytes:
-    """A safetensors file of arrays and some text about them; equal ones give equal bytes.
+    """Serialise arrays and string metadata to deterministic safetensors bytes.
 
-    The library writes the texts in an order of chance, so the header is written again: its length
-    in 8 bytes, then JSON that ends with blanks to a multiple of 8 bytes.
+    The library writes metadata in random order, so the header is rewritten: an 8-byte length, then
+    JSON padded with spaces to a multiple of 8 bytes.
     """
     content = safetensors.numpy.save(dict(arrays), dict(about))
     end = 8 + int.from_bytes(content[:8], "little")

@@ -1,9 +1,9 @@
-"""Lets the short jobs of `motion train` share their imports, which would take a third of its time.
+"""A fork server that saves the import time of short jobs, a third of `motion train`'s time.
 
-A server imports each job's module and forks, and the fork runs the job. The job's own process,
-`python -m pipelines...`, only hands over its arguments and streams and waits for the exit code.
-Rules and Snakemake know nothing of this, so of their `benchmarks/` only the duration is the job's.
-Without a server a job runs by itself.
+The server imports each job's module and forks a child to run it. The job's original process,
+`python -m pipelines...`, only passes on its arguments and streams and waits for the exit code.
+Snakemake is unaware of this, so it can measure only the job's duration. Without a server, jobs run
+normally.
 """
 
 import gc
@@ -20,9 +20,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-# `motion train` asks for a server with the first variable. The second tells jobs that it is there.
+# `motion train` requests a server with the first variable; the second gives jobs its socket.
 WANTED, ADDRESS = "PIPELINE_SHARE_IMPORTS", "PIPELINE_IMPORT_SERVER"
-# Trainings of networks are not among these, since they are long and may have several processes.
+# Network training is excluded, since it is long and may use several processes.
 PACKAGES = "video data features classifiers events tables inference web_pages labelling"
 # Linux limits a socket's path to 107 bytes, so this path is relative.
 SOCKET = Path(".snakemake/imports.socket")
@@ -31,8 +31,8 @@ STREAMS = (0, 1, 2)
 
 @contextmanager
 def serving(environment: Mapping[str, str]) -> Iterator[None]:
-    """Run a server with the jobs' environment, if one is wanted and possible here."""
-    # On macOS the system's libraries may crash in a fork.
+    """Run a fork server with the jobs' environment, if requested and supported."""
+    # On macOS, system libraries may crash after a fork.
     is_wanted = os.environ.get(WANTED) == "1" and sys.platform == "linux"
     server = _start(environment) if is_wanted else None
     if server is None:
@@ -54,7 +54,7 @@ def _start(environment: Mapping[str, str]) -> "subprocess.Popen[bytes] | None":
             listener.bind(str(SOCKET))
             SOCKET.chmod(0o600)
         except OSError:
-            return None  # Some file systems have no sockets.
+            return None  # Some file systems do not support sockets.
         listener.listen()
         return subprocess.Popen(
             [sys.executable, "-m", __name__, str(listener.fileno())],
@@ -66,7 +66,7 @@ def _start(environment: Mapping[str, str]) -> "subprocess.Popen[bytes] | None":
 
 
 def hand_over() -> None:
-    """If this process is a job that the server can run, have it run there and exit like it."""
+    """If this process is an eligible job, run it on the server and exit with its exit code."""
     address, command = os.environ.pop(ADDRESS, ""), sys.orig_argv[2:]
     is_job = sys.orig_argv[1:2] == ["-m"] and command[0].startswith(
         tuple(f"pipelines.{package}." for package in PACKAGES.split())
@@ -74,7 +74,7 @@ def hand_over() -> None:
     with socket.socket(socket.AF_UNIX) as server:
         if not is_job or server.connect_ex(address):
             return
-        # Ctrl-C reaches the fork, which needs a moment to clean up.
+        # Ctrl-C also reaches the forked child; wait while it cleans up.
         signal.signal(signal.SIGINT, signal.SIG_IGN)
         code = b""
         with suppress(OSError):
@@ -86,7 +86,7 @@ def hand_over() -> None:
 
 
 def _serve(listener: socket.socket) -> list[str]:
-    """Fork for each job until standard input ends. Only a job's fork returns, with its command."""
+    """Fork for each job until stdin closes. Returns only in a child, with the job's command."""
     from pipelines.io.command import end_with
 
     # Ctrl-C ends the server at once, so that no job starts after it.
@@ -96,7 +96,7 @@ def _serve(listener: socket.socket) -> list[str]:
         with listener.accept()[0] as client, client.makefile("rb") as lines:
             streams = socket.recv_fds(client, 1, len(STREAMS))[1]
             command, environment, waiting_process = json.loads(lines.readline())
-            # The job meets the same error again, and writes it into its log.
+            # The job will hit the same import error and log it.
             with suppress(Exception):
                 importlib.import_module(command[0])
             gc.freeze()
@@ -118,7 +118,7 @@ def _serve(listener: socket.socket) -> list[str]:
 
 
 def _fork_job(listener: socket.socket, client: socket.socket) -> bool:
-    """True in the job's process. A process in between sends its exit code, also after a kill."""
+    """Fork twice and return True in the job; the intermediate process reports its exit code."""
     if os.fork():
         return False
     listener.close()
@@ -132,7 +132,7 @@ def _fork_job(listener: socket.socket, client: socket.socket) -> bool:
 
 
 def _collect_forks(options: int) -> None:
-    """Wait for forks that have ended, so that their processor time counts for the run."""
+    """Reap finished children, so that their CPU time is attributed to the run."""
     with suppress(ChildProcessError):
         while os.waitpid(-1, options)[0]:
             pass
@@ -140,6 +140,6 @@ def _collect_forks(options: int) -> None:
 
 if __name__ == "__main__":
     sys.argv = _serve(socket.socket(fileno=int(sys.argv[1])))
-    # The module runs a second time, as the program.
+    # Run the module again as __main__.
     sys.modules.pop(sys.argv[0], None)
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

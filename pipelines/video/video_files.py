@@ -262,6 +262,7 @@ def choose_in_class_folder(
         return None, None
     path = min(folders)
     folder = PurePosixPath(path).parent.name
+    # Do not reword: this text is hashed by `catalog.listing_digest`.
     return path, f"listed as {label} but the file stands in folder {folder}"
 
 

@@ -1,4 +1,4 @@
-"""Which files say what happens in recordings, and which of them counts for each."""
+"""Discovery of annotation files, and selection of one file per recording."""
 
 import os
 from collections import defaultdict
@@ -14,28 +14,28 @@ from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import files_below
 
 USUAL_TABLE = CsvOptions(root=".").annotations
-# What is written where the project lies among its recordings.
-WRITTEN = ("results", "scratch", "logs", "benchmarks")
-# Files that were copied together have nearly one time, whose order says nothing.
+# Output folders to ignore if the project is inside the dataset's root.
+OUTPUT_FOLDERS = ("results", "scratch", "logs", "benchmarks")
+# Files copied together have nearly equal modification times, in an arbitrary order.
 SAME_TIME_SECONDS = 2.0
-# Tables are exported from these.
+# Project files, which are preferred to tables exported from them.
 _PROJECTS = frozenset({".boris", ".eaf"})
 
 
 class Source(NamedTuple):
-    """What a file says of one recording."""
+    """One file's annotations of one recording."""
 
     file: Path
-    saved: float  # when, in seconds since 1970
-    observations: list[Observation]  # those that count
-    left_out: list[str]  # the others, described for the user
+    saved: float  # modification time (Unix seconds)
+    observations: list[Observation]  # the observations that are used
+    left_out: list[str]  # descriptions of the superseded observations
 
 
 def possible_files(root: Path, options: CsvOptions, table: Path) -> list[Path]:
-    """Files that may say what happens in the recordings of a dataset; none for drawn clips.
+    """Return candidate annotation files; none if the table is a generated table of clips.
 
-    They are the table and those that lie below the root, or all in a folder that is named in the
-    table's place.
+    Candidates are the table and, by default, all files below the root. If `table` is a folder, they
+    are the files in it.
     """
     if is_drawn(table):
         return []
@@ -43,8 +43,12 @@ def possible_files(root: Path, options: CsvOptions, table: Path) -> list[Path]:
     if table.is_dir():
         files = files_below(table)
     elif options.annotations == USUAL_TABLE:
-        written = tuple(f"{Path.cwd() / name}{os.sep}" for name in WRITTEN)
-        files = (file for file in files_below(root) if not str(file.absolute()).startswith(written))
+        output_prefixes = tuple(f"{Path.cwd() / name}{os.sep}" for name in OUTPUT_FOLDERS)
+        files = (
+            file
+            for file in files_below(root)
+            if not str(file.absolute()).startswith(output_prefixes)
+        )
     candidates = sorted({*files} - {table})
     return [table, *candidates] if table.is_file() else candidates
 
@@ -60,25 +64,28 @@ def by_recording(
 
 
 def remarks_on_repeats(sources: Mapping[str, Source]) -> list[str]:
-    """Name the observations that do not count."""
+    """Return a message for each recording with superseded observations."""
     return [
-        f"{source.file} has several observations of {video}. Counted: "
-        f"{', '.join(dict.fromkeys(one.name for one in source.observations))}. Left out, since "
-        f"the last of repeated ones counts: {', '.join(source.left_out)}"
+        f"{source.file} has several observations of {video}. Used: "
+        f"{', '.join(dict.fromkeys(obs.name for obs in source.observations))}. Superseded by a "
+        f"later one: {', '.join(source.left_out)}"
         for video, source in sources.items()
         if source.left_out
     ]
 
 
 def what_counts(sources: Sequence[Source], table: Path) -> Source:
-    """The table, or else another one called like it, or else the newest file.
+    """Select the configured table, else a file with the default name, else the newest file.
 
-    So an old export beside a project, or found events beside corrected ones, never count twice.
+    Using one file avoids counting events twice, as with an old export next to its project, or
+    detections next to their corrected version.
     """
     for name in (table, USUAL_TABLE):
-        sources = [one for one in sources if name in (one.file, one.file.name)] or sources
-    newest = max(one.saved for one in sources)
+        sources = [
+            source for source in sources if name in (source.file, source.file.name)
+        ] or sources
+    newest = max(source.saved for source in sources)
     return max(
-        (one for one in sources if one.saved > newest - SAME_TIME_SECONDS),
-        key=lambda one: (ending_of(one.file) in _PROJECTS, one.saved, one.file),
+        (source for source in sources if source.saved > newest - SAME_TIME_SECONDS),
+        key=lambda source: (ending_of(source.file) in _PROJECTS, source.saved, source.file),
     )

@@ -1,4 +1,4 @@
-"""Classes, recordings and roles of clips from the folders that they lie in."""
+"""Inference of the classes, recordings and roles of clips from their folders."""
 
 import calendar
 import os
@@ -29,38 +29,38 @@ from pipelines.settings.datasets import CsvOptions
 from pipelines.video.frame_folders import MIN_FRAMES
 from pipelines.video.video_files import IMAGES, find_video_files, is_shown, path_cell, told_left_out
 
-# Folders of classes are looked for so deep.
+# Maximum depth of a class folder.
 MAX_LEVELS = 5
-# Numbers, single letters as in `mouseA` and `cage_b`, and days.
+# Enumerators in folder names: numbers, single letters (`mouseA`, `cage_b`), days and months.
 _DAYS = "|".join(filter(None, (*calendar.day_name, *calendar.day_abbr, *calendar.month_name)))
 _NUMBER = re.compile(
     rf"\d+|(?<=[a-z])[A-Z]$|(?<=[ _-])[A-Za-z]$|(?<![a-zA-Z])(?i:{_DAYS})(?![a-zA-Z])"
 )
-# Numbered folders that are called so are classes.
+# Numbered folders with these words in their names are classes.
 _CLASS_WORDS = re.compile("class|label|action|category|behavior|behaviour|gesture", re.IGNORECASE)
 
-# Folders with these names hold the folders of classes. They are rarely classes themselves.
+# Names of folders that usually contain the class folders rather than being classes.
 _HOLDERS = {"clips", "videos", "recordings", "data", "dataset"}
 
 
 class FolderClips(NamedTuple):
-    """What a folder says of its clips."""
+    """The clips of a folder, as inferred from their paths."""
 
     rows: Rows  # without splits
-    remarks: list[str]  # sentences on what was left out, or could be meant otherwise
-    class_folder: int  # which folder of a path is the class, from 1, the outermost
+    remarks: list[str]  # messages about skipped clips and ambiguities
+    class_folder: int  # depth of the class folder; 1 is the outermost
 
 
 def clips_in_folders(
     root: Path, files: Iterable[str], options: CsvOptions, drawn_level: int | None = None
 ) -> FolderClips:
-    """Rows for all clips of a folder; their table was drawn by `class_folder` `drawn_level`."""
+    """Build table rows for a folder's clips. `drawn_level` is the previous class depth, if any."""
     files = [*files]
     copies = backups(root, files, min_folders=1)
-    paths, twins = one_per_id(path for path in files if path not in copies)
+    paths, same_id = one_per_id(path for path in files if path not in copies)
     folders = {path: path.split("/")[:-1] for path in paths.values()}
     tops = {names[0] for names in folders.values() if names}
-    parts = _parts(tops)
+    parts = _partitions(tops)
     roles = {path: parts.get(path.partition("/")[0], "") for path in folders}
     within = {path: names[1:] if roles[path] else names for path, names in folders.items()}
     level, remarks = _class_level([*within.values()], options, drawn_level)
@@ -73,64 +73,66 @@ def clips_in_folders(
     for row in rows.values():
         row["label"] = spellings.get(row["label"], "")
     recordings = recordings_of(rows, options)
-    # A folder that holds everything is no recording.
+    # A single folder that contains every clip is not a recording.
     if recordings or len({row["group"] for row in rows.values() if row["label"]}) == 1:
         for path, row in rows.items():
             row["group"] = recordings.get(path, "")
-    remarks += [*joined_names(spellings), *(twin.detail for twin in twins[:1])]
+    remarks += [*joined_names(spellings), *(twin.detail for twin in same_id[:1])]
     if copies:
         where = listed(sorted({*copies.values()}), 3)
-        remarks.append(f"Not used are {len(copies)} copies of other clips, in {where}")
-    remarks += _settle_copies(root, rows)
+        remarks.append(f"Skipped {len(copies)} duplicates of other clips, in {where}")
+    remarks += _resolve_duplicates(root, rows)
     with os.scandir(root) as entries:
-        shown = {entry.name for entry in entries if is_shown(entry) and entry.is_dir()}
-    empty = shown - tops - {folder.partition("/")[0] for folder in copies.values()}
+        visible = {entry.name for entry in entries if is_shown(entry) and entry.is_dir()}
+    empty = visible - tops - {folder.partition("/")[0] for folder in copies.values()}
     if empty:
-        remarks.append(f"No clips are in folder {listed(sorted(empty))}")
+        remarks.append(f"No clips in folder {listed(sorted(empty))}")
     return FolderClips(rows, remarks, level)
 
 
-def _settle_copies(root: Path, rows: Rows) -> list[str]:
-    """Keep copies of a clip together, and take out those in two classes; says which."""
-    doubtful = []
-    for one, other in pairs_of_copies(root, [path for path, row in rows.items() if row["label"]]):
-        if rows[one]["label"] != rows[other]["label"]:
-            doubtful.append((one, other))
-        elif not rows[one]["group"] and not rows[other]["group"]:
-            # Otherwise a model could be tested on a clip that it has learned from.
-            rows[one]["group"] = rows[other]["group"] = one
-    for path in {path for pair in doubtful for path in pair}:
+def _resolve_duplicates(root: Path, rows: Rows) -> list[str]:
+    """Group duplicate clips, drop those with conflicting labels, and return messages."""
+    conflicts = []
+    for first, second in pairs_of_copies(
+        root, [path for path, row in rows.items() if row["label"]]
+    ):
+        if rows[first]["label"] != rows[second]["label"]:
+            conflicts.append((first, second))
+        elif not rows[first]["group"] and not rows[second]["group"]:
+            # Prevent leakage between the training and test sets.
+            rows[first]["group"] = rows[second]["group"] = first
+    for path in {path for pair in conflicts for path in pair}:
         del rows[path]
-    if not doubtful:
+    if not conflicts:
         return []
-    pairs = listed([f"{one} and {other} are the same clip" for one, other in doubtful], 3)
-    return [f"Not used is what lies in two classes: {pairs}. Delete the wrong one of each pair"]
+    pairs = listed([f"{first} and {second} are the same clip" for first, second in conflicts], 3)
+    return [f"Skipped clips that are in two classes: {pairs}. Delete the wrong one of each pair"]
 
 
 def why_no_clips(root: Path, files: Collection[str], folder: FolderClips) -> str:
-    """The message where a folder has no clip that can be used."""
+    """Return the error message for a folder without usable clips."""
     if files:
-        return f"expected clips in {root}, found none to use. {'. '.join(folder.remarks)}"
+        return f"expected clips in {root}, found no usable ones. {'. '.join(folder.remarks)}"
     left_out = told_left_out(root)
     if any(find_video_files(root, IMAGES)):
         left_out += (
-            ". A model learns from videos, not from single pictures. Give each clip a folder of at "
-            f"least {MIN_FRAMES} numbered JPEG frames, such as wave/clip1/0001.jpg, or join its "
+            ". Training needs videos, not still images. Put each clip in a folder of at least "
+            f"{MIN_FRAMES} numbered JPEG frames, such as wave/clip1/0001.jpg, or encode its "
             "frames: ffmpeg -i frame%04d.png clip.mp4"
         )
     return f"expected clips in {root}, found no video{left_out and f': {left_out}'}"
 
 
 def check_is_not_above(root: Path, files: Iterable[str]) -> list[str]:
-    """Whether the user gave the folder above the right one.
+    """Check whether the user gave the parent of the intended folder.
 
-    Raises a ConfigError if that is sure, and gives a sentence for the user if it is possible.
+    Raises a ConfigError if that is certain, and returns a warning if it is possible.
     """
     inner: dict[str, set[str]] = {}
     for top, *names in (path.split("/") for path in files):
         if names and role_key(top) not in UNLABELLED:
             inner.setdefault(top, set()).update(names[:1] if len(names) > 1 else ())
-    parts = _parts(inner)
+    parts = _partitions(inner)
     holders = {
         top: subfolders
         for top, subfolders in inner.items()
@@ -138,18 +140,18 @@ def check_is_not_above(root: Path, files: Iterable[str]) -> list[str]:
     }
     for holder, subfolders in holders.items():
         has = f"{holder} with the folders {listed(sorted(subfolders), 3)}. If these are the classes"
-        if holder.casefold() in _HOLDERS or (len(inner) == 1 and not _are_row(subfolders)):
+        if holder.casefold() in _HOLDERS or (len(inner) == 1 and not _is_series(subfolders)):
             raise ConfigError(
-                f"expected a folder per class in {root}, found {has}, give {root / holder}; if "
-                f"{holder} is one itself, write `class_folder: 1` below the dataset's `root`"
+                f"expected a folder per class in {root}, found {has}, use {root / holder}; if "
+                f"{holder} is itself a class, add `class_folder: 1` next to the dataset's `root`"
             )
-        if len(holders) == 1 and not _are_row(subfolders):
-            return [f"One class is {has}, stop (Ctrl-C) and give {root / holder}"]
+        if len(holders) == 1 and not _is_series(subfolders):
+            return [f"One class is {has}, stop (Ctrl-C) and use {root / holder}"]
     return []
 
 
 def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]:
-    """The recordings that `recording` finds in the clips' paths, which lose their extensions."""
+    """Apply the `recording` pattern to each clip's path without its extension."""
     if not options.recording:
         return {}
     try:
@@ -160,7 +162,7 @@ def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]
     matches = {path: match for path, text in plain.items() if (match := pattern.search(text))}
     if paths and not matches:
         raise ConfigError(
-            f"recording: {options.recording!r} is found in no clip's path, such as "
+            f"recording: {options.recording!r} matches no clip's path, such as "
             f"{min(plain.values())}"
         )
     texts = {path: " ".join(filter(None, m.groups())) or m[0] for path, m in matches.items()}
@@ -168,7 +170,7 @@ def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]
 
 
 def _class_and_group(names: Sequence[str], level: int) -> tuple[str, str]:
-    """A clip's class, and its recording: the outer folders, or else the one below the class's."""
+    """Return a clip's class and recording (the folders above the class, else the one below)."""
     if len(names) < level or any(role_key(name) in UNLABELLED for name in names[:level]):
         return "", ""
     label = composed(names[level - 1].strip())
@@ -179,7 +181,7 @@ def _class_and_group(names: Sequence[str], level: int) -> tuple[str, str]:
 def _class_level(
     folders: Collection[Sequence[str]], options: CsvOptions, drawn_level: int | None
 ) -> tuple[int, list[str]]:
-    """The level of the class, and a sentence where it could be another one."""
+    """Return the depth of the class folder, and a warning if it is ambiguous."""
     names = [
         {folder_parts[level] for folder_parts in folders if len(folder_parts) > level}
         for level in range(MAX_LEVELS)
@@ -187,7 +189,7 @@ def _class_level(
     if options.class_folder:
         if folders and not names[options.class_folder - 1]:
             raise ConfigError(
-                f"class_folder: found {options.class_folder}, but no clip lies in so many folders"
+                f"class_folder: found {options.class_folder}, but no clip is nested that deeply"
             )
         return options.class_folder, []
     level, is_certain = likely_level(folders)
@@ -201,16 +203,16 @@ def _class_level(
         if level_names
     ]
     return level, [
-        f"Folder {level} of each path is taken for the class ({'; '.join(choices)}). If the "
-        "classes are others, write `class_folder` with their number"
+        f"Using folder level {level} as the class ({'; '.join(choices)}). To use another level, "
+        "set `class_folder` to its number"
     ]
 
 
 def likely_level(folders: Collection[Sequence[str]]) -> tuple[int, bool]:
-    """Which folder is the class, the outermost being 1, and whether that is certain.
+    """Guess the depth of the class folder (1 is outermost), and whether the guess is certain.
 
-    It is the outermost, unless this is one of a row of animals, people or days, in which the same
-    folders return.
+    It is 1 unless the outer folders form a series (animals, people, days) with recurring
+    subfolders.
 
     >>> likely_level([("mouse1", "groom"), ("mouse2", "groom"), ("mouse1", "rear")])
     (2, False)
@@ -223,24 +225,26 @@ def likely_level(folders: Collection[Sequence[str]]) -> tuple[int, bool]:
         above[class_key(inner)].add(class_key(outer))
     if all(len(names) == 1 for names in above.values()):
         return 1, True
-    is_outer_row, is_inner_row = (_are_row({names[place] for names in nested}) for place in (0, 1))
-    if is_outer_row and is_inner_row:
+    is_outer_series, is_inner_series = (
+        _is_series({names[depth] for names in nested}) for depth in (0, 1)
+    )
+    if is_outer_series and is_inner_series:
         deeper, _ = likely_level([names[1:] for names in folders if len(names) > 1])
         return (deeper + 1 if deeper > 1 else 1), False
-    return 1 + is_outer_row, is_inner_row
+    return 1 + is_outer_series, is_inner_series
 
 
-def _are_row(names: Collection[str]) -> bool:
-    """Whether names are numbered, as `mouse1` and `mouse2`, or days."""
+def _is_series(names: Collection[str]) -> bool:
+    """Return whether names form a series, such as `mouse1` and `mouse2`, or days."""
     plain = {_NUMBER.sub("#", name).casefold() for name in names}
     is_numbered = all("#" in name for name in plain) and len(plain) < len(names)
     return is_numbered and not any(map(_CLASS_WORDS.search, names))
 
 
-def _parts(tops: Collection[str]) -> dict[str, str]:
-    """Role by folder where the folders at the top are parts such as `train` and `test`."""
+def _partitions(tops: Collection[str]) -> dict[str, str]:
+    """Return the role of each top folder if they are partitions such as `train` and `test`."""
     keys = {role_key(name) for name in tops} - UNLABELLED
-    # Beside both there may be others.
+    # Other folders are allowed if there are both a training and a test folder.
     is_divided = keys <= TRAINING | VALIDATION | TEST or keys & (TEST | VALIDATION)
     folder_roles = roles_of(tops) if keys & TRAINING and is_divided else {}
     return {name: role for name, role in folder_roles.items() if role in ("train", "test")}

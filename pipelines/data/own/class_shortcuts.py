@@ -1,7 +1,7 @@
-"""The keys of classes on the labelling pages, and which classes have similar names on purpose.
+"""Keyboard shortcuts of classes, and pairs of similar class names confirmed as distinct.
 
-A hidden file beside the annotation table keeps both, so that a class has the same key next time and
-no question is asked twice.
+A hidden file next to the annotation table stores both, so that shortcuts are stable across sessions
+and the labelling interface asks about each pair only once.
 """
 
 from collections.abc import Iterable, Sequence
@@ -11,17 +11,17 @@ import msgspec
 
 from pipelines.io.atomic import write_bytes
 
-# The page asks questions that y and n answer.
+# y and n are reserved for yes/no questions.
 KEYS = "1234567890abcdefghijklmopqrstuvwxz"
 
 
 class _Stored(msgspec.Struct):
-    classes: list[str] = []  # in the order of their keys
+    classes: list[str] = []  # in the order of KEYS
     different: list[tuple[str, str]] = []
 
 
 class ClassKeys:
-    """`usual` classes can be chosen before any clip has them."""
+    """Persistent class shortcuts. `usual` classes are available before any clip has them."""
 
     def __init__(self, table: Path, usual: Sequence[str] = (), labels: Iterable[str] = ()) -> None:
         self._path = table.with_name(f".{table.name}.keys")
@@ -29,27 +29,27 @@ class ClassKeys:
         self.use(labels)
 
     def use(self, labels: Iterable[str]) -> None:
-        """Say which classes there are now; new ones get the first keys that are free."""
+        """Set the classes in use, assigning the first free keys to new ones."""
         self._used = {*self._usual, *labels}
         self._read()
         classes = [*self._stored.classes]
         for name in [*self._usual, *sorted(self._used)]:
             if name not in classes:
-                free = (place for place, other in enumerate(classes) if other not in self._used)
-                place = next(free, len(classes))
-                classes[place : place + 1] = [name]
+                free = (index for index, other in enumerate(classes) if other not in self._used)
+                index = next(free, len(classes))
+                classes[index : index + 1] = [name]
         if classes != self._stored.classes:
             self._stored.classes = classes
             self._write()
 
     def by_class(self) -> dict[str, str]:
-        """The key of each class in use, "" where there are no more keys."""
+        """Return the key of each class in use, or "" once the keys run out."""
         keys = [*KEYS, *[""] * len(self._stored.classes)]
         named = zip(self._stored.classes, keys, strict=False)
         return {name: key for name, key in named if name in self._used}
 
     def tell_apart(self, one: str, other: str) -> None:
-        """Remember that neither class is a slip for the other."""
+        """Record that two similar names are distinct classes, not a typo."""
         self._read()
         self._stored.different.append((one, other))
         self._write()
@@ -58,7 +58,7 @@ class ClassKeys:
         return not {(one, other), (other, one)}.isdisjoint(self._stored.different)
 
     def _read(self) -> None:
-        """Another page may have written since."""
+        """Reload: another browser tab may have changed the file."""
         try:
             self._stored = msgspec.json.decode(self._path.read_bytes(), type=_Stored)
         except (OSError, msgspec.DecodeError):

@@ -1,11 +1,9 @@
-"""Adapter csv: labelled videos of one's own with an annotation table.
+"""Adapter csv: the user's labelled videos, with an annotation table.
 
-Columns: `video` (path below the root, absolute or with ~), `label`, `group` (recording, scene or
-person; may be empty or left out) and one per split whose cells are train, test, unlabelled or
-empty. An empty label is right only where the video is `unlabelled` in every split that uses it.
-`annotation_table` has the other names that people use.
-
-`pipelines.data.own.random_splits` writes the table where there is none.
+The columns are `video` (a path relative to the root, absolute, or with ~), `label`, an optional
+`group` (recording, scene or person), and one per split with the values train, test, unlabelled or
+empty. The label may be empty only if the video is `unlabelled` in every split that uses it.
+`annotation_table` lists alternative column names, and `random_splits` creates a missing table.
 """
 
 import re
@@ -40,39 +38,41 @@ LAYOUT = """\
   <class>/first.mp4 ...               a folder per class; or, where several clips were cut
   <class>/<recording>/first.mp4 ...   from one recording, a folder per recording in it
 or {root}/annotations.csv with columns video,label,group and one per split (train, test,
-unlabelled), the videos anywhere. Videos without labels: write `labels: none`."""
+unlabelled), the videos anywhere. Videos without labels: set `labels: none`."""
 ORIGIN = "These are your own videos: check datasets.<name>.root."
 
 
 def table_path(root: Path, options: CsvOptions) -> Path:
-    """The annotation table: below the root, or where it is from here, as the root itself."""
+    """Locate the annotation table, relative to the root or else to the working directory."""
     path = Path(options.annotations).expanduser()
-    usual = root / path
-    places = [usual] if options.annotations == USUAL_TABLE else [usual, path]
-    existing = next(filter(None, (NamedFiles().find(str(place)) for place in places)), usual)
+    in_root = root / path
+    candidates = [in_root] if options.annotations == USUAL_TABLE else [in_root, path]
+    existing = next(
+        filter(None, (NamedFiles().find(str(candidate)) for candidate in candidates)), in_root
+    )
     return Path(existing)
 
 
 def annotated(options: CsvOptions) -> Marked:
-    """What annotation files say of recordings."""
+    """Read the annotations of a dataset's recordings."""
     root = Path(options.root)
     return read_marked(root, options, table_path(root, options))
 
 
 def marked_recordings(options: CsvOptions) -> Sequence[Recording]:
-    """Recordings with what happens in them; none where the videos are clips."""
+    """Return the annotated recordings; empty for a dataset of clips."""
     return annotated(options).recordings
 
 
 def named_splits(columns: Sequence[str], options: CsvOptions) -> list[str]:
-    """The splits of a table with these columns."""
+    """Return the configured split names, or else the columns named split1, split2 ..."""
     return list(options.splits or ()) or [
         name for name in columns if re.fullmatch(r"split\d*", name)
     ]
 
 
 def split_names(options: CsvOptions) -> tuple[str, ...]:
-    """The split columns that the stanza names, or else those of the table."""
+    """Return the names of a dataset's splits, checking that its table has them."""
     root = Path(options.root)
     path = table_path(root, options)
     if marked_recordings(options):
@@ -83,15 +83,15 @@ def split_names(options: CsvOptions) -> tuple[str, ...]:
     splits = named_splits(columns, options)
     if not splits:
         raise DatasetError(
-            f"{path}: expected columns split1, split2 and so on, found {', '.join(columns)}; call "
-            "them so, or name them by `splits`"
+            f"{path}: expected columns split1, split2 and so on, found {', '.join(columns)}; "
+            "rename the split columns, or list them in `splits`"
         )
     check_columns(path, columns, splits)
     return tuple(splits)
 
 
 def split_columns(options: CsvOptions) -> list[str]:
-    """Columns of the table that may be splits, whether the stanza names them as such or not."""
+    """Return the table's columns that could be splits, whether configured as such or not."""
     root = Path(options.root)
     path = table_path(root, options)
     if marked_recordings(options) or not path.exists():
@@ -112,15 +112,15 @@ def list_videos(root: Path, options: CsvOptions) -> Listing:
 
 def _entry(table: AnnotationTable, row: Annotation, meanings: dict[str, dict[str, str]]) -> Entry:
     roles = {}
-    for split, meant in meanings.items():
+    for split, role_of in meanings.items():
         role = row.values[split]
-        if role not in meant:
+        if role not in role_of:
             raise DatasetError(
                 f"{table.path} line {row.line} ({row.clip}), column {split}: found {role!r}; "
                 f"choices: {', '.join(ROLES)}, or empty for a video that the split does not use"
             )
-        if meant[role]:
-            roles[split] = meant[role]
+        if role_of[role]:
+            roles[split] = role_of[role]
     label, group = row.values["label"], row.values.get("group", "")
     return Entry(
         video_id=video_id_of(row.clip),

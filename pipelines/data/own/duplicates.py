@@ -1,4 +1,4 @@
-"""Videos that lie in a folder twice."""
+"""Detection of duplicate videos in a folder."""
 
 import filecmp
 from collections import defaultdict
@@ -11,15 +11,15 @@ BEGINNING = 1 << 16  # bytes
 
 
 def pairs_of_copies(root: Path, paths: Iterable[str]) -> list[tuple[str, str]]:
-    """Pairs of a video and a copy of it, whatever they are called."""
+    """Return (original, duplicate) pairs of videos with identical content."""
     by_size: dict[int, list[str]] = defaultdict(list)
     for path in paths:
         by_size[_size(root / path)].append(path)
     pairs = []
-    for alike in by_size.values():
-        # Uncompressed clips are often equally long, so their first bytes are compared, too.
+    for same_size in by_size.values():
+        # Uncompressed clips often have equal sizes, so group by the first bytes too.
         first: dict[bytes, str] = {}
-        for path in alike if len(alike) > 1 else ():
+        for path in same_size if len(same_size) > 1 else ():
             other = first.setdefault(_beginning(root / path), path)
             if other != path and _are_equal(root / other, root / path):
                 pairs.append((other, path))
@@ -27,10 +27,10 @@ def pairs_of_copies(root: Path, paths: Iterable[str]) -> list[tuple[str, str]]:
 
 
 def backups(root: Path, paths: Collection[str], min_folders: int = 0) -> dict[str, str]:
-    """Copies that lie as the originals do, in a folder of their own -> that folder.
+    """Map each video in a backup copy of the folder tree to its backup folder.
 
-    Where `wave/1.mp4` is there, `backup/wave/1.mp4` is one, if both begin with the same bytes. So
-    many folders have to be the same.
+    `backup/wave/1.mp4` is a backup if `wave/1.mp4` has the same size and first bytes. The two paths
+    must share at least `min_folders` trailing folders.
     """
     all_paths, backup_folders = {*paths}, {}
     for path in paths:

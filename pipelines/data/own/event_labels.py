@@ -1,4 +1,4 @@
-"""The table of events beside a recording, while somebody marks what happens in it."""
+"""Reading and editing a recording's event table from the labelling interface."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,42 +18,42 @@ Values = dict[str, str]
 
 
 def read_events(path: Path, video: Path) -> list[Event]:
-    """What a table says of a recording in its folder; nothing where there is no table."""
+    """Return a recording's events; empty if the table does not exist."""
     return [event for name, event, _ in _rows(path, _read(path)) if name == video.name]
 
 
 def classes_in(path: Path) -> list[str]:
-    """What a table says that happens in any of its recordings."""
+    """Return the event classes in a table, excluding background."""
     return sorted({event.label for _, event, _ in _rows(path, _read(path))} - {NOTHING})
 
 
 def change_event(
     path: Path, video: Path, seconds: float, old: Event | None, new: Event | None
 ) -> None:
-    """Write an event of a recording of some seconds as it is now; None where there is none.
+    """Replace the event `old` with `new`; None for `old` inserts, and None for `new` deletes.
 
-    It becomes one with those of its class that it touches. All else stays, also what happens at the
-    same time.
+    `seconds` is the recording's duration. The new event is merged with events of the same class and
+    subject that it touches. All other rows are preserved.
     """
 
     def update() -> None:
         table, changed = _read(path), new
         rows: list[Values] = []
-        same: Values = {"video": path_cell(video.name)}
+        edited_row: Values = {"video": path_cell(video.name)}
         for name, event, values in _rows(path, table):
             event = event._replace(end=min(event.end, seconds))
             if name == video.name and event == old:
-                same = values
+                edited_row = values
             elif name == video.name and changed and _is_joined(event, changed):
                 first, last = min(event.start, changed.start), max(event.end, changed.end)
                 changed = changed._replace(start=first, end=last)
-                # What somebody has noted beside either of them stays.
-                same = values | {column: text for column, text in same.items() if text}
+                # Preserve the extra columns of both events.
+                edited_row = values | {column: text for column, text in edited_row.items() if text}
             else:
                 rows.append(values)
         if changed:
-            same |= {"label": changed.label, "subject": changed.subject}
-            rows.append(same | _times(changed, table))
+            edited_row |= {"label": changed.label, "subject": changed.subject}
+            rows.append(edited_row | _times(changed, table))
         added = ["subject"] if new and new.subject and "subject" not in table.columns else []
         check_unedited(path, table.form.digest)
         write_csv_rows(path, [*table.columns, *added], rows, table.form)
@@ -62,13 +62,13 @@ def change_event(
 
 
 def _is_joined(one: Event, other: Event) -> bool:
-    """Whether two events are one: the same is done by the same, and they touch."""
+    """Return whether two events have the same class and subject, and overlap or touch."""
     is_same = (one.label, one.subject) == (other.label, other.subject)
     return is_same and one.start <= other.end and other.start <= one.end
 
 
 def _times(event: Event, table: Table) -> Values:
-    """Write times with the table's decimal mark. Next to 2,5 we would read 28.683 as 28683."""
+    """Format times with the table's decimal separator: next to 2,5, 28.683 means 28683."""
     marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
     mark = "," if "," in marks else "."
     times = {"start": event.start, "end": event.end}
@@ -82,18 +82,18 @@ def _read(path: Path) -> Table:
     if "end" not in table.columns:
         raise DatasetError(
             f"{path}: expected columns {', '.join(COLUMNS)}, found {', '.join(table.columns)}; "
-            "write the end of each event in place of its duration"
+            "give each event's end instead of its duration"
         )
     if units := {*time_units(table).values()} - {"seconds"}:
         raise DatasetError(
-            f"{path}: expected times in seconds, found numbers of {listed(sorted(units))}; write "
-            "seconds, and call the columns start and end"
+            f"{path}: expected times in seconds, found numbers of {listed(sorted(units))}; "
+            "convert them to seconds and name the columns start and end"
         )
     return table
 
 
 def _rows(path: Path, table: Table) -> Iterator[tuple[str | None, Event, Values]]:
-    """The video of each row, None for a missing one, its event, and the row."""
+    """Yield (video path or None if it is missing, event, cells) for each row."""
     names = VideoNames(nameable_files(path.parent)[0])
     marks = table_marks(path, table)
     videos = names.find((mark.video for mark in marks), path, path.parent)

@@ -1,4 +1,4 @@
-"""Adapter folder: videos of one's own without labels, anywhere below the root."""
+"""Adapter folder: the user's unlabelled videos, anywhere below the root."""
 
 from pathlib import Path
 
@@ -9,7 +9,7 @@ SPLIT = "all"
 
 LAYOUT = """\
 {root}/
-  any/folders/first.mp4 ...     (whatever FFmpeg reads)"""
+  any/folders/first.mp4 ...     (any format that FFmpeg reads)"""
 ORIGIN = "These are your own videos: check datasets.<name>.root."
 
 

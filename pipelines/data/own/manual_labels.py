@@ -1,4 +1,4 @@
-"""Labels that somebody has typed for single clips, and how they get into the annotation table."""
+"""Merging of manually entered clip labels into the annotation table."""
 
 import os
 from collections import Counter
@@ -27,21 +27,21 @@ from pipelines.video.video_files import path_cell, path_from
 def add_labels(
     labels: Path, root: Path, annotations: Path | None = None, *, may_look_alike: bool = False
 ) -> list[str]:
-    """Take labels that somebody has typed into the annotation table of their clips.
+    """Merge a table of manual labels into the annotation table of the clips below `root`.
 
-    In a table that was drawn the next run gives clips that had no label their splits; in one that
-    the user wrote they are training clips.
+    In a generated table, the next run assigns splits to newly labelled clips. In a user-written
+    table they become training clips.
 
-    `labels` is a table with the columns video (a path from here) and label, `annotations` that of
-    the clips below `root`, where it lies elsewhere. Unless they `may_look_alike`, no new class may
-    be called nearly like another. Gives a line for each class that was typed: its number of clips,
-    and whether it is new.
+    `labels` has the columns video (relative to the working directory) and label. `annotations` is
+    the annotation table, if it is not in the default location. New classes that look like typos of
+    existing ones are rejected unless `may_look_alike`. Returns one line per class with its number
+    of clips and whether it is new.
     """
     path = annotations or table_path(root, CsvOptions(root=str(root)))
     if not path.exists():
         raise DatasetError(
-            f"expected {path}, which the first run for these clips writes; if it lies elsewhere, "
-            "name it by --table"
+            f"expected {path}, which the first run on these clips creates; if it is elsewhere, "
+            "pass it with --table"
         )
     return update_file(path, lambda: _add_labels(labels, root, path, may_look_alike))
 
@@ -50,25 +50,29 @@ def _add_labels(labels: Path, root: Path, path: Path, may_look_alike: bool) -> l
     table = read_annotations(root, path)
     rows = table.by_clip()
     classes = {row["label"] for row in rows.values()} - {""}
-    typed, said = _checked_labels(labels, root, classes, may_look_alike)
+    typed, messages = _checked_labels(labels, root, classes, may_look_alike)
     if all(clip in rows and rows[clip]["label"] == label for clip, label in typed.items()):
-        again = f"{path} has all these labels already. Were newer ones saved to another file?"
-        return [again, *said]
+        again = f"{path} already has all these labels. Were newer ones saved to another file?"
+        return [again, *messages]
     _write_labels(root, table, typed)
     counts = Counter(typed.values()).most_common()
     new = [
         f"{count:6} {name}" + ("" if name in classes else ", a new class") for name, count in counts
     ]
-    return [*new, *said]
+    return [*new, *messages]
 
 
 def set_label(root: Path, path: Path, clip: str, label: str) -> None:
-    """Write the label of one clip into the annotation table of its folder; "" takes it away."""
+    """Set one clip's label in the annotation table; "" removes it."""
     update_file(path, lambda: _write_labels(root, read_annotations(root, path), {clip: label}))
 
 
 def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) -> None:
-    """Clips of a drawn table count as new, unless they are tested; those of others train."""
+    """Write labels and update the clips' roles.
+
+    In a generated table, roles are cleared for reassignment unless the clip is in a test set. In a
+    user-written table, the clips become training clips.
+    """
     path, rows, splits = table.path, table.by_clip(), table.splits
     record = read_record(root, path)
     for clip, label in typed.items():
@@ -92,63 +96,65 @@ def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) 
 def _checked_labels(
     labels: Path, root: Path, classes: Collection[str], may_look_alike: bool
 ) -> tuple[dict[str, str], list[str]]:
-    """Typed labels by clip, spelled as the classes that there are, and what was left out."""
+    """Return the labels by clip, spelled like the existing classes, and warnings."""
     rows = [row for row in _read(labels, root) if is_class(row.values["label"])]
     if not rows:
         raise DatasetError(f"{labels}: expected labels in column label, found none")
     lost = [row.clip for row in rows if not row.is_there]
     if len(lost) == len(rows):
-        raise DatasetError(f"{labels}: expected paths from {Path.cwd()}; not there: {listed(lost)}")
+        raise DatasetError(
+            f"{labels}: expected paths relative to {Path.cwd()}; not found: {listed(lost)}"
+        )
     usual = one_spelling(row.values["label"] for row in rows)
     usual = {class_key(name): name for name in (*usual.values(), *classes)}
     typed: dict[str, str] = {}
     for row in rows:
         label = row.values["label"]
-        # Classes of the table may differ in their capitals alone.
+        # Existing classes may differ only in case.
         label = label if label in classes else usual[class_key(label)]
         clip = path_from(root, row.clip)
         if row.is_there and typed.setdefault(clip, label) != label:
             raise DatasetError(
                 f"{labels} line {row.line}: {row.clip} has class {label!r} here and "
-                f"{typed[clip]!r} above; leave one of the rows"
+                f"{typed[clip]!r} above; keep only one of the rows"
             )
     new = sorted({*typed.values()} - {*classes})
-    slips = [
+    typos = [
         f"{name} (did you mean {meant!r}?)" for name in new if (meant := likely_slip(name, classes))
     ]
-    if slips and not may_look_alike:
+    if typos and not may_look_alike:
         raise DatasetError(
-            f"{labels}: found classes that are new: {listed(slips)}. Correct them there, or add "
-            "--new if they are right"
+            f"{labels}: new classes that may be typos: {listed(typos)}. Correct them, or pass "
+            "--new if they are intended"
         )
-    return typed, [f"Left out, for they are not there: {listed(lost)}"] if lost else []
+    return typed, [f"Skipped missing files: {listed(lost)}"] if lost else []
 
 
 def typed_labels(table: Path) -> dict[str, str]:
-    """Labels by the whole path of the clip, where somebody has typed one."""
+    """Return the labels entered in a table, by absolute clip path."""
     rows = _typed(_read(table, Path()))
     return {clip: row["label"] for clip, row in rows.items() if is_class(row["label"])}
 
 
 class ClipToLabel(NamedTuple):
-    """The clips whose labels would help most, the best first.
+    """The clips that are most useful to label next, best first.
 
-    Type labels into the table, then give it to `motion label`.
+    Fill in the labels, then pass the table to `motion label`.
     """
 
     video: str  # Path of the clip, relative to the project's folder.
-    label: str  # It is empty, for you to fill in.
-    guess: str  # The most probable class; empty if the model has no guess.
+    label: str  # Empty, for you to fill in.
+    guess: str  # The predicted class; empty if there is no prediction.
 
 
 def write_label_table(
     path: Path, rows: Iterable[Mapping[str, str]], taken: Collection[str]
 ) -> None:
-    """Write the table of clips that wait for a label; what people have typed into it stays.
+    """Write the table of clips to label, preserving what the user has entered.
 
-    Clips that are `taken`, by their whole paths, have their labels in the annotation table.
+    `taken` holds the absolute paths of clips whose labels are already in the annotation table.
     """
-    new = {os.path.abspath(row["video"]): row for row in rows}  # noqa: PTH100 - without ..
+    new = {os.path.abspath(row["video"]): row for row in rows}  # noqa: PTH100 - resolves ..
 
     def update() -> None:
         table = read_annotations(Path(), path) if path.exists() else None
@@ -156,7 +162,7 @@ def write_label_table(
         columns = dict.fromkeys([*ClipToLabel._fields, *(table.columns if table else ())])
         kept = {clip: row for clip, row in typed.items() if clip in new or clip not in taken}
         written = [{**kept.pop(clip, {"label": ""}), **row} for clip, row in new.items()]
-        # Spreadsheets keep umlauts that are typed into a file with a byte-order mark.
+        # With a byte-order mark, spreadsheets save non-ASCII text as UTF-8.
         form = table.form if table else Form("utf-8-sig")
         check_unedited(path, form.digest)
         write_csv_rows(path, [*columns], [*written, *kept.values()], form)
@@ -165,7 +171,7 @@ def write_label_table(
 
 
 def _typed(rows: Iterable[Annotation]) -> Rows:
-    """Rows by the whole path of the clip, where somebody has typed a label or anything else."""
+    """Return the rows that the user has edited, by absolute clip path."""
     return {
         os.path.abspath(row.clip): row.values  # noqa: PTH100
         for row in rows
@@ -174,5 +180,5 @@ def _typed(rows: Iterable[Annotation]) -> Rows:
 
 
 def _read(labels: Path, root: Path) -> Sequence[Annotation]:
-    """Rows whose paths begin here, or where the table or the labelled clips lie."""
+    """Read rows with paths relative to the working directory, the table or the root."""
     return read_annotations(Path(), labels, folders=[Path(), labels.parent, root]).rows

@@ -1,4 +1,4 @@
-"""What is marked in each recording, and where it was read, for a look before training."""
+"""Summary of each recording's annotations and their source, for review before training."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -18,99 +18,105 @@ from pipelines.settings.datasets import CsvOptions
 
 
 class SummaryRow(NamedTuple):
-    """For each recording, the annotation file that counts and what it says.
+    """One row per recording, with the annotation file used and a summary of its events.
 
-    Further rows name missing videos and files that were not read.
+    Further rows list missing videos and files that were not read.
     """
 
     recording: str  # The video file, relative to the dataset's root.
-    events: int  # Number of marked events.
+    events: int  # Number of annotated events.
     first: str  # Start of the first event, as h:mm:ss or as a frame number.
     last: str  # End of the last event, in the same form, or "end".
-    subjects: str  # Who does the events, separated by commas.
+    subjects: str  # Subjects of the events, separated by commas.
     file: str  # The annotation file.
-    remark: str  # What was left out, and why.
+    remark: str  # What was skipped, and why.
 
 
 COLUMNS = SummaryRow._fields
-# Of more recordings, and of more remarks on files, the terminal shows the first.
+# Maximum number of recordings, and of remarks, shown in the terminal.
 MAX_SHOWN = 10
 
 
 def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
-    """What to tell the user about the marks in recordings; empty for a folder of clips."""
+    """Return messages that summarise the annotations; empty for a dataset of clips."""
     dataset = read_marked(root, options, table)
     if not dataset.recordings:
         return []
-    marked = [one for one in dataset.recordings if one.path in dataset.sources]
-    events = Counter(event.label for one in marked for event in one.events)
+    annotated_recordings = [
+        recording for recording in dataset.recordings if recording.path in dataset.sources
+    ]
+    events = Counter(
+        event.label for recording in annotated_recordings for event in recording.events
+    )
     classes = listed([f"{name} {count}" for name, count in events.most_common()])
     files = listed([*dict.fromkeys(_name(root, file) for file in dataset.sources.values())], 3)
-    num = f"{len(marked)} of {len(dataset.recordings)}"
-    said = [f"{num} recordings are marked in {files}: {classes}"]
-    said += _aligned([*islice(_rows(root, dataset), min(len(marked), MAX_SHOWN))])
-    if len(marked) > MAX_SHOWN:
-        said.append(f"and {len(marked) - MAX_SHOWN} more recordings")
-    said += likely_slips(events)
+    num = f"{len(annotated_recordings)} of {len(dataset.recordings)}"
+    messages = [f"{num} recordings are annotated in {files}: {classes}"]
+    messages += _aligned([*islice(_rows(root, dataset), min(len(annotated_recordings), MAX_SHOWN))])
+    if len(annotated_recordings) > MAX_SHOWN:
+        messages.append(f"and {len(annotated_recordings) - MAX_SHOWN} more recordings")
+    messages += likely_slips(events)
     if dataset.passed_over:
         by_file = defaultdict(list)
         for recording, file in dataset.passed_over:
             by_file[_name(root, file)].append(recording)
         unused = [f"{file} for {listed(names, 3)}" for file, names in by_file.items()]
-        said.append(
-            f"For each recording one file counts: {USUAL_TABLE}, or else the newest. Not used: "
-            f"{listed(unused, 3)}"
+        messages.append(
+            f"One annotation file is used per recording: {USUAL_TABLE}, or else the newest. Not "
+            f"used: {listed(unused, 3)}"
         )
     if dataset.missing:
-        said.append(
-            f"Left out because the video is missing: {len(dataset.missing)} "
-            f"({listed(dataset.missing, 3)}). To learn from all, move the videos to {root}, or "
-            "correct their names"
+        messages.append(
+            f"Skipped because the video is missing: {len(dataset.missing)} "
+            f"({listed(dataset.missing, 3)}). To use these annotations, move the videos to {root} "
+            "or correct their names"
         )
-    said += [*_told_unread(root, dataset.unread), *dataset.remarks[:MAX_SHOWN]]
+    messages += [*_unread_messages(root, dataset.unread), *dataset.remarks[:MAX_SHOWN]]
     if len(dataset.remarks) > MAX_SHOWN:
-        said.append(f"and {len(dataset.remarks) - MAX_SHOWN} more remarks on annotation files")
+        messages.append(f"and {len(dataset.remarks) - MAX_SHOWN} more remarks on annotation files")
     by_model = [_name(root, f) for f in sorted({*dataset.sources.values()}) if is_model_labelled(f)]
     if by_model:
-        said.append(
+        messages.append(
             f"WARNING: {listed(by_model, 3)} began as model-labelled events. Unless you have "
-            f"corrected them, move them out of {root}: a model would be tested against guesses"
+            f"corrected them, move them out of {root}: otherwise predictions serve as ground truth"
         )
-    if not any(one.marked for one in marked):
-        said.append(
-            "No stretch is marked throughout, so nobody knows which events that are found "
-            "elsewhere are wrong. If all that happens is marked, write `fully_marked: true` below "
-            f"`root: {options.root}` in your settings, the YAML file that `motion train` wrote. If "
-            f"only some stretches are, add rows with label {NOTHING}"
+    if not any(recording.marked for recording in annotated_recordings):
+        messages.append(
+            "No interval is fully annotated, so false positives can't be counted. If every event "
+            f"is annotated, add `fully_marked: true` below `root: {options.root}` in the YAML "
+            "file that `motion train` wrote. If only some intervals are fully annotated, add "
+            f"rows for them with label {NOTHING}"
         )
-    return said
+    return messages
 
 
 def annotations_beside_clips(root: Path, options: CsvOptions, table: Path) -> list[str]:
-    """What to tell the user of files of other programs in a folder of clips, tables left out."""
+    """Return messages about unread annotation files (other than tables) in a folder of clips."""
     unread = read_marked(root, options, table).unread
     tables = TABLE_ENDINGS | WORKBOOK_ENDINGS
-    return _told_unread(root, {f: why for f, why in unread.items() if ending_of(f) not in tables})
+    return _unread_messages(
+        root, {f: reason for f, reason in unread.items() if ending_of(f) not in tables}
+    )
 
 
-def _told_unread(root: Path, files: Mapping[Path, Unread]) -> list[str]:
-    """A sentence on the files with each remedy."""
+def _unread_messages(root: Path, files: Mapping[Path, Unread]) -> list[str]:
+    """Return one message per remedy, listing the unread files that it applies to."""
     by_remedy = defaultdict(list)
-    for file, why in files.items():
-        by_remedy[why.remedy].append(f"{_name(root, file)} ({why.kind})")
+    for file, reason in files.items():
+        by_remedy[reason.remedy].append(f"{_name(root, file)} ({reason.kind})")
     return [f"Not read: {listed(names, 5)}; {remedy}" for remedy, names in by_remedy.items()]
 
 
 def write_summary(path: Path, options: CsvOptions) -> bool:
-    """Write what was read, and what was left out and why; nothing for a folder of clips."""
+    """Write the summary table; return False without writing for a dataset of clips."""
     root, dataset = Path(options.root), annotated(options)
     if not dataset.recordings:
         return False
     empty = dict.fromkeys(COLUMNS, "")
     missing = [{"recording": name, "remark": "the video is missing"} for name in dataset.missing]
     unread = [
-        {"file": _name(root, file), "remark": f"not read ({why.kind}): {why.remedy}"}
-        for file, why in dataset.unread.items()
+        {"file": _name(root, file), "remark": f"not read ({reason.kind}): {reason.remedy}"}
+        for file, reason in dataset.unread.items()
     ]
     remarks = [{"remark": remark} for remark in dataset.remarks]
     left_out = [empty | row for row in (*missing, *unread, *remarks)]
@@ -119,21 +125,29 @@ def write_summary(path: Path, options: CsvOptions) -> bool:
 
 
 def _rows(root: Path, dataset: Marked) -> Iterator[dict[str, str]]:
-    """A row for each recording, those with annotations first."""
+    """Yield one row per recording, annotated ones first."""
     passed_over = defaultdict(list)
     for path, file in dataset.passed_over:
         passed_over[path].append(_name(root, file))
-    for one in sorted(dataset.recordings, key=lambda one: one.path not in dataset.sources):
-        source = dataset.sources.get(one.path)
-        unused = f"not used: {', '.join(passed_over[one.path])}" if passed_over[one.path] else ""
+    for recording in sorted(
+        dataset.recordings, key=lambda recording: recording.path not in dataset.sources
+    ):
+        source = dataset.sources.get(recording.path)
+        unused = (
+            f"not used: {', '.join(passed_over[recording.path])}"
+            if passed_over[recording.path]
+            else ""
+        )
         yield {
-            "recording": one.path,
-            "events": str(len(one.events)),
-            "first": _clock(min((event.start for event in one.events), default=None), one),
-            "last": _clock(max((event.end for event in one.events), default=None), one),
-            "subjects": ", ".join(sorted({event.subject for event in one.events} - {""})),
+            "recording": recording.path,
+            "events": str(len(recording.events)),
+            "first": _clock(
+                min((event.start for event in recording.events), default=None), recording
+            ),
+            "last": _clock(max((event.end for event in recording.events), default=None), recording),
+            "subjects": ", ".join(sorted({event.subject for event in recording.events} - {""})),
             "file": _name(root, source) if source else "",
-            "remark": unused if source else "no file names it",
+            "remark": unused if source else "no annotations",
         }
 
 
@@ -149,13 +163,17 @@ def _clock(time: float | None, recording: Recording) -> str:
 
 
 def _name(root: Path, file: Path) -> str:
-    """A file as seen from the recordings' folder."""
-    whole, above = file.absolute(), root.absolute()
-    return str(whole.relative_to(above) if whole.is_relative_to(above) else file)
+    """Return a file's path relative to the root, if it is inside."""
+    absolute_file, absolute_root = file.absolute(), root.absolute()
+    return str(
+        absolute_file.relative_to(absolute_root)
+        if absolute_file.is_relative_to(absolute_root)
+        else file
+    )
 
 
 def _aligned(rows: Sequence[Mapping[str, str]]) -> Iterator[str]:
-    """A table for the terminal, without empty columns and remarks."""
+    """Format an aligned table for the terminal, without remarks or empty columns."""
     shown = [name for name in COLUMNS[:-1] if any(row[name] for row in rows)]
     lines = [shown, *([row[name] for name in shown] for row in rows)]
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]

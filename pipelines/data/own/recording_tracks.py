@@ -1,4 +1,4 @@
-"""Which tracked animals of marked recordings are cut out, by the subjects that the marks name."""
+"""Matching of annotated subjects to tracks, which determines the crops of a recording."""
 
 import hashlib
 from collections.abc import Mapping, Sequence
@@ -13,31 +13,33 @@ from pipelines.tracks.tracks import Alignment
 
 
 class Tracked(NamedTuple):
-    """The tracks of a marked recording."""
+    """The tracks of an annotated recording."""
 
     path: str  # relative to the root, or absolute
-    digest: str  # of their content and alignment
-    # The track of each subject of the marks; empty where one cut shows all animals.
+    digest: str  # of the tracks' content and alignment
+    # Track name by annotated subject; empty if one crop covers all animals.
     names: Mapping[str, str]
-    subjects: tuple[str, ...]  # the tracks that are learned from, each in a cut of its own
+    subjects: tuple[str, ...]  # tracks used for training, each with its own crop
 
 
 def match_tracks(
     root: Path, subjects: Mapping[str, set[str]]
 ) -> tuple[dict[str, Tracked], list[str]]:
-    """The tracks of recordings, by the subjects of their marks, and what the user should know.
+    """Match each recording's annotated subjects to its tracks; also return messages.
 
-    One model looks at all recordings alike. So tracks count only if all have some, and animals are
-    told apart only if every subject is the name of a track.
+    A model needs the same kind of input for all recordings. Tracks are therefore used only if every
+    recording has them, and animals are cropped separately only if every subject names a track.
     """
     by_video = find_track_files(root / path for path in subjects)
     files = {path: by_video[root / path] for path in subjects if root / path in by_video}
     if not files:
         has_several = any(len(names - {""}) > 1 for names in subjects.values())
-        remark = "Found events will have no subject: that needs tracks beside the recordings"
+        remark = (
+            "Detected events will have no subject: that requires track files next to the recordings"
+        )
         return {}, [remark] if has_several else []
     if untracked := sorted(subjects.keys() - files.keys()):
-        return {}, [f"Tracks are not used, since there are none for {listed(untracked, 3)}"]
+        return {}, [f"Tracks are not used, because they are missing for {listed(untracked, 3)}"]
     try:
         headers = {path: read_tracks(file, root / path, 1) for path, file in files.items()}
     except DatasetError as error:
@@ -46,46 +48,50 @@ def match_tracks(
     names, remark = _names(subjects, tracks)
     matched = {}
     for path, file in files.items():
-        # In focal sampling nobody marks the other animals, so they teach nothing.
-        marked = sorted({*names.get(path, {}).values()}) or tracks[path]
+        # In focal sampling the other animals are not annotated, so exclude them from training.
+        annotated = sorted({*names.get(path, {}).values()}) or tracks[path]
         name = file.relative_to(root) if file.is_relative_to(root) else file
         digest = _digest(files_of(file, root / path))
         if headers[path].alignment != Alignment():
             digest += str(tuple(headers[path].alignment))
-        matched[path] = Tracked(str(name), digest, names.get(path, {}), (*marked,) if names else ())
-    return matched, [f"{remark}, by {listed(sorted({one.path for one in matched.values()}), 3)}"]
+        matched[path] = Tracked(
+            str(name), digest, names.get(path, {}), (*annotated,) if names else ()
+        )
+    return matched, [
+        f"{remark}, using {listed(sorted({tracked.path for tracked in matched.values()}), 3)}"
+    ]
 
 
 def _names(
     subjects: Mapping[str, set[str]], tracks: Mapping[str, Sequence[str]]
 ) -> tuple[dict[str, dict[str, str]], str]:
-    """The track of each subject in each recording, or nothing; and a sentence that says so."""
-    together = "One cut shows all animals"
+    """Return the track of each subject per recording ({} if unmatched), and a message."""
+    together = "One crop covers all animals"
     has_subjects = any(names - {""} for names in subjects.values())
     if not has_subjects and any(len(names) > 1 for names in tracks.values()):
-        return {}, f"No mark has a subject. {together}"
-    are_called_alike = any(
-        {*map(class_key, marked - {""})} & {*map(class_key, tracks[path])}
-        for path, marked in subjects.items()
+        return {}, f"No annotation has a subject. {together}"
+    has_matching_names = any(
+        {*map(class_key, annotated - {""})} & {*map(class_key, tracks[path])}
+        for path, annotated in subjects.items()
     )
     names: dict[str, dict[str, str]] = {}
-    for path, marked in subjects.items():
-        by_key, named = {class_key(name): name for name in tracks[path]}, sorted(marked - {""})
+    for path, annotated in subjects.items():
+        by_key, named = {class_key(name): name for name in tracks[path]}, sorted(annotated - {""})
         if len(tracks[path]) == 1 and len(named) == 1:
             by_key[class_key(named[0])] = tracks[path][0]
         if unknown := [name for name in named if class_key(name) not in by_key]:
             mismatch = (
-                f"{path} has marks of {listed(unknown, 3)}, but tracks of "
+                f"{path} has annotations of {listed(unknown, 3)}, but tracks of "
                 f"{listed([name or 'one animal' for name in tracks[path]], 5)}"
-                f"{did_you_mean(unknown[0], tracks[path])}. To tell who does what, call the "
-                "subjects like the tracks"
+                f"{did_you_mean(unknown[0], tracks[path])}. To attribute events to animals, give "
+                "the subjects the names of the tracks"
             )
-            # One slip must not cost hours of training a model that names no subjects.
-            if are_called_alike:
-                raise DatasetError(f"{mismatch}. An event without a subject counts for all animals")
+            # Fail on a likely typo, rather than train for hours without subjects.
+            if has_matching_names:
+                raise DatasetError(f"{mismatch}. An event without a subject applies to all animals")
             return {}, f"{mismatch}. {together}"
         names[path] = {name: by_key[class_key(name)] for name in named}
-    return names, "Each animal is cut out"
+    return names, "Each animal is cropped separately"
 
 
 def _digest(files: Sequence[Path]) -> str:

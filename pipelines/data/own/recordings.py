@@ -1,4 +1,4 @@
-"""Recordings of one's own with what happens in them, from the files that say so."""
+"""The user's recordings with their events, read from annotation files."""
 
 import logging
 import re
@@ -38,29 +38,29 @@ from pipelines.video.video_names import VideoNames
 log = logging.getLogger(__name__)
 
 SPLIT = "split1"
-# Times are rounded, and a recording's last frames may be lost.
+# Tolerance for event times past the end: times are rounded, and final frames may be lost.
 SLACK_SECONDS = 2.0
-# A file that was saved so recently may be saved again without a new time.
+# Resolution of modification times. A more recent file could change unnoticed, so it is not cached.
 TICK_SECONDS = 2.0
 
 
 class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A recording and what somebody has marked in it."""
+    """A recording and its annotations."""
 
-    path: str  # its file, relative to the root or absolute
-    group: str  # what must stay on one side when something is tested: an animal, or the recording
-    events: tuple[Event, ...]  # what happens in it
-    # Stretches in which nothing else happens, as (start, end); None is the end of the recording.
+    path: str  # relative to the root, or absolute
+    group: str  # cross-validation group: an animal, or the recording itself
+    events: tuple[Event, ...]
+    # Fully annotated intervals as (start, end); None is the end of the recording.
     marked: tuple[tuple[float, float | None], ...]
-    counts_frames: bool = False  # whether all these times are numbers of frames, not seconds
-    answers: tuple[Answer, ...] = ()  # to `motion ask`, always in seconds
-    tracks: Tracked | None = None  # the subjects of events and answers are called like them
-    # When each subject was watched for all behaviours, as (subject, start, end) in seconds; "" is
-    # the time in which all were. None if all were watched throughout.
+    counts_frames: bool = False  # times are frame numbers instead of seconds
+    answers: tuple[Answer, ...] = ()  # from `motion ask`, always in seconds
+    tracks: Tracked | None = None  # if set, subjects of events and answers are track names
+    # Intervals in which each subject was observed for all behaviours, as (subject, start, end) in
+    # seconds; the subject "" means all subjects. None if all were observed throughout.
     observed: tuple[tuple[str, float, float | None], ...] | None = None
 
     def observed_spans(self, subject: str, seconds: float) -> list[Span]:
-        """Return when a subject was watched, in a recording of so many seconds."""
+        """Return a subject's observed intervals, given the recording's duration in seconds."""
         if self.observed is None:
             return [(0.0, seconds)]
         names = self.tracks.names if self.tracks else {}
@@ -75,42 +75,42 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def video_id(self) -> str:
-        """As other lists of videos have it, without the dataset's name."""
+        """The video id without the dataset prefix."""
         return video_id_of(self.path)
 
 
 class Marked(NamedTuple):
-    """What annotation files say of a dataset's recordings; without any where it has clips."""
+    """A dataset's annotated recordings; empty for a dataset of clips."""
 
     recordings: Sequence[Recording] = ()
-    sources: Mapping[str, Path] = {}  # recording -> the file that counts for it
-    passed_over: Sequence[tuple[str, Path]] = ()  # recordings, and the other files about them
-    missing: Sequence[str] = ()  # videos that are not there, as the files call them
+    sources: Mapping[str, Path] = {}  # recording -> the annotation file used
+    passed_over: Sequence[tuple[str, Path]] = ()  # (recording, unused annotation file)
+    missing: Sequence[str] = ()  # missing videos, as named in the files
     unread: Mapping[Path, Unread] = {}
-    remarks: Sequence[str] = ()  # on what was left out or guessed in those that can
+    remarks: Sequence[str] = ()  # messages about the files that were read
 
 
-class _Saved(NamedTuple):
-    """A file as it was saved last."""
+class _FileState(NamedTuple):
+    """A file's identity and version, as a cache key."""
 
     path: Path
-    nanoseconds: int  # since 1970
+    nanoseconds: int  # modification time
     size: int
     inode: int
 
 
 def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
-    """What is marked in the recordings of a dataset; files are read again once one has changed."""
+    """Read the annotations of a dataset's recordings; cached until a file changes."""
     paths = possible_files(root, options, table)
     if not paths:
         return Marked()
-    # Answers count wherever the marks are.
+    # The answers table is in the root even if the annotations are elsewhere.
     if (root / ANSWERS).is_file() and root / ANSWERS not in paths:
         paths += [root / ANSWERS] if is_answer_table(root / ANSWERS) else []
     files = []
     for path in without_track_files(paths):
         status = path.stat()
-        files.append(_Saved(path, status.st_mtime_ns, status.st_size, status.st_ino))
+        files.append(_FileState(path, status.st_mtime_ns, status.st_size, status.st_ino))
     if not files:
         return Marked()
     videos = tuple(nameable_files(root)[0])
@@ -123,7 +123,7 @@ def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
 
 @lru_cache(maxsize=4)
 def _read(
-    root: Path, options: CsvOptions, table: Path, files: Sequence[_Saved], videos: Sequence[str]
+    root: Path, options: CsvOptions, table: Path, files: Sequence[_FileState], videos: Sequence[str]
 ) -> Marked:
     names = VideoNames({*videos} - backups(root, videos).keys())
     sources: defaultdict[str, list[Source]] = defaultdict(list)
@@ -153,45 +153,52 @@ def _read(
             missing |= named - paths.keys()
         remarks += reading.remarks
         if any(mark.modifiers for mark in reading.marks):
-            remarks.append(f"{file.path}: modifiers are ignored; the model learns the behaviours")
+            remarks.append(
+                f"{file.path}: modifiers are ignored; only behaviours are used for training"
+            )
         observations = reading.observations(paths)
         for path, source in by_recording(file.path, file.nanoseconds / 1e9, observations).items():
             sources[path].append(source)
     if not sources and (errors or missing):
-        raise [*errors, _none_there(root, [file.path for file in files], sorted(missing))][0]
-    counted = {path: what_counts(reading, table) for path, reading in sorted(sources.items())}
-    remarks += remarks_on_repeats(counted)
-    recordings = _recordings(names.paths, counted, options) if counted else []
-    recordings, on_answers = _with_answers(root, recordings, answer_tables, names)
-    recordings, on_tracks = _with_tracks(root, recordings)
+        raise [*errors, _no_videos_error(root, [file.path for file in files], sorted(missing))][0]
+    selected = {path: what_counts(reading, table) for path, reading in sorted(sources.items())}
+    remarks += remarks_on_repeats(selected)
+    recordings = _recordings(names.paths, selected, options) if selected else []
+    recordings, answer_messages = _with_answers(root, recordings, answer_tables, names)
+    recordings, track_messages = _with_tracks(root, recordings)
     return Marked(
         recordings,
-        {path: source.file for path, source in counted.items()},
-        [(path, one.file) for path in counted for one in sources[path] if one is not counted[path]],
+        {path: source.file for path, source in selected.items()},
+        [
+            (path, one.file)
+            for path in selected
+            for one in sources[path]
+            if one is not selected[path]
+        ],
         sorted(missing),
         unread,
-        [*on_tracks, *on_answers, *(f"Left out: {error}" for error in errors), *remarks],
+        [*track_messages, *answer_messages, *(f"Skipped: {error}" for error in errors), *remarks],
     )
 
 
 def _read_file(path: Path, frame_rate: float) -> Annotations | Unread | None:
-    """What a file says, or why it is not read; None for one that hardly has annotations."""
+    """Return a file's annotations, the reason it is unreadable, or None if it is unrelated."""
     read = event_reader(path)
     return read(frame_rate) if read else why_not_read(path)
 
 
-def _none_there(root: Path, files: Sequence[Path], missing: Sequence[str]) -> DatasetError:
+def _no_videos_error(root: Path, files: Sequence[Path], missing: Sequence[str]) -> DatasetError:
     return DatasetError(
         f"{listed([*map(str, files)], 3)}: expected videos below {root}, found none of the "
-        f"{len(missing)} that are named: {listed(missing, 3)}. Move the videos there, or correct "
-        "their names"
+        f"{len(missing)} listed: {listed(missing, 3)}. Move the videos there, or correct their "
+        "names"
     )
 
 
 def _recordings(
     videos: Collection[str], sources: Mapping[str, Source], options: CsvOptions
 ) -> list[Recording]:
-    """All videos of a dataset, and those elsewhere that have a source."""
+    """Build a Recording for each video in the dataset, and for annotated videos outside it."""
     labels, _ = spellings([one for source in sources.values() for one in source.observations])
     pattern = re.compile(options.recording) if options.recording else None
     recordings = []
@@ -199,14 +206,14 @@ def _recordings(
         observations = sources[path].observations if path in sources else []
         observations = [observation.renamed(labels, {}) for observation in observations]
         events = [event for observation in observations for event in observation.events]
-        nothing = [(event.start, event.end) for event in events if event.label == NOTHING]
+        background = [(event.start, event.end) for event in events if event.label == NOTHING]
         if complete := [
             span
             for observation in observations
             if (options.fully_marked or observation.is_complete) and not observation.has_gaps
             for span in observation.intervals
         ]:
-            nothing = merged([*nothing, *complete])
+            background = merged([*background, *complete])
         group = next((one.group for one in reversed(observations) if one.group), "")
         match = pattern.search(path) if pattern else None
         recordings.append(
@@ -214,7 +221,7 @@ def _recordings(
                 path,
                 group or (match[0] if match else path),
                 tuple(sorted({event for event in events if event.label != NOTHING})),
-                tuple(map(_open_ended, nothing)),
+                tuple(map(_open_ended, background)),
                 any(observation.counts_frames for observation in observations),
                 observed=_observed(observations),
             )
@@ -229,15 +236,15 @@ def _open_ended(span: Span) -> tuple[float, float | None]:
 def _observed(
     observations: Sequence[Observation],
 ) -> tuple[tuple[str, float, float | None], ...] | None:
-    """Return `Recording.observed`. Elsewhere a missing event does not mean background."""
+    """Return `Recording.observed`. Outside these intervals, no event does not mean background."""
     if all(list(observation.intervals) == [ALWAYS] for observation in observations):
         return None
     spans: dict[str, list[Span]] = {}
     for subject, label in {(e.subject, e.label) for one in observations for e in one.events}:
-        watched = observed_time(observations, subject, label)
-        spans[subject] = shared(spans.get(subject, [ALWAYS]), watched)
+        observed_spans = observed_time(observations, subject, label)
+        spans[subject] = shared(spans.get(subject, [ALWAYS]), observed_spans)
     spans[""] = reduce(shared, spans.values(), observed_time(observations, None, None))
-    # If there is no such time, background has to be learned from all observed time.
+    # If these intervals are empty, fall back to all observed time for background examples.
     return tuple(
         (subject, *_open_ended(span))
         for subject in sorted(spans)
@@ -248,7 +255,7 @@ def _observed(
 def _with_answers(
     root: Path, recordings: Sequence[Recording], tables: Sequence[Path], names: VideoNames
 ) -> tuple[list[Recording], list[str]]:
-    """Recordings with the answers about marked classes, and what to tell the user of them."""
+    """Attach the answers about annotated classes to the recordings; also return messages."""
     classes = {class_key(event.label): event.label for one in recordings for event in one.events}
     labels = {event.label for one in recordings for event in one.events}
     answers, remarks = defaultdict(list), []
@@ -271,7 +278,7 @@ def _with_answers(
 
 
 def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Recording], list[str]]:
-    """Recordings with their tracks, and what to tell the user of these."""
+    """Attach tracks to the recordings; also return messages."""
     subjects = {
         one.path: {event.subject for event in (*one.events, *(a.event for a in one.answers))}
         for one in recordings
@@ -285,7 +292,7 @@ def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Reco
             return msgspec.structs.replace(recording, tracks=track)
 
         def renamed(event: Event) -> list[Event]:
-            """What has no subject is done by all."""
+            """Replace the subject with its track; an event without one applies to all tracks."""
             names = [track.names[event.subject]] if event.subject else track.subjects
             return [event._replace(subject=name) for name in names]
 
@@ -319,30 +326,29 @@ def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
     for event in recording.events:
         if event.start > length + SLACK_SECONDS:
             raise DatasetError(
-                f"{recording.path}: expected events in its {length:.0f} s, found {event.label} at "
-                f"{event.start:g} s. Write times in seconds, such as 62.5, or 1:02.5; if these are "
-                "numbers of frames, call the columns start_frame and end_frame"
+                f"{recording.path}: expected events within its {length:.0f} s, found "
+                f"{event.label} at {event.start:g} s. Give times in seconds, such as 62.5 or "
+                "1:02.5; for frame numbers, name the columns start_frame and end_frame"
             )
         if length + SLACK_SECONDS < event.end < float("inf"):
             log.warning(
-                f"{recording.path} lasts {length:.0f} s, and {event.label} at {event.start:g} s is "
-                f"said to end at {event.end:g} s: is that a slip?"
+                f"{recording.path} lasts {length:.0f} s, but {event.label} at {event.start:g} s "
+                f"ends at {event.end:g} s: is that a typo?"
             )
     return recording
 
 
 def check_testable(recordings: Iterable[Recording]) -> None:
-    """Raise a DatasetError unless what is learned from some can be tested on others."""
+    """Raise a DatasetError unless at least two recordings have events."""
     num = sum(bool(one.events) for one in recordings)
     if num < 2:
         raise DatasetError(
-            "expected events in two recordings or more, so that one can test what was learned from "
-            f"the others; found {num}"
+            f"expected events in two recordings or more, for cross-validation; found {num}"
         )
 
 
 def list_recordings(root: Path, recordings: Sequence[Recording]) -> Listing:
-    """Recordings as videos of a dataset; as a whole they have no class."""
+    """List recordings as unlabelled videos: their labels belong to events, not whole videos."""
     entries = [
         Entry(one.video_id, one.path, None, one.group, {SPLIT: "unlabelled"}, one.path)
         for one in recordings

@@ -1,4 +1,4 @@
-"""How an annotation table was drawn: its hidden record, and roles for its clips."""
+"""Random assignment of cross-validation roles, and the hidden record of a generated table."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -28,33 +28,31 @@ GONE, RECORDING, CLASS_FOLDER = "gone", "recording_pattern", "class_folder"
 @dataclass
 class DrawnRecord:
     splits: Sequence[str] = ()  # names of the splits
-    # Those of the table, and in column `gone` whether the clip is away.
+    # The table's rows; the column `gone` flags missing clips.
     rows: Rows = field(default_factory=dict)
-    recording: str = ""  # the setting of this name by which it was drawn
-    # The folder whose name was taken for the class; None if that is not known.
-    class_folder: int | None = None
+    recording: str = ""  # the `recording` setting at generation
+    class_folder: int | None = None  # Depth of the class folder; None if unknown.
 
     def add(self, rows: Rows, clips: Iterable[str], gone: str = "") -> None:
         self.rows |= {clip: {**rows[clip], GONE: gone} for clip in clips}
 
 
 def record_path(table: Path) -> Path:
-    """Where the record of a table lies."""
     return table.with_name(DRAWN_RECORD.format(table.name))
 
 
 def is_drawn(table: Path) -> bool:
-    """Whether a table was drawn, and not replaced since by one of the user's own."""
+    """Return whether a table was generated and has not been replaced by a user-written one."""
     if not record_path(table).exists():
         return False
     with suppress(DatasetError, FileNotFoundError):
-        # People delete the columns of splits to have them drawn anew, but keep this one.
+        # Users delete the split columns to regenerate them, but keep the group column.
         return "group" in read_table(table, NEEDED, column_names).columns
     return True
 
 
 def read_record(root: Path, table: Path) -> DrawnRecord:
-    """The record of a table; an empty one where there is none."""
+    """Read a table's record; empty if there is none."""
     if not record_path(table).exists():
         return DrawnRecord()
     stored = read_annotations(root, record_path(table))
@@ -71,10 +69,8 @@ def write_record(table: Path, record: DrawnRecord, columns: Iterable[str]) -> No
     write_csv_rows(record_path(table), [*header], [row | about for row in record.rows.values()])
 
 
-# Train and test roles of one's own clips, drawn so that every clip is tested once.
-
 NUM_FOLDS = 5
-# A fifth of more clips is enough for one test set: top-1 on 400 clips is known to 5 points.
+# Above this, one split is enough: its 400 test clips give top-1 accuracy to within 5 points.
 MANY_CLIPS = 2000
 SEED = 0
 
@@ -82,9 +78,9 @@ SEED = 0
 def draw_roles(
     rows: Rows, undrawn: Iterable[str], splits: Sequence[str], options: CsvOptions
 ) -> list[str]:
-    """Give the `undrawn` clips their roles, in place; returns the names of the splits.
+    """Assign roles to the `undrawn` clips in place, by stratified group k-fold.
 
-    `splits` are those that the other clips have roles in, if there are others.
+    `splits` names the existing splits, if any. Returns the split names.
     """
     videos = [
         Video(path, path, row["label"], row.get("group") or None, {})
@@ -99,18 +95,18 @@ def draw_roles(
     if len(splits) > 1:
         num_folds = len(splits)
     undrawn = set(undrawn)
-    dealt = {
+    assigned = {
         path: _fold(row, splits, num_folds, number)
         for number, (path, row) in enumerate(rows.items())
         if row["label"] and path not in undrawn
     }
-    folds = draw_folds(videos, dealt, num_folds, SEED)
+    folds = draw_folds(videos, assigned, num_folds, SEED)
     for path in undrawn:
         row = rows[path]
         for fold, split in enumerate(splits):
-            drawn = "test" if folds.get(path) == fold else "train"
-            row[split] = row.get(ROLE) or drawn if row["label"] else "unlabelled"
-    # Of several classes in one recording one may have no clip elsewhere.
+            role = "test" if folds.get(path) == fold else "train"
+            row[split] = row.get(ROLE) or role if row["label"] else "unlabelled"
+    # Do not test a class without training clips, which can happen in multi-class recordings.
     trained = {(row["label"], s) for row in rows.values() for s in splits if row.get(s) == "train"}
     for path in undrawn:
         row = rows[path]
@@ -119,7 +115,7 @@ def draw_roles(
 
 
 def num_folds_of(rows: Rows) -> int:
-    """Splits that can each test another part of the largest class."""
+    """Return the number of folds: the most groups in any class, up to NUM_FOLDS."""
     units = {
         (row["label"], row.get("group") or "", "" if row.get("group") else path)
         for path, row in rows.items()
@@ -129,10 +125,10 @@ def num_folds_of(rows: Rows) -> int:
 
 
 def _fold(row: dict[str, str], splits: Sequence[str], num_folds: int, number: int) -> int | None:
-    """The fold that a clip was dealt to, as far as its roles tell."""
+    """Recover a clip's fold from its roles, as far as possible."""
     tested = [fold for fold, split in enumerate(splits) if row.get(split) == "test"]
     if tested:
         return tested[0]
-    # Folds that no split tests are all alike.
+    # Untested folds are interchangeable.
     num_untested = num_folds - len(splits)
     return len(splits) + number % num_untested if num_untested else None

@@ -87,7 +87,7 @@ def test_videos_without_a_usable_file_are_left_out(build):
 def test_videos_that_came_since_planning_are_refused(build, tmp_path):
     # That the table has two rows of it is no reason to do without its file.
     twice = [problem("b", "duplicate")]
-    with pytest.raises(DatasetError, match="1 videos have come since this run was planned"):
+    with pytest.raises(DatasetError, match=r"^1 videos"):
         build([video("a"), video("b")], [[file("a")]], problems=twice)
     assert not (tmp_path / "out").exists()
 

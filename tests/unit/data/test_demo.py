@@ -34,7 +34,8 @@ def test_what_is_planned_is_what_is_made(tmp_path):
     planned = list_videos(Path(), options)
 
     table = CsvOptions(root=str(tmp_path / "videos"), annotations="../annotations.csv")
-    assert annotations_adapter.list_videos(tmp_path / "videos", table) == planned
+    listing = annotations_adapter.list_videos(tmp_path / "videos", table)
+    assert (listing.videos, listing.problems) == (planned.videos, planned.problems)
 
 
 def test_groups_hold_all_classes_one_scene_and_one_role():

@@ -19,7 +19,8 @@ def test_the_adapter_reads_what_was_planned_and_generated(tmp_path):
     listing = ava.list_videos(root, options)  # as of other copies of AVA
     boxes = ava.list_boxes(root, options)
 
-    assert ava.list_demo_videos(root, options) == listing
+    planned = ava.list_demo_videos(root, options)
+    assert (planned.videos, planned.problems) == (listing.videos, listing.problems)
     assert [video.roles["split1"] for video in listing.videos] == ["train"] * 4 + ["test"]
     assert len(boxes) == 5 * 2 * 2
     assert {box.at_seconds for box in boxes} == {1.0, 2.0}

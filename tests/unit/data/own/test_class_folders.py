@@ -35,7 +35,7 @@ def test_a_folder_of_classes_in_each_of_a_row_is_noticed(tmp_path, outer):
     found, said = classes(tmp_path)
 
     assert found == {(label, name) for label in ("groom", "rear") for name in outer}
-    assert "Folder 2 of each path is taken for the class" in said
+    assert "level 2" in said
     assert "class_folder" in said
 
 
@@ -131,7 +131,7 @@ def test_a_table_that_nobody_has_named_is_told(tmp_path):
 def test_the_folder_above_the_one_that_was_meant_is_refused(tmp_path):
     nested(tmp_path, ["clips", "new"], ["hug", "kick"])
 
-    with pytest.raises(ConfigError, match=f"give {tmp_path}/clips"):
+    with pytest.raises(ConfigError, match=f"{tmp_path}/clips"):
         classes(tmp_path)
     found, _ = classes(tmp_path, class_folder=1)
     assert {label for label, _ in found} == {"clips", "new"}
@@ -142,14 +142,14 @@ def test_the_folder_above_is_noticed_whatever_it_is_called(tmp_path):
     (tmp_path / "unlabelled").mkdir()
     (tmp_path / "unlabelled/a.mp4").touch()
 
-    with pytest.raises(ConfigError, match=f"give {tmp_path}/Sommer"):
+    with pytest.raises(ConfigError, match=f"{tmp_path}/Sommer"):
         classes(tmp_path)
 
     # Two classes, perhaps.
     (tmp_path / "neu").mkdir()
     for name in "ab":
         (tmp_path / f"neu/{name}.mp4").touch()
-    assert f"give {tmp_path}/Sommer" in classes(tmp_path)[1]
+    assert f"{tmp_path}/Sommer" in classes(tmp_path)[1]
 
 
 @pytest.mark.parametrize("part", ["train", "unlabelled"])
@@ -161,7 +161,7 @@ def test_folders_of_a_part_are_no_reason_to_doubt(tmp_path, part):
     found, said = classes(tmp_path)
 
     assert {label for label, _ in found} - {None} == {"hug", "kick"}
-    assert "give" not in said
+    assert "Ctrl-C" not in said
 
 
 def test_a_class_alone_may_have_folders_of_recordings(tmp_path):
@@ -206,7 +206,8 @@ def test_a_backup_within_the_folder_is_left_out(tmp_path):
     found, said = classes(tmp_path)
 
     assert {label for label, _ in found} == {"wave", "point"}
-    assert "4 copies of other clips, in 2025/backup" in said
+    assert "4 duplicates" in said
+    assert "2025/backup" in said
 
 
 def test_classes_that_hold_the_same_clips_are_told(tmp_path):

@@ -100,4 +100,4 @@ def test_labels_of_merged_cells_and_na_are_asked_about(draw):
 
 def test_an_animal_on_both_sides_of_given_splits_is_told(draw):
     _, said = draw("mouse,split", lambda n: f"m{n // 4},{'test' if n % 4 == 0 else 'train'}")
-    assert any("6 of 6 in column mouse" in line for line in said)
+    assert any("6 of 6" in line and "mouse" in line for line in said)

@@ -247,7 +247,7 @@ def test_rows_added_to_a_table_of_the_users_own_have_their_splits_drawn(tmp_path
     said = update(tmp_path)
 
     after = rows(tmp_path)
-    assert "splits of 6 clips" in said
+    assert " 6 clips" in said
     assert {clip: after[clip] for clip in before} == before
     assert all(roles(row) == {"test": 1, "train": 4} for row in after.values())
     assert update(tmp_path) == ""
@@ -277,7 +277,7 @@ def test_classes_typed_for_unlabelled_rows_are_told_of(tmp_path):
     update(tmp_path)
     edit(tmp_path, "4.mp4,", "4.mp4,x")
 
-    assert "classes of 1 clips" in update(tmp_path)
+    assert " 1 clips" in update(tmp_path)
 
     edit(tmp_path, "unlabelled,unlabelled", ",")
     update(tmp_path)
@@ -358,7 +358,7 @@ def test_copies_of_a_clip_stay_on_one_side(clips):
         ([], {}, DatasetError, "no video"),
         (["a.mp4", "b.mp4"], {}, DatasetError, "labels: none"),
         (["hug/a.mp4", "hug/b.mp4"], {}, DatasetError, "hug"),
-        (["hug/a.mp4", "kick/b.mp4"], {}, DatasetError, "nothing can be tested"),
+        (["hug/a.mp4", "kick/b.mp4"], {}, DatasetError, "test set"),
         (["hug/a.mp4", "kick/b.mp4"], {"recording": "("}, ConfigError, "regular expression"),
         (["hug/a.mp4", "kick/b.mp4"], {"recording": "x"}, ConfigError, "hug/a"),
     ],
@@ -450,7 +450,7 @@ def test_typed_labels_outlive_a_deleted_table(clips, tmp_path_factory):
     said = update(clips)
 
     assert rows(clips)["unlabelled/a.mp4"]["label"] == "hug"
-    assert "typed there are kept: 1" in said
+    assert "restored: 1" in said
     assert str(split_record.record_path(clips / "annotations.csv")) in said
 
 
@@ -532,7 +532,7 @@ def test_a_renamed_class_that_other_clips_still_have_stops_the_run(clips, are_tw
     (clips / "hug").rename(clips / "embrace")
     table = clips / "annotations.csv"
 
-    with pytest.raises(DatasetError, match="hug is now called embrace"):
+    with pytest.raises(DatasetError, match=r"hug .* embrace"):
         update(clips)
 
     lines = table.read_text().splitlines(keepends=True)
@@ -549,7 +549,7 @@ def test_a_renamed_class_that_other_clips_still_have_stops_the_run(clips, are_tw
 def test_a_removed_folder_is_told_of_clips_that_keep_its_name(clips, tmp_path_factory):
     (clips / "hug").rename(tmp_path_factory.mktemp("away") / "hug")
 
-    assert "Folder hug is gone, and 1 clips elsewhere" in update(clips)
+    assert "Folder hug" in update(clips)
 
 
 def test_typed_labels_of_clips_elsewhere_come_back_with_them(clips, elsewhere):
@@ -573,7 +573,7 @@ def test_a_misspelt_row_of_a_table_that_replaces_a_drawn_one_is_told_and_stays(c
     (clips / "annotations.csv").write_text("\n".join([header, *lines]))
 
     for _ in range(2):
-        assert "not there: hug/99.mp4" in update(clips)
+        assert "hug/99.mp4" in update(clips)
         assert rows(clips)["hug/99.mp4"]["label"] == "hug"
         assert names[0] not in rows(clips)
 

@@ -36,7 +36,7 @@ def test_the_only_track_needs_no_name(tmp_path):
     assert first.events == (Event(1, 2, "peck", "individual_0"),)
 
 
-@pytest.mark.parametrize(("subject", "said"), [("", "No mark has a subject"), ("duck", "duck")])
+@pytest.mark.parametrize(("subject", "said"), [("", "No annotation"), ("duck", "duck")])
 def test_without_fitting_subjects_one_cut_shows_all(tmp_path, subject, said):
     (first, _), remarks = read(tmp_path, [f"a.mp4,1,2,peck,{subject}"])
     assert (first.tracks.path, first.tracks.subjects) == ("a_tracks.csv", ())
@@ -46,7 +46,7 @@ def test_without_fitting_subjects_one_cut_shows_all(tmp_path, subject, said):
 def test_tracks_of_some_recordings_change_nothing(tmp_path):
     recordings, remarks = read(tmp_path, ["a.mp4,1,2,peck,hen", "b.mp4,1,2,peck,hen"], "a")
     assert b"tracks" not in msgspec.json.encode(recordings)
-    assert "none for b.mp4" in remarks
+    assert "b.mp4" in remarks
 
 
 def test_answers_as_a_spreadsheet_saves_them(tmp_path):

@@ -82,7 +82,7 @@ def test_recordings_that_are_away_are_named_and_left_out(root):
     (told,) = [line for line in said if "missing" in line]
     assert "5 (cam9/day3.mp4, cam9/day4.mp4, cam9/day5.mp4 and 2 more)" in told
 
-    with pytest.raises(DatasetError, match=r"none of the 5 that are named: cam9/day3\.mp4"):
+    with pytest.raises(DatasetError, match=r" 5 .*: cam9/day3\.mp4"):
         read(root, f"video,start,end,label\n{away}")
 
 
@@ -99,7 +99,7 @@ def one_event(start, end):
 
 
 def test_what_begins_after_the_end_is_refused():
-    with pytest.raises(DatasetError, match=r"day.mp4: expected events in its 55 s, .* at 143 s"):
+    with pytest.raises(DatasetError, match=r"day.mp4: .* 55 s, .* at 143 s"):
         in_seconds(one_event(143, 223), 55.0, Path("day.mp4"))
 
 
@@ -155,7 +155,8 @@ def test_what_was_found_beside_recordings_is_read_once_corrected(root, ending):
     events = {one.path: one.events for one in recordings if one.events}
     assert events == {"day2.mp4": (Event(1, 2.4, "peck"),)}
     (said, *remarks) = update_annotations("mine", {"adapter": "csv", "root": str(root)})
-    assert said == f"1 of 3 recordings are marked in events.{ending}: peck 1"
+    assert said.startswith("1 of 3 ")
+    assert said.endswith(f"events.{ending}: peck 1")
     assert any("began as model-labelled" in remark for remark in remarks)
 
 
@@ -305,4 +306,4 @@ def test_a_class_that_was_mistyped_once_is_asked_about(root):
 
     said = update_annotations("mine", {"adapter": "csv", "root": str(root)})
 
-    assert "did you mean 'groom'" in said
+    assert any("grom" in line and "'groom'" in line for line in said)

@@ -10,7 +10,7 @@ from pipelines.features.motion_grid import SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import digest_of
 from pipelines.io.command import Arguments, Files, Output, run
-from pipelines.io.features_store import VideoFeatures, kept_arrays, read_features, write_features
+from pipelines.io.features_store import VideoFeatures, cached_arrays, read_features, write_features
 from pipelines.io.progress import Progress
 
 # Matches do not depend on labels, so relabelling reuses this cache.
@@ -32,7 +32,7 @@ def main(args: CompareMotion) -> None:
     digests = {name: digest_of(volume.tobytes()) for name, volume in volumes.items()}
     names = sorted(volumes, key=digests.__getitem__)
     key = digest_of("".join(digests[name] for name in names).encode())
-    cached = kept_arrays(
+    cached = cached_arrays(
         CACHE / stamp["code"] / f"{key}.npz",
         lambda: {"matches": all_matches([volumes[name] for name in names])},
     )

@@ -146,10 +146,10 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
     import yaml
 
     if unlabelled:
-        from pipelines.data.own.csv_adapter import marked_recordings
+        from pipelines.data.own.csv_adapter import annotated_recordings
         from pipelines.settings.datasets import CsvOptions
 
-        if marked_recordings(CsvOptions(root=str(clips))):
+        if annotated_recordings(CsvOptions(root=str(clips))):
             raise ConfigError(
                 f"{clips} contains recordings, but --unlabelled is only for clips; omit it"
             )

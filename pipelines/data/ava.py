@@ -165,7 +165,7 @@ ADAPTER = listing.Adapter(
 )
 
 
-def demo_film(part: str, number: int) -> Path:
+def demo_video_path(part: str, number: int) -> Path:
     """Return the relative path of a synthetic "train" or "val" video."""
     return Path(f"videos/{part}{number:03d}.avi")
 
@@ -176,7 +176,7 @@ def list_demo_videos(root: Path, options: AvaDemoOptions) -> listing.Listing:
     videos = [
         Video(video_path.stem, str(video_path), None, None, {SPLIT: ROLE_OF_PART[part]})
         for part, count in counts.items()
-        for video_path in (demo_film(part, number) for number in range(count))
+        for video_path in (demo_video_path(part, number) for number in range(count))
     ]
     return listing.Listing(videos, [])
 

@@ -21,7 +21,7 @@ from pipelines.io.errors import ConfigError, DatasetError, check_one_of
 from pipelines.settings.checks import converted
 from pipelines.settings.datasets import DATASETS, CsvOptions, DatasetOptions
 from pipelines.tracks.track_files import find_track_files
-from pipelines.video.video_files import find_video_files, told_left_out
+from pipelines.video.video_files import describe_ignored_files, find_video_files
 
 ADAPTERS: Mapping[str, Adapter] = {
     "ucf101": ucf101.ADAPTER,
@@ -108,7 +108,7 @@ def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
             root / recording.path for recording in annotations.recordings
         ).values()
         expected += [root / ANSWERS] if annotations.recordings else []
-    return told_left_out(root, adapter.medium, expected)
+    return describe_ignored_files(root, adapter.medium, expected)
 
 
 def listing_digest(listing: Listing) -> str:
@@ -176,7 +176,7 @@ def _missing(adapter: Adapter, options: DatasetOptions) -> list[str]:
         absent = [str(path) for path in adapter.required_paths(root, options) if not path.exists()]
     except PermissionError as error:
         return [f"{error.filename} (permission denied: a parent folder is not accessible)"]
-    if adapter.lies_below_root and next(find_video_files(root, adapter.medium), None) is None:
-        left_out = told_left_out(root, adapter.medium)
+    if adapter.has_videos_below_root and next(find_video_files(root, adapter.medium), None) is None:
+        left_out = describe_ignored_files(root, adapter.medium)
         absent.append(f"any {adapter.medium.name} file below {root}{left_out and f' ({left_out})'}")
     return absent

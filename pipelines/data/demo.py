@@ -220,7 +220,7 @@ def annotation_table(planned: Iterable[PlannedVideo]) -> str:
     return "".join(f"{','.join(row)}\n" for row in [("video", "label", "group", SPLIT), *rows])
 
 
-def mend_annotations(path: Path, demo_videos: Mapping[str, Any]) -> None:
+def repair_annotations(path: Path, demo_videos: Mapping[str, Any]) -> None:
     """Rewrite a damaged table, preserving its modification time so that no job reruns."""
     table = annotation_table(plan_videos(msgspec.convert(demo_videos, DemoConfig))).encode()
     if path.is_file() and path.read_bytes() != table:

@@ -13,7 +13,7 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.data.ava import demo_film
+from pipelines.data.ava import demo_video_path
 from pipelines.data.generate_demo import NUM_FAMILIES, draw_background, draw_sprite
 from pipelines.io.atomic import atomic_path, write_text
 from pipelines.io.command import Arguments, Output, run
@@ -125,7 +125,7 @@ def _make_video(out: Path, part: str, number: int, config: ActionDemoConfig) -> 
         middle = (config.width / NUM_PEOPLE * (person_index + 0.5), config.height / 2)
         people.append(Person(np.asarray(small, np.float32), middle, action))
     times = [index / config.fps for index in range(config.num_seconds * config.fps)]
-    video_path = demo_film(part, number)
+    video_path = demo_video_path(part, number)
     with atomic_path(out / video_path) as partial:
         _write_video(partial, [draw_frame(background, people, time) for time in times], config.fps)
     rows = []

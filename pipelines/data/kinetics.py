@@ -76,7 +76,7 @@ def _annotation_files(root: Path) -> dict[str, Path]:
 
 def list_videos(root: Path, options: KineticsOptions) -> listing.Listing:
     annotations = {part: path for part, path in _annotation_files(root).items() if path.is_file()}
-    files, problems = listing.nameable_files(root, are_list=not annotations)
+    files, problems = listing.nameable_files(root, report_broken_links=not annotations)
     if not annotations:
         numbers = _class_numbers(root)
         # Use mmaction2's folders only if train/ is absent, since they may be resized copies of it.

@@ -75,7 +75,7 @@ class Adapter:
     medium: Medium = VIDEOS
     # Lists person boxes with their actions.
     list_boxes: Callable[[Path, Any], list[ActionBox]] | None = None
-    lies_below_root: bool = True  # False if a table may list videos elsewhere
+    has_videos_below_root: bool = True  # False if a table may list videos elsewhere
 
 
 class Entry(NamedTuple):
@@ -103,12 +103,11 @@ def read_lines(path: Path) -> Iterator[tuple[str, list[str]]]:
 
 
 def nameable_files(
-    root: Path, medium: Medium = VIDEOS, are_list: bool = False
+    root: Path, medium: Medium = VIDEOS, report_broken_links: bool = False
 ) -> tuple[list[str], list[Problem]]:
     """Return the video paths below a folder, and problems for names that are not UTF-8.
 
-    With `are_list`, the files themselves define the dataset, so broken links are reported as
-    missing videos.
+    Set `report_broken_links` if the files themselves define the dataset, without annotations.
     """
     files, problems = [], []
     for file in find_video_files(root, medium):
@@ -118,7 +117,7 @@ def nameable_files(
             problems.append(Problem(video_id_of(printable), STAGE, "unreadable", detail))
         elif file.is_there:
             files.append(file.path)
-        elif are_list:
+        elif report_broken_links:
             detail = f"link {printable} leads to no file; mend it"
             problems.append(Problem(video_id_of(printable), STAGE, "missing", detail))
     return files, problems

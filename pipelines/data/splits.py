@@ -82,11 +82,11 @@ def hold_out(
 
 
 def draw_folds(
-    videos: Sequence[Video], dealt: Mapping[str, int | None], num_folds: int, seed: int
+    videos: Sequence[Video], assigned: Mapping[str, int | None], num_folds: int, seed: int
 ) -> dict[str, int]:
     """Assign labelled videos to folds by stratified group k-fold.
 
-    Each fold is the test set of one split. `dealt` holds earlier assignments (None for videos that
+    Each fold is the test set of one split. `assigned` holds existing folds (None for videos that
     no split tests), which the other videos of their groups inherit.
 
     A class with only one group is left unassigned, because testing it would leave no training data.
@@ -104,7 +104,7 @@ def draw_folds(
 
     free = []
     for counts, ids in units:
-        folds = [dealt[video_id] for video_id in ids if video_id in dealt]
+        folds = [assigned[video_id] for video_id in ids if video_id in assigned]
         fold = next((fold for fold in folds if fold is not None), None)
         if fold is not None:
             sizes[fold].update(counts)

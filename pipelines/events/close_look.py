@@ -16,7 +16,7 @@ from pipelines.events.learning import Marked
 from pipelines.features.motion_crop import READ_SIZE, moving_part, part_volume, small
 from pipelines.features.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.io.arrays import Arrays, FloatArray
-from pipelines.io.features_store import kept_arrays
+from pipelines.io.features_store import cached_arrays
 from pipelines.io.threads import in_order
 from pipelines.tracks.crops import Cut
 from pipelines.video.decoding import grey, resized
@@ -58,7 +58,7 @@ def look_once(
         volume = look_closely(path, start, end, cut)
         return {} if volume is None else {"motion": volume}
 
-    arrays = kept_arrays(kept / f"{start:.3f}-{end:.3f}.npz", look)
+    arrays = cached_arrays(kept / f"{start:.3f}-{end:.3f}.npz", look)
     return np.asarray(arrays["motion"], np.float32) if arrays else None
 
 

@@ -138,7 +138,7 @@ def main(args: LearnEvents) -> None:
     encoder = read_encoder(args.encoder) if args.encoder else None
     files = {file.path: file for path in args.videos for file in read_probed(path)}
     listed = read_list(args.recordings, Recording)
-    recordings = [one for one in listed if one.teaches and one.path in files]
+    recordings = [one for one in listed if one.has_annotations and one.path in files]
     durations = {path: file.duration_seconds for path, file in files.items()}
     read = read_marked_recordings(
         args.root, recordings, durations, StepFeatureCache(encoder, args.threads)

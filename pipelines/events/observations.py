@@ -21,8 +21,8 @@ from pipelines.data.own.annotation_files import (
     USUAL_TABLE,
     Source,
     by_recording,
+    preferred_source,
     remarks_on_repeats,
-    what_counts,
 )
 from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.io.errors import ConfigError, DatasetError, did_you_mean, listed
@@ -88,7 +88,9 @@ def read_sources(
             beside = file.parent / name
             is_beside = path.is_dir() and beside.is_file()
             candidates[os.path.normpath(beside) if is_beside else name].append(source)
-    sources = {name: what_counts(ones, path / USUAL_TABLE) for name, ones in candidates.items()}
+    sources = {
+        name: preferred_source(ones, path / USUAL_TABLE) for name, ones in candidates.items()
+    }
     for name, source in sources.items():
         if unused := [str(one.file) for one in candidates[name] if one is not source]:
             log.warning(

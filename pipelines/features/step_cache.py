@@ -10,7 +10,7 @@ import numpy as np
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.step_features import read_step_features
 from pipelines.io.arrays import Arrays, FloatArray
-from pipelines.io.features_store import kept_arrays
+from pipelines.io.features_store import cached_arrays
 from pipelines.io.provenance import sampled_digest
 from pipelines.models.dinov2 import Dinov2
 from pipelines.tracks.crops import Cut
@@ -48,4 +48,4 @@ class StepFeatureCache:
             return {"summary": np.concatenate([block.astype("f2") for block in blocks], axis=1)}
 
         path = cache_folder(video, crops) / f"{self._name}.npz"
-        return cast(FloatArray, kept_arrays(path, read)["summary"])
+        return cast(FloatArray, cached_arrays(path, read)["summary"])

@@ -71,7 +71,7 @@ def _adapt_cache(cache: Any) -> None:  # noqa: ANN401 - numba's own
 
 
 class _DistinctArguments(Compiler):
-    """A compiler that marks array arguments as noalias, for which numba has no option."""
+    """A compiler that declares array arguments as noalias, for which numba has no option."""
 
     def define_pipelines(self) -> list[object]:
         """Set the flag before numba lowers anything."""

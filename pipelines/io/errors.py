@@ -64,19 +64,19 @@ def check_one_of(key: str, value: str, choices: Iterable[str]) -> None:
         raise ConfigError(f"{key}: {not_among(value, allowed)}")
 
 
-def nearest(value: str, choices: Iterable[str], least_alike: float = 0.6) -> str:
+def nearest(value: str, choices: Iterable[str], cutoff: float = 0.6) -> str:
     """Return the most similar choice, ignoring case, or "" if none is similar enough."""
     by_folded = {choice.casefold(): choice for choice in choices}
-    close = difflib.get_close_matches(str(value).casefold(), by_folded, n=1, cutoff=least_alike)
+    close = difflib.get_close_matches(str(value).casefold(), by_folded, n=1, cutoff=cutoff)
     return by_folded[close[0]] if close else ""
 
 
-def likely_slip(name: str, candidates: Iterable[str]) -> str:
+def likely_typo(name: str, candidates: Iterable[str]) -> str:
     """Return the candidate of which `name` is probably a typo, or "".
 
     Names that differ only in their digits are not typos.
 
-    >>> likely_slip("grom", ["groom"]), likely_slip("star", ["square"]), likely_slip("a2", ["a1"])
+    >>> likely_typo("grom", ["groom"]), likely_typo("star", ["square"]), likely_typo("a2", ["a1"])
     ('groom', '', '')
     """
     plain = re.sub(r"\d", "", name)
@@ -89,16 +89,16 @@ def did_you_mean(value: str, choices: Iterable[str]) -> str:
     return f" (did you mean {suggestion!r}?)" if suggestion else ""
 
 
-def likely_slips(
+def typo_warnings(
     counts: Mapping[str, int], are_different: Callable[[str, str], bool] = lambda *names: False
 ) -> list[str]:
     """Return a warning for each name that occurs once and resembles a more frequent one.
 
-    >>> likely_slips({"groom": 9, "grom": 1, "rear": 1})
+    >>> typo_warnings({"groom": 9, "grom": 1, "rear": 1})
     ["The name grom occurs only once (did you mean 'groom'?)"]
     """
     common = [name for name, count in counts.items() if count > 1]
-    single = {name: likely_slip(name, common) for name, count in counts.items() if count == 1}
+    single = {name: likely_typo(name, common) for name, count in counts.items() if count == 1}
     return [
         f"The name {name} occurs only once (did you mean {suggestion!r}?)"
         for name, suggestion in single.items()

@@ -108,7 +108,7 @@ def read_features(*paths: Path) -> Iterator[VideoFeatures]:
 DAMAGED = (ValueError, KeyError, EOFError, zipfile.BadZipFile, zlib.error)
 
 
-def kept_arrays(path: Path, compute: Callable[[], Arrays]) -> Arrays:
+def cached_arrays(path: Path, compute: Callable[[], Arrays]) -> Arrays:
     """Load arrays from an .npz cache; compute and save them if it is missing or damaged."""
     try:
         with path.open("rb") as file, np.load(file, allow_pickle=False) as archive:

@@ -17,7 +17,7 @@ from pipelines.annotations.answers import read_answers, write_answer
 from pipelines.annotations.event_files import ANSWERS
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.annotation_files import USUAL_TABLE
-from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.events.questions import Question, Questions, question_seconds
 from pipelines.features.step_cache import StepFeatureCache
@@ -199,7 +199,7 @@ def prepare(model_path: Path, root: Path, label: str = "", table: str = "") -> A
             f"{model_path}: expected a model trained on recordings, found one trained on clips. "
             "For clips, `motion label` suggests the most useful ones"
         )
-    recordings = marked_recordings(CsvOptions(root=str(root), annotations=table or USUAL_TABLE))
+    recordings = annotated_recordings(CsvOptions(root=str(root), annotations=table or USUAL_TABLE))
     if not recordings:
         raise ConfigError(
             f"{root}: expected the folder that the model was trained on, found no annotated "

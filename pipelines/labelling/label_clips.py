@@ -17,7 +17,7 @@ from werkzeug.wrappers import Response
 
 from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.class_shortcuts import ClassKeys
-from pipelines.io.errors import likely_slip
+from pipelines.io.errors import likely_typo
 from pipelines.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labelling.annotate_recording import mark_answers
 from pipelines.labelling.labelled_clips import (
@@ -121,7 +121,7 @@ class Labelling:
         for clip, label in labels.items():
             if counts[label] == 1:
                 candidates = [name for name in common if not self._keys.are_different(label, name)]
-                if meant := likely_slip(label, candidates):
+                if meant := likely_typo(label, candidates):
                     return clip, label, meant
                 common.append(label)
         return None

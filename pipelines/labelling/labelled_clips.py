@@ -9,11 +9,11 @@ from pipelines.annotations.annotation_table import COLUMNS, read_annotations
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.listing import nameable_files
 from pipelines.data.own.annotation_files import USUAL_TABLE
-from pipelines.data.own.csv_adapter import marked_recordings, table_path
+from pipelines.data.own.csv_adapter import annotated_recordings, table_path
 from pipelines.data.own.event_labels import classes_in, read_events
 from pipelines.data.own.manual_labels import set_label
 from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.split_record import DrawnRecord, is_drawn, write_record
+from pipelines.data.own.split_record import SplitRecord, is_generated, write_record
 from pipelines.features.motion_volume import (
     are_few_frames,
     read_motion,
@@ -46,7 +46,7 @@ class ClipFolder:
         self._root = root
         self._options = options = CsvOptions(root=str(root), annotations=annotations)
         self.table = table_path(root, options)
-        if marked := marked_recordings(options):
+        if marked := annotated_recordings(options):
             raise ConfigError(
                 f"{root}: expected clips, found recordings with annotated events; name the "
                 f"recording to annotate, such as {root / marked[0].path}"
@@ -67,7 +67,7 @@ class ClipFolder:
 
     def _keep_table(self, files: Sequence[str]) -> None:
         """Create or update a generated table as training does; leave a user's own table alone."""
-        if self.table.exists() and not is_drawn(self.table):
+        if self.table.exists() and not is_generated(self.table):
             return
         # There may still be too few classes to make splits.
         with suppress(DatasetError):
@@ -76,7 +76,7 @@ class ClipFolder:
             update_annotations(name, {"adapter": "csv", **options})
         if not self.table.exists():
             rows = {path: {"video": path_cell(path), "label": ""} for path in sorted(files)}
-            record = DrawnRecord()
+            record = SplitRecord()
             record.add(rows, rows)
             write_csv_rows(self.table, COLUMNS, rows.values())
             write_record(self.table, record, COLUMNS)
@@ -123,7 +123,7 @@ class RecordingParts:
         self.path = path
         options = CsvOptions(root=str(path.parent))
         self.table = path.parent / options.annotations
-        marked = {one.path for one in marked_recordings(options) if one.events or one.marked}
+        marked = {one.path for one in annotated_recordings(options) if one.events or one.marked}
         if path.name in marked and not read_events(self.table, path):
             raise ConfigError(
                 f"{path.parent} has a file with events of {path.name}, which would be ignored "

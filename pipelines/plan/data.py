@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from pipelines.data.demo import mend_annotations
+from pipelines.data.demo import repair_annotations
 from pipelines.plan.datasets import parts
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage
@@ -27,7 +27,7 @@ def generated_videos(plan: Plan, dataset: str) -> list[str]:
     if entry["adapter"] != "demo":
         return []
     path = f"results/data/{dataset}/annotations.csv"
-    mend_annotations(Path(path), entry["demo_videos"])
+    repair_annotations(Path(path), entry["demo_videos"])
     return [path]
 
 

@@ -18,7 +18,7 @@ from pipelines.data import catalog
 from pipelines.data.class_subsets import subset_advice
 from pipelines.data.listing import Adapter, Listing
 from pipelines.data.manifest import ROLES, shard_of
-from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.recording_summary import write_summary
 from pipelines.data.own.recordings import Recording
@@ -191,7 +191,7 @@ class Datasets:
         """The dataset's recordings with their events; empty for a dataset of clips."""
         _, options = catalog.options_of(dataset, self._with_splits(dataset))
         with blaming(f"datasets.{dataset}"):
-            return marked_recordings(options) if isinstance(options, CsvOptions) else ()
+            return annotated_recordings(options) if isinstance(options, CsvOptions) else ()
 
     @cache
     def shards(self, dataset: str) -> list[str]:

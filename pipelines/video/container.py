@@ -12,7 +12,7 @@ import av
 from av.format import Flags
 
 from pipelines.io.errors import UnreadableVideoError, check_memory
-from pipelines.video.media import MAX_FRAME_PIXELS, MediaFile, films
+from pipelines.video.media import MAX_FRAME_PIXELS, MediaFile, video_streams
 from pipelines.video.picture import Orientation, displayed_size, orientation_of
 from pipelines.video.times import Clock, ShownFrames
 
@@ -198,7 +198,7 @@ class VideoContainer:
 
     def _video_stream(self) -> av.VideoStream:
         """Select the main video stream, ignoring cover art, and make decoding single-threaded."""
-        streams, candidates = self._container.streams, films(self._container)
+        streams, candidates = self._container.streams, video_streams(self._container)
         if not candidates:
             content = "only cover art" if streams.video else "no video stream"
             raise UnreadableVideoError("unreadable", f"{self._path} has {content}")

@@ -32,17 +32,17 @@ _JPEG = b"\xff\xd8"
 _MILLISECOND = Fraction(1, 1000)
 
 
-def has_film(path: Path) -> bool:
+def has_video_stream(path: Path) -> bool:
     """Return whether FFmpeg finds a video stream in a file, whatever its extension."""
     try:
         with closing(MediaFile(path)) as file, file.open() as container:
             is_image = container.format.name.endswith("_pipe")
-            return not is_image and any(stream.codec_context for stream in films(container))
+            return not is_image and any(stream.codec_context for stream in video_streams(container))
     except PipelineError:
         return False
 
 
-def films(container: InputContainer) -> list[av.VideoStream]:
+def video_streams(container: InputContainer) -> list[av.VideoStream]:
     """Return the video streams, excluding cover art."""
     cover = Disposition.attached_pic
     return [stream for stream in container.streams.video if cover not in stream.disposition]

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from pipelines.io.command import Arguments, Files, Output, log
 from pipelines.io.errors import UnreadableVideoError
-from pipelines.io.features_store import VideoFeatures, kept_arrays, write_features
+from pipelines.io.features_store import VideoFeatures, cached_arrays, write_features
 from pipelines.io.parquet import Schema, write_table
 from pipelines.io.progress import counted
 from pipelines.io.threads import in_order
@@ -113,7 +113,7 @@ def write_shard_features(
 
     def describe(video: ProbedFile) -> tuple[ProbedFile, Features]:
         path = args.root / video.path
-        arrays = kept_arrays(kept / f"{video.checksum}.npz", lambda: {"features": read(path)})
+        arrays = cached_arrays(kept / f"{video.checksum}.npz", lambda: {"features": read(path)})
         return video, np.asarray(arrays["features"])
 
     def described() -> Iterator[VideoFeatures]:

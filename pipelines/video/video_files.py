@@ -24,7 +24,7 @@ class Medium(NamedTuple):
     extensions: frozenset[str]  # in lower case, with the dot
     min_frames: int  # minimum for a usable file
     # Also accept other extensions if FFmpeg finds a video stream.
-    may_be_called_otherwise: bool = False
+    probe_other_extensions: bool = False
 
 
 USUAL = frozenset(
@@ -36,7 +36,7 @@ RARE_EXTENSIONS = """
     .mjpeg .mjpg .mod .mpe .mts .mxf .ogm .ogv .qt .rm .rmvb .tod .ts .vob .wtv
 """
 VIDEOS = Medium(
-    "video", USUAL | {*RARE_EXTENSIONS.split()}, min_frames=2, may_be_called_otherwise=True
+    "video", USUAL | {*RARE_EXTENSIONS.split()}, min_frames=2, probe_other_extensions=True
 )
 # Sidecar files: previews, backups and incomplete downloads.
 SIDECAR_EXTENSIONS = frozenset(
@@ -123,7 +123,9 @@ def files_below(root: Path) -> Iterator[Path]:
         yield from map(Path, files)
 
 
-def told_left_out(root: Path, medium: Medium = VIDEOS, expected: Collection[Path] = ()) -> str:
+def describe_ignored_files(
+    root: Path, medium: Medium = VIDEOS, expected: Collection[Path] = ()
+) -> str:
     """Summarise the files that are neither videos nor `expected`; "" if there are none."""
     ignored = {os.path.abspath(path) for path in expected}
     files = [file for in_folder in _files_by_folder(root, medium) for file in in_folder]
@@ -163,7 +165,7 @@ def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEn
         for file, (stem, extension) in zip(files, parts, strict=True):
             kind = extension.lower()
             is_video = kind in medium.extensions
-            if medium.may_be_called_otherwise:
+            if medium.probe_other_extensions:
                 # If a video exists in several formats, prefer the common extension.
                 is_other = kind in SIDECAR_EXTENSIONS or (kind not in USUAL and stem in usual)
                 is_video = not is_other and not _is_preview(stem.lower(), lower)
@@ -205,9 +207,9 @@ def _is_preview(stem: str, beside: Collection[str]) -> bool:
 def _contains_video(path: Path, extension: str, num_non_videos: Counter[str]) -> bool:
     if num_non_videos[extension] >= NUM_OPENED or not path.is_file():
         return False
-    from pipelines.video.media import has_film  # slow to import, and rarely needed
+    from pipelines.video.media import has_video_stream  # slow to import, and rarely needed
 
-    is_video = has_film(path)
+    is_video = has_video_stream(path)
     num_non_videos[extension] += not is_video and extension not in MIXED
     return is_video
 

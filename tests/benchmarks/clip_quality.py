@@ -38,7 +38,7 @@ from pipelines.features.motion_crop import read_both
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.trained_run import members_of_features
 from pipelines.io.atomic import digest_of
-from pipelines.io.features_store import kept_arrays
+from pipelines.io.features_store import cached_arrays
 from pipelines.settings.values import MOTION_HEIGHT
 from tests.commands import run_command
 
@@ -68,7 +68,7 @@ class Clips:
                 "matches": compare_motion.all_matches(motion),
             }
 
-        arrays = kept_arrays(KEPT / f"{digest_of(str(paths).encode())}.npz", described)
+        arrays = cached_arrays(KEPT / f"{digest_of(str(paths).encode())}.npz", described)
         self.motion, self.looks, self.matches = (arrays[x] for x in ("motion", "looks", "matches"))
 
     def places(self, split, role):

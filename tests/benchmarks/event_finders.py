@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 
 from pipelines.annotations.timed_events import Event
-from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events.close_look import with_looks
 from pipelines.events.learn_events import MAX_TESTS
 from pipelines.events.learning import Marked, held_out_folds, learn
@@ -45,7 +45,10 @@ def read(root: Path, pattern: str, encoder: str = ENCODER) -> list[Marked]:
     options = CsvOptions(
         root=str(root), annotations="events.csv", recording=pattern, fully_marked=True
     )
-    recordings, durations = [one for one in marked_recordings(options) if one.teaches], {}
+    recordings, durations = (
+        [one for one in annotated_recordings(options) if one.has_annotations],
+        {},
+    )
     for recording in recordings:
         with closing(VideoContainer(root / recording.path)) as video:
             durations[recording.path] = video.seconds

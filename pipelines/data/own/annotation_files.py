@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pipelines.annotations.event_files import ending_of
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.repeated_observations import combined
-from pipelines.data.own.split_record import is_drawn
+from pipelines.data.own.split_record import is_generated
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import files_below
 
@@ -37,7 +37,7 @@ def possible_files(root: Path, options: CsvOptions, table: Path) -> list[Path]:
     Candidates are the table and, by default, all files below the root. If `table` is a folder, they
     are the files in it.
     """
-    if is_drawn(table):
+    if is_generated(table):
         return []
     files: Iterable[Path] = ()
     if table.is_dir():
@@ -74,7 +74,7 @@ def remarks_on_repeats(sources: Mapping[str, Source]) -> list[str]:
     ]
 
 
-def what_counts(sources: Sequence[Source], table: Path) -> Source:
+def preferred_source(sources: Sequence[Source], table: Path) -> Source:
     """Select the configured table, else a file with the default name, else the newest file.
 
     Using one file avoids counting events twice, as with an old export next to its project, or

@@ -27,7 +27,13 @@ from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.frame_folders import MIN_FRAMES
-from pipelines.video.video_files import IMAGES, find_video_files, is_shown, path_cell, told_left_out
+from pipelines.video.video_files import (
+    IMAGES,
+    describe_ignored_files,
+    find_video_files,
+    is_shown,
+    path_cell,
+)
 
 # Maximum depth of a class folder.
 MAX_LEVELS = 5
@@ -52,9 +58,9 @@ class FolderClips(NamedTuple):
 
 
 def clips_in_folders(
-    root: Path, files: Iterable[str], options: CsvOptions, drawn_level: int | None = None
+    root: Path, files: Iterable[str], options: CsvOptions, previous_level: int | None = None
 ) -> FolderClips:
-    """Build table rows for a folder's clips. `drawn_level` is the previous class depth, if any."""
+    """Build table rows for a folder's clips. `previous_level` is the last run's class depth."""
     files = [*files]
     copies = backups(root, files, min_folders=1)
     paths, same_id = one_per_id(path for path in files if path not in copies)
@@ -63,7 +69,7 @@ def clips_in_folders(
     parts = _partitions(tops)
     roles = {path: parts.get(path.partition("/")[0], "") for path in folders}
     within = {path: names[1:] if roles[path] else names for path, names in folders.items()}
-    level, remarks = _class_level([*within.values()], options, drawn_level)
+    level, remarks = _class_level([*within.values()], options, previous_level)
     rows: Rows = {}
     for path, names in within.items():
         label, group = _class_and_group(names, level)
@@ -113,7 +119,7 @@ def why_no_clips(root: Path, files: Collection[str], folder: FolderClips) -> str
     """Return the error message for a folder without usable clips."""
     if files:
         return f"expected clips in {root}, found no usable ones. {'. '.join(folder.remarks)}"
-    left_out = told_left_out(root)
+    left_out = describe_ignored_files(root)
     if any(find_video_files(root, IMAGES)):
         left_out += (
             ". Training needs videos, not still images. Put each clip in a folder of at least "
@@ -179,7 +185,7 @@ def _class_and_group(names: Sequence[str], level: int) -> tuple[str, str]:
 
 
 def _class_level(
-    folders: Collection[Sequence[str]], options: CsvOptions, drawn_level: int | None
+    folders: Collection[Sequence[str]], options: CsvOptions, previous_level: int | None
 ) -> tuple[int, list[str]]:
     """Return the depth of the class folder, and a warning if it is ambiguous."""
     names = [
@@ -193,8 +199,8 @@ def _class_level(
             )
         return options.class_folder, []
     level, is_certain = likely_level(folders)
-    if drawn_level:
-        is_certain, level = is_certain or drawn_level == level, drawn_level
+    if previous_level:
+        is_certain, level = is_certain or previous_level == level, previous_level
     if is_certain:
         return level, []
     choices = [

@@ -23,10 +23,10 @@ from pipelines.data.manifest import ROLES, video_id_of
 from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.recordings import (
     SPLIT,
-    Marked,
+    AnnotatedDataset,
     Recording,
     list_recordings,
-    read_marked,
+    read_annotated,
 )
 from pipelines.io.csv_rows import check_columns, read_table
 from pipelines.io.errors import DatasetError
@@ -53,13 +53,13 @@ def table_path(root: Path, options: CsvOptions) -> Path:
     return Path(existing)
 
 
-def annotated(options: CsvOptions) -> Marked:
+def annotated(options: CsvOptions) -> AnnotatedDataset:
     """Read the annotations of a dataset's recordings."""
     root = Path(options.root)
-    return read_marked(root, options, table_path(root, options))
+    return read_annotated(root, options, table_path(root, options))
 
 
-def marked_recordings(options: CsvOptions) -> Sequence[Recording]:
+def annotated_recordings(options: CsvOptions) -> Sequence[Recording]:
     """Return the annotated recordings; empty for a dataset of clips."""
     return annotated(options).recordings
 
@@ -75,7 +75,7 @@ def split_names(options: CsvOptions) -> tuple[str, ...]:
     """Return the names of a dataset's splits, checking that its table has them."""
     root = Path(options.root)
     path = table_path(root, options)
-    if marked_recordings(options):
+    if annotated_recordings(options):
         return (SPLIT,)
     if not path.exists():
         return tuple(options.splits or ())
@@ -94,14 +94,14 @@ def split_columns(options: CsvOptions) -> list[str]:
     """Return the table's columns that could be splits, whether configured as such or not."""
     root = Path(options.root)
     path = table_path(root, options)
-    if marked_recordings(options) or not path.exists():
+    if annotated_recordings(options) or not path.exists():
         return []
     header = read_table(path, NEEDED, column_names).columns
     return [name for name in header if name not in COLUMNS and name[0] != "\t"]
 
 
 def list_videos(root: Path, options: CsvOptions) -> Listing:
-    if recordings := marked_recordings(options):
+    if recordings := annotated_recordings(options):
         return list_recordings(root, recordings)
     files, problems = nameable_files(root)
     table = read_annotations(root, table_path(root, options), {*files})
@@ -133,5 +133,10 @@ def _entry(table: AnnotationTable, row: Annotation, meanings: dict[str, dict[str
 
 
 ADAPTER = Adapter(
-    list_videos, LAYOUT, ORIGIN, has_labels=False, read_splits=split_names, lies_below_root=False
+    list_videos,
+    LAYOUT,
+    ORIGIN,
+    has_labels=False,
+    read_splits=split_names,
+    has_videos_below_root=False,
 )

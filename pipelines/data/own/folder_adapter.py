@@ -14,7 +14,7 @@ ORIGIN = "These are your own videos: check datasets.<name>.root."
 
 
 def list_videos(root: Path, options: FolderOptions) -> listing.Listing:
-    files, problems = listing.nameable_files(root, are_list=True)
+    files, problems = listing.nameable_files(root, report_broken_links=True)
     paths, duplicates = listing.one_per_id(files)
     entries = [
         listing.Entry(key, path, None, None, {SPLIT: "unlabelled"}, path)

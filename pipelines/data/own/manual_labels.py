@@ -16,10 +16,10 @@ from pipelines.annotations.annotation_table import (
     read_annotations,
 )
 from pipelines.data.own.csv_adapter import table_path
-from pipelines.data.own.split_record import is_drawn, read_record, write_record
+from pipelines.data.own.split_record import is_generated, read_record, write_record
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import Form, write_csv_rows
-from pipelines.io.errors import DatasetError, likely_slip, listed
+from pipelines.io.errors import DatasetError, likely_typo, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 
@@ -81,7 +81,7 @@ def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) 
         if row["label"] == label and {"train", "test"} & roles:
             continue
         row["label"] = label
-        if not is_drawn(path):
+        if not is_generated(path):
             usual = "train" if label else "unlabelled"
             row |= {name: usual for name in splits if not label or row[name] in ("", "unlabelled")}
         elif "test" not in roles or not label:
@@ -120,7 +120,7 @@ def _checked_labels(
             )
     new = sorted({*typed.values()} - {*classes})
     typos = [
-        f"{name} (did you mean {meant!r}?)" for name in new if (meant := likely_slip(name, classes))
+        f"{name} (did you mean {meant!r}?)" for name in new if (meant := likely_typo(name, classes))
     ]
     if typos and not may_look_alike:
         raise DatasetError(

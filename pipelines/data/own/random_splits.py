@@ -48,7 +48,7 @@ from pipelines.data.own.csv_adapter import named_splits, table_path
 from pipelines.data.own.recording_summary import annotations_beside_clips, remarks_on
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS, write_csv_rows
-from pipelines.io.errors import ConfigError, DatasetError, PipelineError, likely_slips, listed
+from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed, typo_warnings
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
 
@@ -60,10 +60,10 @@ class Draft:
     messages: list[str]  # for the user
     columns: Sequence[str] = ()
     rows: Rows | None = None  # by clip; None means no change
-    record: split_record.DrawnRecord | None = None  # None for a user-written table
+    record: split_record.SplitRecord | None = None  # None for a user-written table
     # Written before the table, in case the run is killed in between: a table without a record would
     # count as user-written, and the labels of missing clips would be lost.
-    record_before: split_record.DrawnRecord | None = None
+    record_before: split_record.SplitRecord | None = None
 
 
 def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None = None) -> list[str]:
@@ -80,7 +80,7 @@ def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None =
 
     def update() -> list[str]:
         table = read_annotations(root, path) if path.exists() else None
-        if table and not split_record.is_drawn(path):
+        if table and not split_record.is_generated(path):
             draft = _add_splits(table, options)
         else:
             draft = _TableSync(root, path, table, options).draft()
@@ -117,7 +117,7 @@ def _write(path: Path, table: AnnotationTable | None, draft: Draft) -> None:
     if draft.rows is None:
         return
     check_unedited(path, table.form.digest if table else "")
-    if table and not split_record.is_drawn(path):
+    if table and not split_record.is_generated(path):
         # Remove the stale record of a generated table that the user has replaced.
         split_record.record_path(path).unlink(missing_ok=True)
     if draft.record_before:
@@ -329,7 +329,7 @@ class _TableSync:
             self._apply_new_settings()
         draft = self._extend() if self.splits and not has_new_rules else self._regenerate()
         counts = Counter(row["label"] for row in self.rows.values())
-        typos = likely_slips(counts, ClassKeys(self.path).are_different)
+        typos = typo_warnings(counts, ClassKeys(self.path).are_different)
         draft.messages += [*typos, *self.remarks, *self.hints]
         if draft.rows is not None:
             draft.rows |= self.lost
@@ -376,7 +376,7 @@ class _TableSync:
             "to its `root`"
         )
         splits = _assign_all_roles(rows, options, f"{self.root}", ". ".join([remedy, *self.hints]))
-        record = split_record.DrawnRecord(
+        record = split_record.SplitRecord(
             splits, former.rows, options.recording, self.folder.class_folder
         )
         record.add(rows, rows)
@@ -511,7 +511,7 @@ def _names_clips(root: Path, file: Path) -> bool:
 
     Event tables, such as the output of `motion find`, do not count.
     """
-    is_table = file.suffix.lower() in TABLE_ENDINGS and not split_record.is_drawn(file)
+    is_table = file.suffix.lower() in TABLE_ENDINGS and not split_record.is_generated(file)
     if not is_table or is_event_file(file):
         return False
     with suppress(DatasetError):

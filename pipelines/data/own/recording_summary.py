@@ -11,9 +11,9 @@ from pipelines.annotations.other_programs import Unread, is_model_labelled
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.recordings import Marked, Recording, read_marked
+from pipelines.data.own.recordings import AnnotatedDataset, Recording, read_annotated
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS, write_csv_rows
-from pipelines.io.errors import likely_slips, listed
+from pipelines.io.errors import listed, typo_warnings
 from pipelines.settings.datasets import CsvOptions
 
 
@@ -39,23 +39,21 @@ MAX_SHOWN = 10
 
 def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
     """Return messages that summarise the annotations; empty for a dataset of clips."""
-    dataset = read_marked(root, options, table)
+    dataset = read_annotated(root, options, table)
     if not dataset.recordings:
         return []
-    annotated_recordings = [
+    with_source = [
         recording for recording in dataset.recordings if recording.path in dataset.sources
     ]
-    events = Counter(
-        event.label for recording in annotated_recordings for event in recording.events
-    )
+    events = Counter(event.label for recording in with_source for event in recording.events)
     classes = listed([f"{name} {count}" for name, count in events.most_common()])
     files = listed([*dict.fromkeys(_name(root, file) for file in dataset.sources.values())], 3)
-    num = f"{len(annotated_recordings)} of {len(dataset.recordings)}"
+    num = f"{len(with_source)} of {len(dataset.recordings)}"
     messages = [f"{num} recordings are annotated in {files}: {classes}"]
-    messages += _aligned([*islice(_rows(root, dataset), min(len(annotated_recordings), MAX_SHOWN))])
-    if len(annotated_recordings) > MAX_SHOWN:
-        messages.append(f"and {len(annotated_recordings) - MAX_SHOWN} more recordings")
-    messages += likely_slips(events)
+    messages += _aligned([*islice(_rows(root, dataset), min(len(with_source), MAX_SHOWN))])
+    if len(with_source) > MAX_SHOWN:
+        messages.append(f"and {len(with_source) - MAX_SHOWN} more recordings")
+    messages += typo_warnings(events)
     if dataset.passed_over:
         by_file = defaultdict(list)
         for recording, file in dataset.passed_over:
@@ -80,7 +78,7 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
             f"WARNING: {listed(by_model, 3)} began as model-labelled events. Unless you have "
             f"corrected them, move them out of {root}: otherwise predictions serve as ground truth"
         )
-    if not any(recording.marked for recording in annotated_recordings):
+    if not any(recording.marked for recording in with_source):
         messages.append(
             "No interval is fully annotated, so false positives can't be counted. If every event "
             f"is annotated, add `fully_marked: true` below `root: {options.root}` in the YAML "
@@ -92,7 +90,7 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
 
 def annotations_beside_clips(root: Path, options: CsvOptions, table: Path) -> list[str]:
     """Return messages about unread annotation files (other than tables) in a folder of clips."""
-    unread = read_marked(root, options, table).unread
+    unread = read_annotated(root, options, table).unread
     tables = TABLE_ENDINGS | WORKBOOK_ENDINGS
     return _unread_messages(
         root, {f: reason for f, reason in unread.items() if ending_of(f) not in tables}
@@ -124,7 +122,7 @@ def write_summary(path: Path, options: CsvOptions) -> bool:
     return True
 
 
-def _rows(root: Path, dataset: Marked) -> Iterator[dict[str, str]]:
+def _rows(root: Path, dataset: AnnotatedDataset) -> Iterator[dict[str, str]]:
     """Yield one row per recording, annotated ones first."""
     passed_over = defaultdict(list)
     for path, file in dataset.passed_over:

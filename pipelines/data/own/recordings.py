@@ -25,8 +25,8 @@ from pipelines.data.own.annotation_files import (
     Source,
     by_recording,
     possible_files,
+    preferred_source,
     remarks_on_repeats,
-    what_counts,
 )
 from pipelines.data.own.duplicates import backups
 from pipelines.data.own.recording_tracks import Tracked, match_tracks
@@ -70,7 +70,7 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
         return shared(spans, [(0.0, seconds)])
 
     @property
-    def teaches(self) -> bool:
+    def has_annotations(self) -> bool:
         return bool(self.events or self.marked or self.answers)
 
     @property
@@ -79,7 +79,7 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
         return video_id_of(self.path)
 
 
-class Marked(NamedTuple):
+class AnnotatedDataset(NamedTuple):
     """A dataset's annotated recordings; empty for a dataset of clips."""
 
     recordings: Sequence[Recording] = ()
@@ -99,11 +99,11 @@ class _FileState(NamedTuple):
     inode: int
 
 
-def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
+def read_annotated(root: Path, options: CsvOptions, table: Path) -> AnnotatedDataset:
     """Read the annotations of a dataset's recordings; cached until a file changes."""
     paths = possible_files(root, options, table)
     if not paths:
-        return Marked()
+        return AnnotatedDataset()
     # The answers table is in the root even if the annotations are elsewhere.
     if (root / ANSWERS).is_file() and root / ANSWERS not in paths:
         paths += [root / ANSWERS] if is_answer_table(root / ANSWERS) else []
@@ -112,7 +112,7 @@ def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
         status = path.stat()
         files.append(_FileState(path, status.st_mtime_ns, status.st_size, status.st_ino))
     if not files:
-        return Marked()
+        return AnnotatedDataset()
     videos = tuple(nameable_files(root)[0])
     is_settled = max(file.nanoseconds for file in files) / 1e9 < time.time() - TICK_SECONDS
     read = _read if is_settled else _read.__wrapped__
@@ -124,7 +124,7 @@ def read_marked(root: Path, options: CsvOptions, table: Path) -> Marked:
 @lru_cache(maxsize=4)
 def _read(
     root: Path, options: CsvOptions, table: Path, files: Sequence[_FileState], videos: Sequence[str]
-) -> Marked:
+) -> AnnotatedDataset:
     names = VideoNames({*videos} - backups(root, videos).keys())
     sources: defaultdict[str, list[Source]] = defaultdict(list)
     missing: set[str] = set()
@@ -137,7 +137,7 @@ def _read(
             reading = _read_file(file.path, options.frame_rate)
             if not isinstance(reading, Annotations):
                 if file.path == table:
-                    return Marked()
+                    return AnnotatedDataset()
                 unread |= {file.path: reading} if reading else {}
                 continue
             named = reading.videos
@@ -161,12 +161,12 @@ def _read(
             sources[path].append(source)
     if not sources and (errors or missing):
         raise [*errors, _no_videos_error(root, [file.path for file in files], sorted(missing))][0]
-    selected = {path: what_counts(reading, table) for path, reading in sorted(sources.items())}
+    selected = {path: preferred_source(reading, table) for path, reading in sorted(sources.items())}
     remarks += remarks_on_repeats(selected)
     recordings = _recordings(names.paths, selected, options) if selected else []
     recordings, answer_messages = _with_answers(root, recordings, answer_tables, names)
     recordings, track_messages = _with_tracks(root, recordings)
-    return Marked(
+    return AnnotatedDataset(
         recordings,
         {path: source.file for path, source in selected.items()},
         [
@@ -282,7 +282,7 @@ def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Reco
     subjects = {
         one.path: {event.subject for event in (*one.events, *(a.event for a in one.answers))}
         for one in recordings
-        if one.teaches
+        if one.has_annotations
     }
     tracks, remarks = match_tracks(root, subjects)
 

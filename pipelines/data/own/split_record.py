@@ -26,7 +26,7 @@ GONE, RECORDING, CLASS_FOLDER = "gone", "recording_pattern", "class_folder"
 
 
 @dataclass
-class DrawnRecord:
+class SplitRecord:
     splits: Sequence[str] = ()  # names of the splits
     # The table's rows; the column `gone` flags missing clips.
     rows: Rows = field(default_factory=dict)
@@ -41,7 +41,7 @@ def record_path(table: Path) -> Path:
     return table.with_name(DRAWN_RECORD.format(table.name))
 
 
-def is_drawn(table: Path) -> bool:
+def is_generated(table: Path) -> bool:
     """Return whether a table was generated and has not been replaced by a user-written one."""
     if not record_path(table).exists():
         return False
@@ -51,19 +51,19 @@ def is_drawn(table: Path) -> bool:
     return True
 
 
-def read_record(root: Path, table: Path) -> DrawnRecord:
+def read_record(root: Path, table: Path) -> SplitRecord:
     """Read a table's record; empty if there is none."""
     if not record_path(table).exists():
-        return DrawnRecord()
+        return SplitRecord()
     stored = read_annotations(root, record_path(table))
     rows = stored.by_clip()
     first = next(iter(rows.values()), {})
     splits = stored.columns[len(COLUMNS) : stored.columns.index(GONE)]
     level = int(first.get(CLASS_FOLDER) or 1) if first else None
-    return DrawnRecord(splits, rows, first.get(RECORDING, ""), level)
+    return SplitRecord(splits, rows, first.get(RECORDING, ""), level)
 
 
-def write_record(table: Path, record: DrawnRecord, columns: Iterable[str]) -> None:
+def write_record(table: Path, record: SplitRecord, columns: Iterable[str]) -> None:
     about = {RECORDING: record.recording, CLASS_FOLDER: str(record.class_folder or "")}
     header = dict.fromkeys([*COLUMNS, *record.splits, GONE, *about, *columns])
     write_csv_rows(record_path(table), [*header], [row | about for row in record.rows.values()])
@@ -76,9 +76,9 @@ SEED = 0
 
 
 def draw_roles(
-    rows: Rows, undrawn: Iterable[str], splits: Sequence[str], options: CsvOptions
+    rows: Rows, unassigned: Iterable[str], splits: Sequence[str], options: CsvOptions
 ) -> list[str]:
-    """Assign roles to the `undrawn` clips in place, by stratified group k-fold.
+    """Assign roles to the `unassigned` clips in place, by stratified group k-fold.
 
     `splits` names the existing splits, if any. Returns the split names.
     """
@@ -94,21 +94,21 @@ def draw_roles(
         splits = options.splits or [f"split{number + 1}" for number in range(num_splits)]
     if len(splits) > 1:
         num_folds = len(splits)
-    undrawn = set(undrawn)
+    unassigned = set(unassigned)
     assigned = {
         path: _fold(row, splits, num_folds, number)
         for number, (path, row) in enumerate(rows.items())
-        if row["label"] and path not in undrawn
+        if row["label"] and path not in unassigned
     }
     folds = draw_folds(videos, assigned, num_folds, SEED)
-    for path in undrawn:
+    for path in unassigned:
         row = rows[path]
         for fold, split in enumerate(splits):
             role = "test" if folds.get(path) == fold else "train"
             row[split] = row.get(ROLE) or role if row["label"] else "unlabelled"
     # Do not test a class without training clips, which can happen in multi-class recordings.
     trained = {(row["label"], s) for row in rows.values() for s in splits if row.get(s) == "train"}
-    for path in undrawn:
+    for path in unassigned:
         row = rows[path]
         row |= {s: "" for s in splits if row[s] == "test" and (row["label"], s) not in trained}
     return list(splits)

@@ -6,7 +6,7 @@ import pytest
 
 from pipelines.annotations.annotation_table import read_annotations
 from pipelines.annotations.timed_events import Event
-from pipelines.data.own.csv_adapter import list_videos, marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings, list_videos
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import WINDOWS_DRIVES
@@ -189,7 +189,7 @@ def test_times_of_events_are_not_taken_for_whole_recordings(root, header):
     (root / "annotations.csv").write_text(text)
 
     listing = list_videos(root, CsvOptions(root="clips"))
-    (recording,) = (one for one in marked_recordings(CsvOptions(root="clips")) if one.events)
+    (recording,) = (one for one in annotated_recordings(CsvOptions(root="clips")) if one.events)
 
     assert {video.label for video in listing.videos} == {None}
     end = 26.5 if "duration" in header else 14
@@ -201,7 +201,7 @@ def test_other_columns_are_no_times(root, text):
     (root / "annotations.csv").write_text(f"video,label,{text}\n")
 
     assert len(read_annotations(root, root / "annotations.csv").rows) == 1
-    assert not marked_recordings(CsvOptions(root="clips"))
+    assert not annotated_recordings(CsvOptions(root="clips"))
 
 
 def test_names_that_a_spreadsheet_has_rounded_are_not_taken_for_one_clip(tmp_path):

@@ -61,5 +61,5 @@ def test_a_link_that_leads_to_nothing_is_a_missing_video_where_files_are_the_lis
     (tmp_path / "y.mp4").symlink_to(tmp_path / "unmounted/y.mp4")
 
     assert nameable_files(tmp_path) == ([], [])
-    _, (problem,) = nameable_files(tmp_path, are_list=True)
+    _, (problem,) = nameable_files(tmp_path, report_broken_links=True)
     assert (problem.video_id, problem.kind) == ("y", "missing")

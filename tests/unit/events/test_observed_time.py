@@ -16,7 +16,7 @@ from pipelines.annotations.event_files import read_annotations
 from pipelines.annotations.timed_events import Event
 from pipelines.cli import recordings
 from pipelines.cli.main import build_parser, main
-from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events.find_events import Searched, write_budget, write_events
 from pipelines.events.finder import Found
 from pipelines.events.learning import with_stretches
@@ -203,7 +203,7 @@ def test_what_is_left_out_is_named(caplog):
 def test_codes_that_differ_in_case_stay_apart():
     path = project(a=observation(("", "A", 5, 20), ("", "a", 30, 35)))
     Path("day1.mp4").touch()
-    (recording,) = marked_recordings(CsvOptions(root=str(Path.cwd())))
+    (recording,) = annotated_recordings(CsvOptions(root=str(Path.cwd())))
     Path("day1.mp4").unlink()
 
     assert [event.label for event in recording.events] == ["A", "a"]
@@ -275,7 +275,7 @@ def test_only_what_both_have_watched_is_compared(caplog):
 def test_unobserved_time_is_not_trained_on(fully_marked):
     Path("day1.mp4").touch()
     project(a=observation(("", "groom", 2, 15, 22, 35), interval=(20, 30)))
-    (recording,) = marked_recordings(CsvOptions(root=str(Path.cwd()), fully_marked=fully_marked))
+    (recording,) = annotated_recordings(CsvOptions(root=str(Path.cwd()), fully_marked=fully_marked))
 
     summary = np.zeros((round(60 / STEP_SECONDS), 1), np.float32)
     (marked,) = with_stretches([_marked(Path("day1.mp4"), recording, summary, None)])

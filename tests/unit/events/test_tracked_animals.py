@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from pipelines.cli.main import build_parser, main
-from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events import learn_events
 from pipelines.events.compare_observers import compare, read_pairs
 from pipelines.events.marked_recordings import read_marked_recordings
@@ -32,7 +32,7 @@ def test_an_answer_about_an_animal_does_not_make_it_watched(tmp_path, monkeypatc
     (root / "answers.csv").write_text(
         "video,start,end,label,answer,subject\npair0.mp4,1,3,song,yes,female"
     )
-    recordings = marked_recordings(CsvOptions(root=str(root), fully_marked=True))
+    recordings = annotated_recordings(CsvOptions(root=str(root), fully_marked=True))
 
     ((_, cuts),) = read_marked_recordings(
         root, recordings, {"pair0.mp4": 4}, StepFeatureCache(None)
@@ -51,7 +51,7 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     new.mkdir()
     for name in ("pair2.mp4", "pair2_boxes.csv"):
         shutil.move(root / name, new)
-    recordings = marked_recordings(CsvOptions(root=str(root), fully_marked=True))
+    recordings = annotated_recordings(CsvOptions(root=str(root), fully_marked=True))
     Path("marked.json").write_bytes(msgspec.json.encode(recordings))
     files = [ProbedFile(r.path, r.path, 0, SECONDS, FPS, 240, 320, 0, 1, "") for r in recordings]
     write_probed(Path("probed.parquet"), files, {})
@@ -86,7 +86,7 @@ def test_a_misspelt_subject_stops_the_run_before_it_trains(tmp_path):
     )
 
     with pytest.raises(DatasetError, match="did you mean 'male'"):
-        marked_recordings(CsvOptions(root=str(tmp_path / "flies")))
+        annotated_recordings(CsvOptions(root=str(tmp_path / "flies")))
 
 
 def test_tracks_of_a_copy_with_more_frames_are_refused(tmp_path):

@@ -5,7 +5,7 @@ import pytest
 
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.cli.main import build_parser, main
-from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events.learning import Marked, learn
 from pipelines.features.step_features import read_step_features
 from pipelines.inference.event_member import EventsConfig
@@ -48,7 +48,7 @@ def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
             browser.wait_for(f"!isSending && given.length === {num_given}")
         assert browser.ask("at('counts').innerText").startswith("1 yes and 1 no")
 
-    recordings = marked_recordings(CsvOptions(root=str(args[1]), fully_marked=True))
+    recordings = annotated_recordings(CsvOptions(root=str(args[1]), fully_marked=True))
     new = recordings[-1]
     (event, is_yes), *_ = new.answers
     assert (event.label, is_yes) == (LABEL, True)

@@ -13,7 +13,7 @@ from pipelines.video.container import VideoContainer
 from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_folders import frame_names
 from pipelines.video.probe_videos import probe_file
-from pipelines.video.video_files import find_video_files, told_left_out
+from pipelines.video.video_files import describe_ignored_files, find_video_files
 
 
 def write_frames(folder, count=12, name="img_{}.jpg", **options):
@@ -86,7 +86,7 @@ def test_frames_count_only_where_there_is_no_video_file(tmp_path):
     write_frames(tmp_path / "rawframes/a")
     write_frames(tmp_path / "rawframes/b")
     assert [file.path for file in find_video_files(tmp_path)] == ["rawframes/a", "rawframes/b"]
-    assert told_left_out(tmp_path) == ""
+    assert describe_ignored_files(tmp_path) == ""
 
     (tmp_path / "z").mkdir()
     (tmp_path / "z/a.avi").touch()

@@ -7,7 +7,7 @@ from PIL import Image
 
 from pipelines.io.errors import DatasetError
 from pipelines.video import media, video_files
-from pipelines.video.video_files import VideoFile, find_video_files, told_left_out
+from pipelines.video.video_files import VideoFile, describe_ignored_files, find_video_files
 from tests.films import greys, write_film
 
 
@@ -50,7 +50,7 @@ def test_a_film_may_be_called_anything(tmp_path):
     found = [file.path for file in find_video_files(tmp_path)]
 
     assert found == ["film without extension", "film.xyz", "moving.webp"]
-    left_out = told_left_out(tmp_path)
+    left_out = describe_ignored_files(tmp_path)
     assert "1 .xyz, 1 .png, 1 .webp" in left_out
     assert "1 .png" in left_out
     assert "1 .webp" in left_out
@@ -94,12 +94,12 @@ def test_what_hides_clips_is_named_with_a_remedy(tmp_path, name, remedy):
     touch(tmp_path / name)
 
     assert not list(find_video_files(tmp_path))
-    assert remedy in told_left_out(tmp_path)
+    assert remedy in describe_ignored_files(tmp_path)
 
 
 def test_of_many_other_files_few_are_opened(tmp_path, monkeypatch):
     opened = []
-    monkeypatch.setattr(media, "has_film", lambda path: opened.append(path.suffix))
+    monkeypatch.setattr(media, "has_video_stream", lambda path: opened.append(path.suffix))
     for number in range(30):
         touch(tmp_path / f"{number}.json", "{}")
 

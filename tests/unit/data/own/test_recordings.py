@@ -6,7 +6,7 @@ import pytest
 
 from pipelines.annotations.timed_events import Event
 from pipelines.data.catalog import remark_on_other_files
-from pipelines.data.own.csv_adapter import marked_recordings
+from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.data.own.event_labels import read_events
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.recording_summary import write_summary
@@ -29,7 +29,7 @@ def root(tmp_path):
 
 def read(root, table, **options):
     (root / "annotations.csv").write_text(table)
-    return {one.path: one for one in marked_recordings(CsvOptions(root=str(root), **options))}
+    return {one.path: one for one in annotated_recordings(CsvOptions(root=str(root), **options))}
 
 
 def test_only_stretches_of_nothing_are_known_to_be_looked_through(root):
@@ -150,7 +150,7 @@ def test_what_was_found_beside_recordings_is_read_once_corrected(root, ending):
     found = [Searched(str(root / "day2.mp4"), 20.0, 25.0, [Found(1.0, 2.4, "peck", 0.9)])]
     write_events(root / f"events.{ending}", found)
 
-    recordings = marked_recordings(CsvOptions(root=str(root)))
+    recordings = annotated_recordings(CsvOptions(root=str(root)))
 
     events = {one.path: one.events for one in recordings if one.events}
     assert events == {"day2.mp4": (Event(1, 2.4, "peck"),)}
@@ -167,7 +167,7 @@ def test_the_table_comes_before_other_files_for_the_recordings_that_it_names(roo
         found = [Searched(str(root / f"{name}.mp4"), 20.0, 25.0, [Found(3.0, 4.0, "call", 0.9)])]
         write_events(root / f"{name}.{ending}", found)
 
-    recordings = marked_recordings(CsvOptions(root=str(root)))
+    recordings = annotated_recordings(CsvOptions(root=str(root)))
 
     events = {one.path: one.events for one in recordings if one.events}
     assert events == {"day1.mp4": (Event(1, 2, "peck"),), "day2.mp4": (Event(3, 4, "call"),)}
@@ -184,14 +184,14 @@ def test_a_copy_in_the_folder_stands_for_a_recording_elsewhere(root, content, me
     found = [Searched(str(elsewhere), 20.0, 25.0, [Found(1.0, 2.4, "peck", 0.9)])]
     write_events(root / "events.boris", found)
 
-    recordings = marked_recordings(CsvOptions(root=str(root)))
+    recordings = annotated_recordings(CsvOptions(root=str(root)))
 
     assert [one.path for one in recordings if one.events] == [meant or str(elsewhere)]
     assert len(recordings) == (3 if meant else 4)
 
 
 def marked(root, **options):
-    found = marked_recordings(CsvOptions(root=str(root), **options))
+    found = annotated_recordings(CsvOptions(root=str(root), **options))
     return {one.path: [event[:3] for event in one.events] for one in found if one.events}
 
 

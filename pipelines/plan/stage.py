@@ -1,9 +1,8 @@
-"""Stages and their addresses.
+"""Stages and their content hashes.
 
-A stage is what a command makes with given settings. Its address is a digest of these settings, the
-command's version and the addresses of the stages before it, and names its folder:
-``results/motion/flow/1a2b3c4d5e6f/``. Changed settings therefore make a new folder, and equal
-settings share one. ``settings.json`` in the folder holds everything that went into the digest.
+A stage is a command with its settings. Its content hash (`address` in the code) covers the
+settings, the command's version and the hashes of the upstream stages, and names the output folder:
+``results/motion/flow/1a2b3c4d5e6f/``. ``settings.json`` in that folder holds the hashed values.
 """
 
 import json
@@ -13,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVarTuple
+from typing import Any, Protocol, TypeVar, TypeVarTuple
 
 from pipelines.io.atomic import digest_of, write_text
 from pipelines.io.errors import ConfigError
@@ -21,50 +20,47 @@ from pipelines.io.provenance import results_version
 from pipelines.settings.sections import Section, canonical
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
-if TYPE_CHECKING:
-    from pipelines.plan.plan import Plan
-
-Names = TypeVarTuple("Names")
-
 ADDRESS = re.compile(r"(?<![0-9a-f])[0-9a-f]{12}(?![0-9a-f])")
 SETTINGS = "settings.json"
-# Results with a fixed path, such as tables, keep their settings here.
+# Settings of results with a fixed path, such as tables.
 SETTINGS_FOLDER = Path("results/settings")
 LAST_ADDRESSES = SETTINGS_FOLDER / "addresses.json"
-# `addressed` collects the folders in which addresses lie.
+# Parents of the hashed folders; filled by `addressed`.
 FOLDERS: set[str] = set()
 
-# A setting that was added later is left out of digests while it has the value that means "as
-# before", so that finished work keeps its address.
+_CLIP_SECTIONS = ("clips", "recipe.clips", "jobs.work.clips", "papers.jobs.work.clips")
+# Settings added after a release, by dotted path in a stage's settings (lists add no path element).
+# A setting is not hashed while it has this backward-compatible value, so old hashes stay valid.
 NEW_SETTINGS: Mapping[str, object] = {
-    "class_folder": None,
-    "classes": None,
-    "colour_jitter": None,
-    "detected_boxes": None,
-    "exclude_classes": None,
-    "encoder_frames": None,
-    "encoder_px": None,
-    "frame_rate": 24.0,
-    "fully_marked": False,
+    **{f"{clips}.colour_jitter": None for clips in _CLIP_SECTIONS},
+    **{f"{clips}.sampling": "stride" for clips in _CLIP_SECTIONS},
+    **{f"{clips}.standardise_flow": False for clips in _CLIP_SECTIONS},
+    "demo.typical_looks": 0.0,
+    "entry.class_folder": None,
+    "entry.classes": None,
+    "entry.demo_videos.typical_looks": 0.0,
+    "entry.detected_boxes": None,
+    "entry.exclude_classes": None,
+    "entry.frame_rate": 24.0,
+    "entry.fully_marked": False,
+    "entry.unused_videos": None,
     "motion_height": LEGACY_MOTION_HEIGHT,
     "moving_part": False,
-    "sampling": "stride",
-    "standardise_flow": False,
-    "typical_looks": 0.0,
-    "unused_videos": None,
-    "without_looks": "",
-    "zero_init_residual": False,
+    "recipe.zero_init_residual": False,
+    "runs.settings.motion_height": LEGACY_MOTION_HEIGHT,
 }
-# Clips on another disk are the same clips, so a dataset's root is left out of digests, too.
+# Remarks in reports and tables, never hashed. For `scope` see `pipelines.plan.scope.rebuilt_by`.
+UNHASHED = {"without_looks", "scope", "table.scope", "table5.scope", "leaderboard.scope"}
+# Dataset roots are not hashed either, so that moving a dataset repeats nothing.
 _ROOT = re.compile(r'"root":"(?:[^"\\]|\\.)*"')
 
 
 class Stage:
-    """The settings that a command is given, and what its inputs are.
+    """A command's settings and upstream dependencies.
 
-    `made_from` fills the placeholders of the rule's input patterns with addresses, names or paths.
-    Its entry `content` is a digest of what no pattern shows, such as a user's own weights.
-    `command` is given where it is not named like the function that describes the stage.
+    `made_from` fills the placeholders of the rule's input patterns with hashes, names or paths.
+    Its entry `content` is a digest of inputs that no pattern covers, such as user-supplied weights.
+    `command` is needed only if it differs from the name of the stage function.
     """
 
     version = folder = ""
@@ -92,47 +88,51 @@ class Stage:
         return {"version": self.version, "made_from": self.made_from, "settings": self.settings}
 
     def text(self) -> str:
-        """The content of its settings file."""
+        """Return the content of the settings file."""
         return json.dumps(self._described(), indent=1, sort_keys=True)
 
     def digest(self) -> str:
-        return digest_of(comparable(self._described()).encode())
+        hashed = self._described() | {"settings": hashed_settings(self.settings)}
+        return digest_of(comparable(hashed).encode())
 
     def is_stored(self) -> bool:
-        """Whether its settings file describes the same results."""
+        """Return whether the settings file on disk has the same hash."""
         with suppress(OSError, ValueError, KeyError):
             return Stage.read(self.path).digest() == self.digest()
         return False
 
 
+def hashed_settings(value: object, prefix: str = "") -> object:
+    """Remove `UNHASHED` keys, and `NEW_SETTINGS` that have their backward-compatible value."""
+    if isinstance(value, list | tuple):
+        return [hashed_settings(item, prefix) for item in value]
+    if not isinstance(value, Mapping):
+        return value
+    return {
+        key: hashed_settings(item, f"{path}.")
+        for key, item in value.items()
+        if (path := f"{prefix}{key}") not in UNHASHED and NEW_SETTINGS.get(path, ...) != item
+    }
+
+
 def comparable(value: object) -> str:
-    """Canonical JSON without the settings that have no effect on results."""
-
-    def effective(item: object) -> object:
-        if isinstance(item, list | tuple):
-            return [*map(effective, item)]
-        if not isinstance(item, Mapping):
-            return item
-        # A table's `scope` counts through its `content`, see `pipelines.plan.scope.rebuilt_by`.
-        kept = {k: v for k, v in item.items() if k != "scope" and NEW_SETTINGS.get(k, ...) != v}
-        return {key: effective(value) for key, value in kept.items()}
-
-    return _ROOT.sub("", canonical(effective(value)))
+    """Serialise to canonical JSON without dataset roots."""
+    return _ROOT.sub("", canonical(value))
 
 
 class Stages(dict[str, Stage]):
-    """Stages by address: those of this plan, and otherwise those on disk."""
+    """Stages by content hash. Stages that are not in this plan are read from disk."""
 
     def __init__(self) -> None:
         super().__init__()
-        # Keys are calls of stage functions, such as "extract_flow demo".
+        # Hashes by call of a stage function, such as "extract_flow demo": of this and earlier runs.
         self.planned: dict[str, str] = {}
         self.last: dict[str, str] = {}
         if LAST_ADDRESSES.exists():
             self.last = json.loads(LAST_ADDRESSES.read_bytes())
-        # These are the presets or targets that lead to an address.
+        # Preset or target names by hash.
         self.names: defaultdict[str, set[str]] = defaultdict(set)
-        self.is_frozen = False  # A frozen run keeps the last addresses, whatever the settings say.
+        self.is_frozen = False  # A frozen run reuses the last hashes and ignores edits.
         self._saved: set[str] = set()
 
     def __missing__(self, address: str) -> Stage:
@@ -140,12 +140,12 @@ class Stages(dict[str, Stage]):
             if (path := Path(folder, address, SETTINGS)).is_file():
                 return self.setdefault(address, Stage.read(path))
         raise ConfigError(
-            f"{address}: found no {SETTINGS} for this address; put the name of a preset or target "
-            "in its place"
+            f"{address}: found no {SETTINGS} for this hash; replace it with the name of a "
+            "preset or target"
         )
 
     def with_earlier(self, addresses: Iterable[str]) -> set[str]:
-        """These addresses, and those of this plan's stages that they are made from."""
+        """Return these hashes and those of all their upstream stages in this plan."""
         reached, waiting = set(), [*addresses]
         while waiting:
             if (address := waiting.pop()) not in reached and address in self:
@@ -154,29 +154,37 @@ class Stages(dict[str, Stage]):
         return reached
 
     def save(self, address: str) -> None:
-        """Write the settings files of a stage and of those before it."""
+        """Write the settings files of a stage and its upstream stages."""
         for unsaved in self.with_earlier({address} - self._saved) - self._saved:
             write_if_changed(self[unsaved].path, self[unsaved].text())
             self._saved.add(unsaved)
 
     def remember(self) -> None:
-        """Keep this plan's addresses for frozen runs."""
+        """Store this plan's hashes for frozen runs."""
         if self.planned:
             write_if_changed(LAST_ADDRESSES, json.dumps(self.last | self.planned, indent=1))
 
 
+class HasStages(Protocol):
+    stages: Stages
+
+
+PlanT = TypeVar("PlanT", bound=HasStages)
+Names = TypeVarTuple("Names")
+
+
 def addressed(
     folder: str,
-) -> Callable[[Callable[["Plan", *Names], Stage]], Callable[["Plan", *Names], str]]:
-    """Let a function that describes a stage return the stage's address below `folder`.
+) -> Callable[[Callable[[PlanT, *Names], Stage]], Callable[[PlanT, *Names], str]]:
+    """Make a stage function register its stage below `folder` and return the content hash.
 
-    The function is named like its command. Its argument after the plan is a preset or a target.
+    The function must be named like its command, and take a preset or target after the plan.
     """
     FOLDERS.add(folder)
 
-    def decorate(describe: Callable[["Plan", *Names], Stage]) -> Callable[["Plan", *Names], str]:
+    def decorate(describe: Callable[[PlanT, *Names], Stage]) -> Callable[[PlanT, *Names], str]:
         @wraps(describe)
-        def address(plan: "Plan", *names: *Names) -> str:
+        def address(plan: PlanT, *names: *Names) -> str:
             stages, call = plan.stages, " ".join(map(str, [describe.__name__, *names]))
             if call not in stages.planned:
                 stage = describe(plan, *names)
@@ -201,14 +209,14 @@ def write_if_changed(path: Path, text: str) -> None:
 
 
 def scratch_file(text: str) -> str:
-    """The path of a file with this text, named after it."""
+    """Write text to a scratch file named by its digest, and return the path."""
     path = Path(f"scratch/jobs/{digest_of(text.encode())[:16]}.json")
     write_if_changed(path, text)
     return str(path)
 
 
 def new_input(text: str) -> str:
-    """A file that is newer than all results, by which a dry run shows that a job would run."""
+    """Return a freshly touched scratch file, which makes a dry run list its job as outdated."""
     path = Path(f"scratch/dry_runs/{digest_of(text.encode())[:16]}/{SETTINGS}")
     write_if_changed(path, text)
     path.touch()

@@ -23,7 +23,7 @@ from pipelines.io.atomic import digest_of, write_text
 from pipelines.plan.links import documented, link
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Job, Snakemake
-from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable
+from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable, hashed_settings
 from pipelines.settings.sections import Section, canonical
 
 log = logging.getLogger(__name__)
@@ -150,7 +150,8 @@ class Adoption:
         if "{params.root" in job.rule.shellcmd and "stored_tracks" not in arguments:
             arguments["root"] = ""
         _as_before(self._plan, job, arguments)
-        text = canonical([comparable(arguments), job.stage.made_from.get("content")])
+        hashed = comparable(hashed_settings(arguments))
+        text = canonical([hashed, job.stage.made_from.get("content")])
         digest = digest_of(_renamed(text, self._names | names).encode())[:16]
         params = [value.strip("'") for value in record["params"]]
         # Version 0.1 recorded a digest of the code, and all its commands had version 1.

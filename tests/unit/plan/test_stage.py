@@ -103,12 +103,15 @@ def test_another_process_reads_a_stage_and_those_before_it_from_their_folders(ma
 
 
 def test_a_new_setting_counts_once_it_has_an_effect_and_a_root_never(monkeypatch):
-    monkeypatch.setattr(stage, "NEW_SETTINGS", {"blur": 0.0})
+    monkeypatch.setattr(stage, "NEW_SETTINGS", {"recipe.blur": 0.0})
 
     def digest(root="clips", **more):
         return Stage({"recipe": [{"rate": 0.1, **more}], "root": root}).digest()
 
     assert digest() == digest(blur=0.0) == digest(root="disk") != digest(blur=0.5)
+    # Keys of the same name in other sections are hashed.
+    assert digest(options={"blur": 0.0}) != digest(options={})
+    assert Stage({"blur": 0.0}).digest() != Stage({}).digest()
 
 
 def test_memory_for_clusters_follows_the_number_of_videos(make_plan):

@@ -22,7 +22,7 @@ rule describe_motion:
 rule compare_motion:
     input:
         settings=settings_of(classifiers.compare_motion),
-        # These are the outputs of describe_motion for the datasets.
+        # Outputs of describe_motion for the datasets.
         features=files("{features}", classifiers.compare_motion),
     output:
         out="results/matches/{datasets}.h5",
@@ -103,7 +103,7 @@ rule classify_videos:
 
 
 rule learn_classifiers:
-    """Do the jobs of classify_videos and report_overlap for a small dataset's page at once."""
+    """Batch all classify_videos and report_overlap jobs of a small dataset."""
     input:
         manifest=files("results/data/{dataset}/manifest.parquet"),
         source_manifests=files("results/data/{sources}/manifest.parquet"),

@@ -1,15 +1,15 @@
-"""What all rules share.
+"""Definitions shared by all rules.
 
-A rule names its inputs, its outputs and its command. `settings_of(FUNCTION)` is a JSON file with
-the job's settings, which that function in pipelines/plan/ takes from the configuration.
+`settings_of(FUNCTION)` is a JSON file with a job's settings, which that function in pipelines/plan/
+computes from the configuration.
 
-- `{stage}` in an output is an address: a digest of these settings and of the stages before. Other
-  settings mean another folder. Within a folder, a job runs again only if an input file is newer.
+- `{stage}` in an output is a content hash of these settings and of the upstream stages, so other
+  settings give another folder. Within a folder, a job runs again only if an input file is newer.
 - A rule without `{stage}` has its settings file as an input, and runs again when that changes.
 
 `files(PATTERN)` fills a pattern with the job's wildcards and with `made_from` of its settings file,
-which holds the addresses of earlier stages. `{shard}` that is no wildcard stands for all shards. A
-placeholder without a value means that the job has no such input.
+which holds the hashes of upstream stages. `{shard}`, unless it is a wildcard, expands to all shards.
+A placeholder without a value means that the job has no such input.
 
 The Snakefile gives every rule a `log` and a `benchmark`, named like its first output.
 """
@@ -39,6 +39,7 @@ from pipelines.plan import (
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping, wildcard_patterns
 from pipelines.plan.table_targets import table_targets
+from pipelines.runner import legacy, snakemake_patches
 from pipelines.runner.machine import shell_prefix
 from pipelines.runner.snakemake_run import SnakemakeRun
 from pipelines.settings.config_file import check_config_file, is_own_config
@@ -57,6 +58,7 @@ with stopping():
     has_config = reads_config and is_own_config(Path("config.yaml"))
 
 if has_config:
+    snakemake_patches.decode_config_files()
 
     configfile: "config.yaml"
 
@@ -65,6 +67,8 @@ with stopping():
     for path in workflow.configfiles:
         check_config_file(Path(path))
     config_files = config.pop("config_files", workflow.overwrite_configfiles)
+    pins = legacy.missing_pins(config) if reads_config else {}
+    config.update(pins)
     plan = Plan(
         read_settings(config, ROOT / "workflow"),
         ROOT / "workflow/tables",
@@ -78,11 +82,11 @@ settings_of, command_of, files = planned.settings_of, planned.command_of, planne
 computed, uncompared = planned.computed, planned.uncompared
 # Moving a dataset's videos re-runs nothing.
 root = uncompared(Plan.root)
-session = SnakemakeRun(workflow, plan)
+session = SnakemakeRun(workflow, plan, planned, pins)
 shell.prefix(shell_prefix(plan.settings, ROOT))
 
 COMPUTE = plan.settings.compute
-# Loaders run beside the thread that computes.
+# Data loader workers run in addition to the compute threads.
 NETWORK_THREADS = COMPUTE["num_threads"] + COMPUTE["num_workers"]
 TRAINING_THREADS = NETWORK_THREADS * COMPUTE["num_processes"]
 # A loader process holds PyTorch and its share of the cached frames.
@@ -90,8 +94,9 @@ LOADERS_MB = 1000 * COMPUTE["num_workers"]
 
 
 def growing(mem_mb, runtime, processes=1, vectors_mb=lambda wildcards: 0):
-    """Memory grows with retries. Minutes don't: above a partition's limit a job would never start.
+    """Return resources whose memory grows with each retry.
 
+    The runtime stays fixed: above a partition's limit a job would never start.
     `vectors_mb` is what each process needs in addition to `mem_mb`.
     """
 
@@ -102,7 +107,7 @@ def growing(mem_mb, runtime, processes=1, vectors_mb=lambda wildcards: 0):
 
 
 def on_gpus(**more):
-    """A training asks for a GPU for each of its processes, on one node."""
+    """Return a training's resources: one GPU per process, on one node."""
     processes = COMPUTE["num_processes"]
     return {"gpu": processes, "nodes": 1} | growing(8000 + LOADERS_MB, 2880, processes, **more)
 
@@ -110,7 +115,7 @@ def on_gpus(**more):
 QUICK, SHARD, LONG = growing(4000, 60), growing(2000, 720), growing(8000, 720)
 NETWORK = growing(8000 + LOADERS_MB, 720) | {"gpu": 1}
 
-# These inputs are the same for many rules.
+# Input patterns shared by many rules.
 PROBED = "results/data/{dataset}/probed/shard-{shard}.parquet"
 SPLIT = "results/data/{dataset}/splits/{split}.parquet"
 SOURCE = "results/data/sources/{source}.parquet"
@@ -121,22 +126,22 @@ VECTORS = "results/encoding/vectors/{vectors}/{whole_source}/{dataset}/shard-{sh
 
 
 def shown(path, caption, category, **label):
-    """A file that Snakemake's report shows, with the text `workflow/report/{caption}.rst`.
+    """Add a file to Snakemake's report, with the caption `workflow/report/{caption}.rst`.
 
-    It has one label: the report turns several into switches, and fails if a choice is missing.
+    Pass only one label: the report turns several into switches, and fails if a choice is missing.
     """
     caption = f"../workflow/report/{caption}.rst"
     return report(path, caption=caption, category=category, labels=label)
 
 
 def figure(path, category, label):
-    """A figure as PNG, which the report shows, and as SVG; its caption is named like its folder."""
+    """Return a figure's outputs, PNG (in the report) and SVG; its folder names the caption."""
     png = shown(f"results/figures/{path}.png", path.split("/")[0], category, figure=label)
     return {"png": png, "svg": f"results/figures/{path}.svg"}
 
 
 def table(name, caption):
-    """A table as CSV, which the report shows, the page to read, and the runs behind it."""
+    """Return a table's outputs: CSV (in the report), Markdown, and its runs."""
     path, label = f"results/{{target}}_{name}", f"{{target}}: {name}, as CSV"
     csv = shown(f"{path}.csv", caption, "Tables", table=label)
     return {"out": csv, "runs": f"{path}_runs.parquet", "markdown": f"{path}.md"}
@@ -151,4 +156,4 @@ onstart:
 
 
 onerror:
-    session.tell_failed_jobs()
+    session.report_failed_jobs()

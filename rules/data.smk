@@ -52,7 +52,7 @@ rule build_manifest:
 
 
 rule select_split:
-    """An edit of another split leaves this file, and all trainings on it, alone."""
+    """Write one file per split, so that editing a split re-runs only its own trainings."""
     input:
         settings=settings_of(data.select_split),
         probed=files(PROBED),
@@ -76,7 +76,7 @@ rule select_source:
 
 
 rule report_overlap:
-    """List the test videos that the sources or the training hold, too."""
+    """List the test videos that also occur in the sources or the training set."""
     input:
         settings=settings_of(data.report_overlap),
         target=files("results/data/{dataset}/manifest.parquet", data.report_overlap),

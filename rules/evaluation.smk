@@ -30,7 +30,7 @@ rule test_model:
         frames=files(FRAMES),
         flow=files(FLOW),
         manifest=files(SPLIT),
-        # This is the output of finetune or of train_teacher.
+        # Output of finetune or of train_teacher.
         model=files("{model}"),
     output:
         out="results/evaluation/{stage}/{method}/{split}/seed{seed}/{role}.parquet",

@@ -9,8 +9,8 @@ rule describe_recordings:
     resources:
         **growing(mem_mb=4000, runtime=1440),
     params:
-        # Their times are only checked, so other marks re-run nothing.
-        recordings=uncompared(events.marks),
+        # Annotation times are only validated here, so editing them re-runs nothing.
+        recordings=uncompared(events.annotations),
     shell:
         "python -m pipelines.events.describe_recordings {input.settings} --videos {input.videos}"
         " --recordings {params.recordings} --out {output.out} --skipped {output.skipped}"

@@ -27,7 +27,7 @@ rule export_flow:
 
 
 rule extract_edges:
-    """Make motion maps from stored frames or, if they have a size of their own, from the videos."""
+    """Compute motion maps from stored frames or, if their `size` is set, from the videos."""
     input:
         frames=files(FRAMES),
         videos=files("results/data/{dataset}/{probed}/shard-{shard}.parquet"),

@@ -2,7 +2,7 @@ rule export_model:
     """The command is export_model for clips, and export_finder for recordings."""
     input:
         settings=settings_of(inference.export_model),
-        # These are the comparison and its models, or the outputs of learn_events.
+        # The comparison and its models, or the outputs of learn_events.
         files=files("{files}", inference.export_model),
     output:
         "results/{target}_model/config.json",
@@ -19,7 +19,7 @@ rule predict_videos:
         settings=settings_of(inference.predict_videos),
         model="results/{target}_model/config.json",
         videos=PROBED,
-        # These are stored outputs of describe_motion or encode_videos, and of describe_looks.
+        # Stored outputs of describe_motion or encode_videos, and of describe_looks.
         features=files("{features}", inference.predict_videos),
         looks=files("{looks}", inference.predict_videos),
     output:

@@ -5,13 +5,13 @@ rule pretrain:
         frames=files(FRAMES),
         flow=files(FLOW),
         edges=files("results/motion/edges/{edges}/{dataset}/shard-{shard}.h5"),
-        # Its job fails if too many videos have no motion maps.
+        # Indexing fails if too many videos lack motion maps.
         edge_index=files("results/motion/edges/{edges}/{dataset}/index.parquet"),
         source=SOURCE,
         init_from=files("{init_from}"),
         assignments=files("results/clustering/vectors/{clusters}/{source}/assignments.parquet"),
         vectors=files(VECTORS),
-        # These labelled videos are scored while it trains.
+        # Labelled videos for the nearest-neighbour score during training.
         watched_manifest=files("results/data/{watched_dataset}/splits/{watched_split}.parquet"),
         watched_index=files("results/frames/{watched_frames}/{watched_dataset}/index.parquet"),
         watched_frames=files("results/frames/{watched_frames}/{watched_dataset}/shard-{shard}.h5"),

@@ -16,7 +16,7 @@ rule build_table5:
     input:
         settings=settings_of(tables.build_table5),
         overlap="results/data/overlap/{target}.parquet",
-        # These are the predictions and networks of all rows.
+        # Predictions and networks of all rows.
         runs=files("{runs}", tables.build_table5),
     output:
         **table("table5", "table5"),

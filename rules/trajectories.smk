@@ -4,7 +4,7 @@ UNTRACKED = "results/trajectories/tracks/{tracks}/{dataset}/skipped/shard-{shard
 
 
 rule detect_people:
-    """Find people, whose motion is not that of the camera."""
+    """Detect people, to exclude them from camera motion estimation."""
     input:
         videos=PROBED,
         weights_or_boxes=files("{people_file}"),
@@ -22,7 +22,7 @@ rule detect_people:
 
 
 rule track_trajectories:
-    """Store all trajectories, which take many times the space of the videos."""
+    """Store all trajectories, which are many times larger than the videos."""
     input:
         videos=PROBED,
         boxes=files(BOXES),

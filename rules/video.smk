@@ -1,4 +1,4 @@
-# Where the disk is short, decoded frames are removed after the last job that reads them.
+# With compute.temporary_frames, decoded frames are deleted after the last job that reads them.
 kept_or_temporary = temp if COMPUTE["temporary_frames"] else str
 
 

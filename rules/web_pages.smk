@@ -2,7 +2,7 @@ rule build_page:
     """The command is build_page for clips, and build_recording_page for recordings."""
     input:
         settings=settings_of(web_pages.build_page),
-        # These are the comparison, predictions and manifests, or the tested events.
+        # The comparison, predictions and manifests, or the tested events.
         files=files("{files}", web_pages.build_page),
     output:
         out=shown("results/{target}.html", "result", "Results", page="{target}"),
@@ -23,7 +23,7 @@ rule choose_clips:
         settings=settings_of(web_pages.choose_clips),
         manifests_and_embeddings=files("{files}", web_pages.choose_clips),
     output:
-        # Labels that somebody has typed into it are kept.
+        # update() preserves labels that the user has entered.
         table=update("results/{target}_label_next.csv"),
         page="results/{target}_label_next.html",
     wildcard_constraints:

@@ -1,5 +1,5 @@
-# Built-in datasets and targets: those of the demo and of the papers. config.yaml explains the keys, and
-# what it says of the same names counts.
+# Built-in datasets and targets: those of the demo and of the papers. config.yaml explains the keys
+# and overrides entries of the same name.
 datasets:
   demo:
     adapter: demo
@@ -10,7 +10,7 @@ datasets:
     root: results/data/demo_smoke/videos
     num_shards: 2
     demo_videos: {num_train_per_class: 2, num_test_per_class: 1, num_unlabelled: 12, num_frames: 24}
-  demo_claims: # for the papers' claims: a fixed camera, one sprite, and looks that partly agree with its motion
+  demo_claims: # for the papers' claims: a fixed camera, one sprite, and appearance that correlates with its motion
     adapter: demo
     root: results/data/demo_claims/videos
     num_shards: 2
@@ -26,7 +26,7 @@ datasets:
       width: 96
       difficulty:
         {sprite_radius_px: [28, 32], active_fraction: [1, 1], num_distractors: [0, 0], pan_px_per_second: 0, shake_px: 0, zoom_per_second: 0, noise_levels: 2}
-  action_demo: # generated, in the form of AVA's files
+  action_demo: # synthetic, in AVA's file format
     adapter: ava_demo
     root: results/data/action_demo/videos
     num_shards: 2
@@ -67,7 +67,7 @@ datasets:
     adapter: ava
     root: data/ava
     num_shards: 60
-  imagenet_s5: &imagenet # MoSI Table 4: so many pictures of each class, the smaller samples parts of the larger ones
+  imagenet_s5: &imagenet # MoSI Table 4: n images per class; the samples are nested
     adapter: images
     root: data/imagenet # the classes, n01440764 and so on, at any depth below
     num_shards: 10
@@ -79,13 +79,13 @@ datasets:
 views:
   kinetics400_without_ucf101: # MotionFit, section 4.4
     dataset: kinetics400
-    exclude_classes: lists/kinetics400_in_ucf101.txt # beside this file
+    exclude_classes: lists/kinetics400_in_ucf101.txt # relative to this file
 
 targets:
   demo: {preset: demo}
   demo_3seeds: {preset: demo, dataset: demo, seeds: [0, 1, 2]}
   demo_claims: {preset: demo_claims, seeds: [0, 1, 2]}
-  # Seconds per job; proves the plumbing, its numbers mean nothing.
+  # Smoke test: seconds per job, meaningless scores.
   smoke: {preset: smoke, dataset: demo_smoke}
   ucf101:
     preset: paper
@@ -101,7 +101,7 @@ targets:
     methods: [random, supervised]
     leaderboard: [random, supervised, rgb_contrast, modist]
   # Datasets of boxes have no Table 5. Ask for results/evaluation/ava/METHOD/split1/seed0/
-  # detections.parquet; METHOD is any row with a network but mars.
+  # detections.parquet; METHOD is any row with a network except mars.
   ava: # MoDist Table 5
     preset: modist_ava
     source: [kinetics400]

@@ -1,11 +1,10 @@
-# How the papers judge.
-# A preset takes one with `protocol: NAME` and may then differ from it; a row of a table names one.
-# evaluation  what it sets in the preset's `evaluation`. What it says of `finetuning` holds for
-#             every row; only its own `methods` make exceptions
-# measures    accuracy, which is usual, or retrieval of the network as pretrained
-# The preset gives optimiser and schedule. All backbones have the same stages: stem (conv1), layer1
-# (conv2), layer2, ... Where paper and official code disagree, the paper's comes first and the
-# code's has `_code` in its name.
+# Evaluation protocols of the papers. Presets and table rows select one with `protocol: NAME`.
+# evaluation  overrides of the preset's `evaluation`. Its `finetuning` applies to every row, except
+#             as overridden in the protocol's own `methods`
+# measures    accuracy (default), or retrieval with the pretrained network
+# Optimiser and schedule come from the preset. All backbones have the same stages: stem (conv1),
+# layer1 (conv2), layer2, ... Where paper and official code disagree, the code's variant ends in
+# `_code`. [S] marks a value on which the paper is silent.
 full: # every layer is trained
   evaluation: {finetuning: {trainable: all}}
 linear_probe: # frozen backbone and a linear classifier
@@ -22,15 +21,15 @@ motionfit_semi_supervised:
     finetuning: {trainable: last_2, checkpoint: last}
     methods: {random: {trainable: all}, mars: {trainable: all}}
     test: *ten_clips
-motionfit_retrieval: # MotionFit section 4.5, Table 7: clips look for clips
+motionfit_retrieval: # MotionFit section 4.5, Table 7: clip-to-clip retrieval
   measures: retrieval
   evaluation:
     retrieval: {unit: clip, num_clips: 10, pooling: max_1x2x2, distance: cosine, ranks: [1, 5, 20]}
-vcop_finetuning_code: # VCOP's ft_classify.py: everything, mean of the logits
+vcop_finetuning_code: # VCOP's ft_classify.py: all layers trained, logits averaged
   evaluation:
     finetuning: {trainable: all}
     test: {num_clips: 10, num_crops: 1, placement: uniform, window: crop, average: logits}
-vcop_retrieval_code: # VCOP's retrieve_clips.py: means of 10 clips, 9216 numbers at 112 px
+vcop_retrieval_code: # VCOP's retrieve_clips.py: mean of 10 clips, 9216 dimensions at 112 px
   measures: retrieval
   evaluation:
     retrieval: &vcop {unit: video, num_clips: 10, pooling: max_1x2x2, distance: cosine, ranks: [1, 5, 10, 20, 50]}
@@ -38,17 +37,17 @@ selavi_retrieval_code: # SeLaVi's, as MotionFit Table 7 cites it
   measures: retrieval
   evaluation:
     retrieval: {<<: *vcop, pooling: max_2x2x2, distance: l2}
-coclr_retrieval_code: # CoCLR's: features lose the mean of their split, then cosine
+coclr_retrieval_code: # CoCLR's: features centred per split, then cosine similarity
   measures: retrieval
   evaluation:
     retrieval: {<<: *vcop, pooling: gap, distance: centred_cosine}
-# MoSI section 4 and appendix: 10 uniform clips; colours as in pretraining, but clip by clip.
+# MoSI section 4 and appendix: 10 uniform clips; colour jitter as in pretraining, but per clip.
 mosi_finetuning: &mosi_finetuning
   evaluation: &mosi
     finetuning: &mosi_training
       trainable: all
       colour: {brightness: 0.5, contrast: 0.5, saturation: 0.5, hue: 0.25, probability: 1.0, grey_probability: 0.3, grey_first: true}
-    # The shorter side is the crop: the released numbers need TEST_SCALE 112 (TAdaConv, issue 18).
+    # The crop spans the shorter side: the released numbers need TEST_SCALE 112 (TAdaConv, issue 18).
     test: {<<: *ten_clips, window: short_side}
 mosi_finetuning_code: # every 4th frame, configs/projects/mosi
   evaluation: {<<: *mosi, clips: {num_frames: 16, stride: 4}}
@@ -70,8 +69,8 @@ mosi_frozen_4:
 mosi_frozen_5: # all of a ResNet's stages
   evaluation: {<<: *mosi, finetuning: {<<: *mosi_training, trainable: linear_probe}}
 # MoDist section 4.2, Table 2: 32 frames, every 8th; 10 clips x 3 crops, the "standard" test of SlowFast.
-# There training crops are 224 px of frames whose shorter side is 256 to 320, and tests see all 256. Under a linear
-# classifier the frozen network's batch norm follows the target's clips, since SlowFast leaves FROZEN_BN off.
+# There training crops are 224 px of frames whose shorter side is 256 to 320, and test crops are 256 px. In a linear
+# probe the backbone's batch norm statistics are still updated, since SlowFast leaves FROZEN_BN off.
 modist_full:
   evaluation: &modist_full
     clips: &modist_32x8 {num_frames: 32, stride: 8, crop_scales: [0.875, 0.8235, 0.7778, 0.7368, 0.7]}
@@ -113,7 +112,7 @@ idt_finetuning_hmdb51: # the first two blocks are frozen
     <<: *idt_finetuning
     finetuning: {trainable: {freeze: 3}}
     methods: *hara
-idt_finetuning_ucf101_code: # frozen batch norm follows the batches, the mean of the logits
+idt_finetuning_ucf101_code: # frozen blocks use batch statistics; logits averaged
   evaluation:
     <<: *idt_finetuning
     finetuning: {trainable: {freeze: 2}, frozen_statistics: updated}

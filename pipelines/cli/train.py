@@ -45,11 +45,14 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         help="folder of unlabelled clips for self-training",
     )
     parser.add_argument("--name", help="name of the results (default: the folder's name)")
+    parser.add_argument(
+        "--force", action="store_true", help="train again even if the results are up to date"
+    )
 
 
 def _train(args: argparse.Namespace) -> None:
     _, options = write_settings(args.clips, args.unlabelled, args.name)
-    launch.run_here(options, SHARED_IMPORTS)
+    launch.run_here([*options, *launch.RETRAIN * args.force], SHARED_IMPORTS)
 
 
 def train(
@@ -145,6 +148,8 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
     launch.check_packages()
     import yaml
 
+    from pipelines.runner.offline import offline_overrides
+
     if unlabelled:
         from pipelines.data.own.csv_adapter import annotated_recordings
         from pipelines.settings.datasets import CsvOptions
@@ -169,6 +174,7 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
         settings = merged(
             settings, {"datasets": pool_dataset, "targets": {name: {"source": source}}}
         )
+    settings = merged(settings, offline_overrides(settings, name))
     if settings != written:
         # Block style, so that users can append keys.
         text = yaml.safe_dump(settings, allow_unicode=True, sort_keys=False)

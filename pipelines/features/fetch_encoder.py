@@ -65,7 +65,8 @@ def _weights(encoder: str) -> Path:
 
             return fetched(encoder, WEIGHTS, Bar)
     except OSError as error:
-        raise unavailable(encoder, error) from error
+        advice = 'To train on motion features only, set `looks: ""` in the preset'
+        raise ConfigError(f"{unavailable(encoder, error)}. {advice}") from error
 
 
 if __name__ == "__main__":

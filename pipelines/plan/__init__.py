@@ -1,1 +1,1 @@
-"""What every job reads and is told; torch is never imported here."""
+"""Compute the settings and inputs of jobs. This package never imports torch."""

@@ -1,34 +1,27 @@
 """Settings for `rules/classifiers.smk`: cached features, and small classifiers on them."""
 
-import json
-import logging
 from collections.abc import Iterable
-from functools import cache
 from pathlib import Path
 
 from pipelines.io.errors import ConfigError
-from pipelines.io.parquet import read_stamp
 from pipelines.models.encoder_files import (
     EncoderInput,
     check_name,
     folder_name,
+    folder_or_name,
     local_digests,
-    size_to_fetch,
     transformer,
 )
 from pipelines.plan.evaluation import FOLDER
 from pipelines.plan.plan import Plan
-from pipelines.plan.stage import NEW_SETTINGS, Stage, addressed
+from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.trajectories import vectors_of
 from pipelines.plan.video import decode_frames
 from pipelines.settings.methods import ENCODER_ROWS, LEARN_UNLABELLED, LOOKS_ROWS
-from pipelines.settings.sections import Section
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT, MOTION_HEIGHT
 
-log = logging.getLogger(__name__)
-
-MOTION = "descriptors"  # This is its folder in results/.
-# With more videos it is faster if each training compares some of them for itself.
+MOTION = "descriptors"  # Folder of the motion features in results/.
+# Above this many videos, each run computes only the motion similarities that it needs.
 MOST_MATCHED = 1500
 
 
@@ -38,7 +31,12 @@ def describe_looks(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage
 
 
 def describe_motion(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage:
-    return Stage(describe_looks(plan, labelled, dataset, shard).settings | motion_settings(plan))
+    motion = {"motion_height": _motion_height(plan), "moving_part": not plan.settings.legacy_motion}
+    return Stage(describe_looks(plan, labelled, dataset, shard).settings | motion)
+
+
+def _motion_height(plan: Plan) -> int:
+    return LEGACY_MOTION_HEIGHT if plan.settings.legacy_motion else MOTION_HEIGHT
 
 
 def compare_motion(plan: Plan, datasets: str) -> Stage:
@@ -54,11 +52,22 @@ def encode_videos(plan: Plan, encoder: str, dataset: str) -> Stage:
     for target in plan.settings.targets.values():
         name, shown = target["encoder"], EncoderInput.of(target)
         if name and folder_name(name, shown) == encoder:
-            if shown.settings():
-                transformer(name, shown)  # It refuses sizes that the encoder can't take.
+            if shown.settings() and not needs_download(plan, name):
+                transformer(name, shown)  # Validates the input size.
             settings = {"encoder": name, "root": plan.root(dataset), **shown.settings()}
             return Stage(settings, content=local_digests(name))
     raise ConfigError(f"expected an encoder that the configuration names, found {encoder}")
+
+
+def needs_download(plan: Plan, encoder: str) -> bool:
+    """Return whether this is a dry run that would need the network to inspect an encoder."""
+    if not plan.is_dry or Path(encoder).is_dir():
+        return False
+    check_name("encoder", encoder)
+    try:
+        return not Path(folder_or_name(encoder)).is_dir()
+    except ConfigError:
+        return True
 
 
 def _encoder_in(folder: str, encoders: Iterable[str]) -> str:
@@ -80,7 +89,7 @@ def classify_videos(
         made_from["source"] = plan.datasets.source(target, split)
     if feature_row in LOOKS_ROWS:
         made_from["looks"] = folder_name(plan.setting(preset, "looks"))
-    height = LEGACY_MOTION_HEIGHT if encoder else motion_settings(plan)["motion_height"]
+    height = LEGACY_MOTION_HEIGHT if encoder else _motion_height(plan)
     settings = plan.sections(preset, "validation", "evaluation.labels")
     settings |= {"method": feature_row, "encoder": encoder, "motion_height": height}
     if feature_row in ENCODER_ROWS:
@@ -89,15 +98,15 @@ def classify_videos(
 
 
 def source_features(plan: Plan, stage: str) -> list[str]:
-    """The motion of the videos that a classifier learns from without their labels."""
+    """Return the motion feature files of a classifier's unlabelled videos."""
     source = plan.stages[stage].made_from.get("source")
     return described(plan, *plan.datasets.in_source(source)) if source else []
 
 
 def matches(plan: Plan, stage: str) -> str | list[str]:
-    """The comparison of all videos with each other, if a classifier's runs can share one."""
+    """Return the file of pairwise motion similarities, if a classifier's runs can share one."""
     made_from = plan.stages[stage].made_from
-    if "source" not in made_from or is_legacy_motion(plan):
+    if "source" not in made_from or plan.settings.legacy_motion:
         return []
     datasets = dict.fromkeys([made_from["dataset"], *plan.datasets.in_source(made_from["source"])])
     is_small = sum(map(plan.datasets.num_described, datasets)) <= MOST_MATCHED
@@ -112,13 +121,13 @@ def classify_vectors(plan: Plan, target: str, split: str, seed: int, role: str) 
         settings | {"split": split, "role": role, "seed": seed},
         dataset=plan.dataset(target),
         index=decode_frames(plan, preset),
-        # The encoder has seen only the source's trajectories.
+        # The Fisher vector encoder is fitted on the source only.
         **vectors_of(plan, preset, plan.datasets.source(target, split)),
     )
 
 
 def features_folder(plan: Plan, target: str, row: str) -> str:
-    """The folder in results/ with the features that a small classifier is trained on."""
+    """Return the folder in results/ with the features of a classifier."""
     if row not in ENCODER_ROWS:
         return f"{MOTION}/labelled"
     if encoder := plan.settings.targets[target]["encoder"]:
@@ -135,7 +144,7 @@ def looks_encoder(plan: Plan, preset: str) -> str:
 
 
 def described(plan: Plan, *datasets: str, folder: str = MOTION) -> list[str]:
-    """The shards with the motion, or the looks, of datasets' videos; empty ones are left out."""
+    """Return the non-empty shards of motion or appearance features of some datasets."""
     return [
         f"results/{folder}/{labelled}/{dataset}/shard-{shard}.h5"
         for dataset in datasets
@@ -145,38 +154,11 @@ def described(plan: Plan, *datasets: str, folder: str = MOTION) -> list[str]:
     ]
 
 
-@cache
 def without_looks(plan: Plan, preset: str) -> str:
-    """Why no encoder can see how videos look, or "" if one can."""
+    """Return why a preset has no appearance features, or "" if it has them."""
     encoder = plan.setting(preset, "looks")
     if not encoder:
         return f"presets.{preset}.looks names no encoder"
-    if Path(looks_encoder(plan, preset)).is_file():
-        return ""
-    check_name(f"presets.{preset}.looks", encoder)
-    try:
-        size_to_fetch(encoder)
-    except OSError as error:
-        reason = f"{encoder} is not on this machine and can't be downloaded from huggingface.co"
-        log.warning(
-            f"{reason}: {error}\nSo no method sees how the clips look. Run again where it can be "
-            f"reached, or name a folder with the encoder's files in presets.{preset}.looks"
-        )
-        return reason
+    if not Path(looks_encoder(plan, preset)).is_file():
+        check_name(f"presets.{preset}.looks", encoder)
     return ""
-
-
-@cache
-def motion_settings(plan: Plan) -> Section:
-    """Motion is described like the motion that the project has already, to stay comparable."""
-    usual = {"motion_height": MOTION_HEIGHT, "moving_part": True}
-    finished = next(Path("results").glob(f"{MOTION}/*/*/skipped/*.parquet"), None)
-    if finished is None:
-        return usual
-    stored = json.loads(read_stamp(finished)["config"])
-    return {name: stored.get(name, NEW_SETTINGS[name]) for name in usual}
-
-
-def is_legacy_motion(plan: Plan) -> bool:
-    """Whether the project began with version 0.1; it keeps that version's method."""
-    return bool(motion_settings(plan)["motion_height"] == LEGACY_MOTION_HEIGHT)

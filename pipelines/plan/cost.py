@@ -1,4 +1,4 @@
-"""What planned jobs cost: the amount of work that follows from their settings."""
+"""Derive the amount of work of planned jobs from their settings."""
 
 import functools
 import math
@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import PUBLISHED_INPUT, EncoderInput, transformer
 from pipelines.plan.datasets import parts
+from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Job
 from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import Tvl1Parameters
@@ -22,7 +22,7 @@ from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.tables import build_plan as costs
 from pipelines.tables.build_plan import Jobs, Loading, Videos, Work
 
-# These have run by the time an estimate is made.
+# Rules that have already run when an estimate is made.
 MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_split")
 
 
@@ -62,7 +62,7 @@ def _work(plan: Plan, rule: str, stage: Stage) -> Work | None:
 
 
 def _earlier(plan: Plan, stage: Stage, name: str) -> Stage:
-    """The stage of an entry of `made_from`, which is an address or a path."""
+    """Return the upstream stage of a `made_from` entry, which is a hash or a path."""
     return plan.stages[ADDRESS.findall(stage.made_from[name])[0]]
 
 
@@ -75,7 +75,7 @@ def _training(plan: Plan, stage: Stage) -> costs.Training:
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
     clips = msgspec.convert(stage.settings.get("clips") or recipe["clips"], ClipConfig)
     is_modist = recipe.get("objective") == "modist"
-    # MoDist takes two clips of a video and trains on one; the momentum network sees the other.
+    # MoDist takes two clips of a video and trains on one; the other goes to the momentum encoder.
     clips_per_video = 1 if is_modist else None
     loaded_frames = recipe["clips_per_video"] * clips.num_frames
     if recipe.get("objective") == "mosi":
@@ -108,7 +108,7 @@ def _extra_work(plan: Plan, stage: Stage) -> Work | None:
 
 
 def _loading(plan: Plan, stage: Stage, num_frames: int) -> tuple[Loading, ...]:
-    """What a job's loaders read of a video, from which they take `num_frames` frames."""
+    """Return the data loaded per video when sampling `num_frames` frames."""
     size = _frames(_earlier(plan, stage, "index")).size
     loading = [Loading(s, size, num_frames) for s in ("frames", "flow") if s in stage.made_from]
     if "edges" in stage.made_from and (motion := stage.settings["recipe"]["options"].get("motion")):
@@ -178,7 +178,7 @@ def _testing(plan: Plan, stage: Stage) -> Work:
     backbone = network.settings["backbone"]
     clips = msgspec.convert(stage.settings["clips"], ClipConfig)
     views = stage.settings.get("test") or stage.settings["retrieval"]
-    # The crops of a clip share its frames. Retrieval looks only at the centre.
+    # The crops of a clip share its frames. Retrieval uses only the centre crop.
     loading = _loading(plan, stage, views["num_clips"] * clips.num_frames)
     num_views = views["num_clips"] * views.get("num_crops", 1)
     return costs.Testing(backbone, clips, num_views, _tera_operations(backbone, clips), loading)
@@ -194,7 +194,7 @@ def _encoding(_: Plan, stage: Stage) -> Work:
 def _tera_operations(
     network: str, clips: ClipConfig | None = None, shown: EncoderInput = PUBLISHED_INPUT
 ) -> float | None:
-    """10^12 operations of a published encoder for one clip; None for others, or if unknown."""
+    """Return a published encoder's TFLOPs per clip; None for other networks, or if unknown."""
     if not network.startswith(ENCODER_PREFIX):
         return None
     try:
@@ -207,7 +207,7 @@ def _tera_operations(
 
 
 def _clustering(plan: Plan, stage: Stage) -> costs.Clustering | None:
-    """The clustering of trajectory vectors, or the one that a pretraining repeats every epoch."""
+    """Return the K-means work on Fisher vectors, or that of a pretraining in all its epochs."""
     kmeans, recipe = stage.settings.get("clustering"), stage.settings.get("recipe", {})
     options, size, times = recipe.get("options", {}), 0, 1
     if kmeans is None:
@@ -237,14 +237,14 @@ WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
 
 
 def vectors_mb(plan: Plan, stage: str, source: str) -> int:
-    """The memory for all vectors that one process of a job clusters."""
+    """Return the memory, in MB per process, for the vectors that a job clusters."""
     work = _clustering(plan, plan.stages[stage])
     videos = _videos(plan, "", {"source": source}) if work else ()
     return math.ceil(1000 * work.memory_gb(sum(part.num_videos for part in videos))) if work else 0
 
 
 def _videos(plan: Plan, rule: str, wildcards: Mapping[str, str]) -> tuple[Videos, ...]:
-    """Whose clips a job sees, and how many there are."""
+    """Return the dataset subsets that a job processes, with their sizes."""
     if "dataset" in wildcards:
         return (_counted(plan, wildcards["dataset"]),)
     if "source" in wildcards:

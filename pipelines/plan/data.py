@@ -20,14 +20,15 @@ def generate_action_demo(plan: Plan, dataset: str) -> Stage:
 
 
 def generated_videos(plan: Plan, dataset: str) -> list[str]:
-    """The file that is written after a demo's videos; a user's dataset has none."""
+    """Return the file that marks a synthetic dataset as generated; [] for real datasets."""
     entry = plan.settings.datasets[dataset]
     if entry["adapter"] == "ava_demo":
         return [f"results/data/{dataset}/action_demo.md"]
     if entry["adapter"] != "demo":
         return []
     path = f"results/data/{dataset}/annotations.csv"
-    repair_annotations(Path(path), entry["demo_videos"])
+    if not plan.is_dry:
+        repair_annotations(Path(path), entry["demo_videos"])
     return [path]
 
 

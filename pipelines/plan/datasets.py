@@ -1,4 +1,4 @@
-"""Videos, splits, shards and sources, as far as they are known before any job.
+"""Videos, splits, shards and sources, as listed before any job runs.
 
 Paths name a source by its parts, ``kinetics400.all+ucf101.split1``, and labels by their dataset and
 split, ``ucf101.split1``.
@@ -38,13 +38,13 @@ log = logging.getLogger(__name__)
 VIDEOS_PER_SHARD = 500
 VIDEOS_PER_SMALL_SHARD = 100
 NUM_CORES = 8
-# A dataset that was tried with a few videos first is divided again when it grows by this factor.
+# A dataset is resharded when it has grown by this factor, typically after a small trial.
 MAX_GROWTH = 4
 
 
 @contextmanager
 def blaming(place: str) -> Iterator[None]:
-    """Begin the message of an error with the place in the configuration that leads to it."""
+    """Prefix error messages with the configuration key that caused them."""
     try:
         yield
     except PipelineError as error:
@@ -52,9 +52,9 @@ def blaming(place: str) -> Iterator[None]:
 
 
 def choose_shard_count(dataset: str, num_videos: int, results: Path) -> int:
-    """The number of shards for a dataset without `num_shards`.
+    """Return the number of shards for a dataset without `num_shards`.
 
-    It follows from the number of videos and then stays, since changing it repeats all jobs.
+    An existing count is preferred, since changing it repeats all jobs.
     """
     few = min(NUM_CORES, math.ceil(num_videos / VIDEOS_PER_SMALL_SHARD))
     wanted = max(1, few, math.ceil(num_videos / VIDEOS_PER_SHARD))
@@ -63,7 +63,7 @@ def choose_shard_count(dataset: str, num_videos: int, results: Path) -> int:
 
 
 def _present_counts(dataset: str, results: Path) -> set[int]:
-    """The shard counts of a dataset's probed files on disk."""
+    """Return the shard counts of a dataset's probed files on disk."""
     paths = (results / "data" / dataset / "probed").glob("shard-????-of-????.parquet")
     return {int(path.stem[-4:]) for path in paths}
 
@@ -83,15 +83,14 @@ def check_shard_count(dataset: str, num_shards: int, results: Path, num_videos: 
     size = sum(path.stat().st_size for path in stale) / 1e9
     raise ConfigError(
         f"datasets.{dataset}.num_shards is {num_shards}, but {probed} holds shards of {old}. "
-        f"A video's shard depends on the number, so everything made of {dataset} would be made "
-        f"anew ({len(stale)} shard files, {size:.2f} GB, and all that was trained on them). To "
-        f"keep it, set num_shards back to {old}. To make it anew, remove {probed} and run the same "
-        "command again; the old shard files stay until you remove them"
+        f"Resharding recomputes all results of {dataset} ({len(stale)} shard files, {size:.2f} GB, "
+        f"and every model trained on them). To keep them, set num_shards back to {old}. To "
+        f"reshard, remove {probed} and run the same command again; old shard files are not deleted"
     )
 
 
 RESULTS = Path("results")
-# A dry run writes annotation tables here and leaves the user's own alone.
+# A dry run writes annotation tables here instead of changing the user's.
 PLANNED_TABLES = Path("scratch/annotations")
 # At most this many unlabelled videos have their motion compared with the other videos.
 MAX_UNLABELLED = 200
@@ -100,47 +99,46 @@ MAX_SOURCE_NAME = 200
 
 
 class PlannedLists(NamedTuple):
-    """The files that tell jobs which videos a dataset has."""
+    """Scratch files that list a dataset's videos for jobs."""
 
-    files: list[str]  # Each shard has a list of its files, without labels and splits.
-    splits: dict[str, str]  # This maps each split to the path of its list of videos.
-    digest: str  # It covers everything that annotations and folders say.
-    roles: Counter[tuple[str, str]]  # This counts the videos by split and role.
+    files: list[str]  # One list of files per shard, without labels and splits.
+    splits: dict[str, str]  # One list of videos per split.
+    digest: str  # Of all annotations and file names.
+    roles: Counter[tuple[str, str]]  # Number of videos by split and role.
 
 
 class Datasets:
     """Datasets and sources of a configuration.
 
-    The main process, which plans the run, draws missing splits and reports what it finds. The
-    processes of single jobs read what it has written. If the run `is_planned_only`, the user's
-    tables stay as they are, and splits are drawn into copies.
+    The main process creates missing splits and reports on the data; job processes only read.
+    While `is_dry` is set, new splits go to a scratch copy of the user's annotation table.
     """
 
     def __init__(self, settings: Settings, is_main_process: bool = True) -> None:
         self._settings, self._is_main_process = settings, is_main_process
-        self.is_planned_only = True
+        self.is_dry = True
 
     def adapter(self, dataset: str) -> Adapter:
         return catalog.ADAPTERS[self._settings.datasets[dataset]["adapter"]]
 
     def check(self, dataset: str) -> None:
-        """Raise a DatasetError that says what is missing unless a dataset is there."""
+        """Raise a DatasetError if the dataset's files are missing."""
         catalog.check_dataset(dataset, self._settings.datasets[dataset])
 
     @cache
     def _with_splits(self, dataset: str) -> Section:
-        """The dataset's settings, after drawing any splits that the user's own clips lack."""
+        """Return the dataset's settings, after randomly splitting clips that have no split."""
         entry = self._settings.datasets[dataset]
         if entry["adapter"] == "csv" and self._is_main_process:
             self.check(dataset)
-            copy = PLANNED_TABLES / f"{dataset}.csv" if self.is_planned_only else None
+            copy = PLANNED_TABLES / f"{dataset}.csv" if self.is_dry else None
             remarks = update_annotations(dataset, entry, copy)
             summary = RESULTS / f"{dataset}_recordings.csv"
             options = catalog.options_of(dataset, entry)[1]
             if not copy and isinstance(options, CsvOptions) and write_summary(summary, options):
-                remarks.append(f"A row for each recording stands in {summary}")
+                remarks.append(f"Summary of each recording: {summary}")
             if remarks:
-                when = " (nothing is written yet)" if copy else ""
+                when = " (dry run, nothing is written)" if copy else ""
                 log.info("\n  ".join([f"Dataset {dataset}{when}:", *remarks]))
             if copy and copy.exists():
                 return {**entry, "annotations": str(copy.absolute())}
@@ -148,7 +146,7 @@ class Datasets:
 
     @cache
     def splits(self, dataset: str) -> tuple[str, ...]:
-        """Names of its splits; a ConfigError says which of them its table lacks."""
+        """Return the split names; raise a ConfigError if the table lacks a configured split."""
         with blaming(f"datasets.{dataset}"):
             return catalog.split_names(dataset, self._with_splits(dataset))
 
@@ -158,7 +156,7 @@ class Datasets:
             raise ConfigError(f"{place}: {not_among(split, splits)}{self.unnamed_splits(dataset)}")
 
     def unnamed_splits(self, dataset: str) -> str:
-        """A hint for an unknown split: the table's split columns that the configuration lacks."""
+        """Return a hint that lists the table's split columns that are not configured."""
         columns = catalog.split_columns(dataset, self._with_splits(dataset))
         unnamed = ", ".join(sorted(set(columns) - set(self.splits(dataset))))
         where = f"which datasets.{dataset}.splits does not name"
@@ -178,9 +176,9 @@ class Datasets:
         if unused and entry["adapter"] == "csv" and self._is_main_process:
             # This is an f-string because Snakemake's logger ignores a message's arguments.
             log.info(
-                f"Dataset {dataset}: these videos have no row or no split in its table and are not "
-                f"used: {listed(unused, 5)}. To use one, add a row with its class, or type train "
-                "or test into its row. A clip that lies in two classes must be removed from one"
+                f"Dataset {dataset}: skipping videos without a row or split in the annotation "
+                f"table: {listed(unused, 5)}. To use one, add a row with its class, or enter train "
+                "or test in its row. A clip that is in two class folders must be removed from one"
             )
         if self._is_main_process and (remark := catalog.remark_on_other_files(dataset, entry)):
             log.info(f"Dataset {dataset}: {remark}")
@@ -188,14 +186,14 @@ class Datasets:
 
     @cache
     def recordings(self, dataset: str) -> Sequence[Recording]:
-        """The dataset's recordings with their events; empty for a dataset of clips."""
+        """Return the dataset's recordings with their events; empty for a dataset of clips."""
         _, options = catalog.options_of(dataset, self._with_splits(dataset))
         with blaming(f"datasets.{dataset}"):
             return annotated_recordings(options) if isinstance(options, CsvOptions) else ()
 
     @cache
     def shards(self, dataset: str) -> list[str]:
-        """Names of a dataset's shards, ``0000-of-0002``: as configured, or by its videos."""
+        """Return a dataset's shard names, such as ``0000-of-0002``."""
         total: int | None = self._settings.datasets[dataset].get("num_shards")
         if total is None:
             total = choose_shard_count(dataset, len(self.videos(dataset).videos), RESULTS)
@@ -230,9 +228,9 @@ class Datasets:
 
     @cache
     def described_videos(self, dataset: str) -> Mapping[str, list[list[str]]]:
-        """Ids of the videos whose motion is compared, by shard.
+        """Return the ids of the videos that get motion features, by shard.
 
-        "labelled" has all that some split trains or tests on, and "unlabelled" some of the rest.
+        "labelled" has all training and test videos of any split, "unlabelled" a sample of the rest.
         """
         videos, num_shards = self.videos(dataset).videos, len(self.shards(dataset))
         labelled = [
@@ -252,14 +250,14 @@ class Datasets:
 
     @cache
     def box_digest(self, dataset: str) -> str:
-        """Digest of the annotations of a dataset of action boxes."""
+        """Return a digest of the annotations of a dataset of action boxes."""
         if self.adapter(dataset).is_generated:
             return "generated"
         self.check(dataset)
         return catalog.annotation_digest(dataset, self._settings.datasets[dataset])
 
     def can_hold_out(self, dataset: str, splits: Iterable[str]) -> bool:
-        """Whether each split has training videos to hold out; a single recording has none."""
+        """Return whether each split allows a validation set; a single recording does not."""
         videos = self.videos(dataset).videos
         trained = (videos_in_role(videos, split, ["train"]) for split in splits)
         return all(hold_out(part, 0.5, seed=0)[1] for part in trained)
@@ -268,12 +266,12 @@ class Datasets:
     def fewest_per_class(
         self, dataset: str, splits: tuple[str, ...], held_fraction: float, seeds: tuple[int, ...]
     ) -> int:
-        """Training videos of the smallest class in any split, validation videos left out."""
+        """Count the training videos of the smallest class in any split, excluding validation."""
         counts: list[int] = []
         for split, seed in itertools.product(splits, seeds):
             trained = videos_in_role(self.videos(dataset).videos, split, ["train"])
-            kept, _ = hold_out([video for video in trained if video.label], held_fraction, seed)
-            counts += Counter(video.label for video in kept).values()
+            training, _ = hold_out([video for video in trained if video.label], held_fraction, seed)
+            counts += Counter(video.label for video in training).values()
         return min(counts, default=0)
 
     def check_roles(self, place: str, labels: str, roles: Iterable[str]) -> None:
@@ -285,22 +283,22 @@ class Datasets:
                 present = ", ".join(f"{counts[split, other]} {other}" for other in ROLES)
                 raise DatasetError(
                     f"{place}: expected {role} videos in split {split} of dataset {dataset}, found "
-                    f"{present} among those whose files are there; give some videos the role "
+                    f"{present} among the existing files; give some videos the role "
                     f"{role} in its annotations, or name another split"
                 )
 
     def dataset_of_view(self, name: str) -> str:
-        """The dataset behind a view; a dataset's own name is returned as it is."""
+        """Return a view's dataset; a dataset name is returned unchanged."""
         views = self._settings.views
         return str(views[name]["dataset"]) if name in views else name
 
     def of_labels(self, labels: str) -> tuple[str, str]:
-        """Dataset and split of a name such as ``ucf101.split1``."""
+        """Return dataset and split of a name such as ``ucf101.split1``."""
         name, split = labels.split(".")[:2]
         return self.dataset_of_view(name), split
 
     def in_source(self, source: str) -> list[str]:
-        """Datasets of a source by its name in paths, each once."""
+        """Return the distinct datasets of a source, given its name in paths."""
         return list(dict.fromkeys(self.dataset_of_view(part.name) for part in parts(source)))
 
     def in_target(self, target: str) -> list[str]:
@@ -309,7 +307,7 @@ class Datasets:
 
     @cache
     def excluded_classes(self, name: str) -> Sequence[str]:
-        """Classes that a view leaves out, from the configuration or the file named there."""
+        """Return a view's excluded classes, from the configuration or the file named there."""
         views = self._settings.views
         classes: str | list[str] = views[name]["exclude_classes"] if name in views else []
         with blaming(f"views.{name}.exclude_classes"):
@@ -317,7 +315,7 @@ class Datasets:
 
     @cache
     def source(self, target: str, split: str) -> str:
-        """Name of a target's source for one split: which splits of which datasets."""
+        """Return the name in paths of a target's source for one split."""
         named = []
         for text in self._settings.targets[target]["source"]:
             entry = parse_entry(text)
@@ -342,12 +340,12 @@ class Datasets:
 
 
 def parts(source: str) -> list[SourceEntry]:
-    """What each dataset gives to a source."""
+    """Parse a source name into one entry per dataset."""
     return [parse_part(part) for part in source.split("+")]
 
 
 def whole_source(source: str) -> str:
-    """The same source with all of its videos in place of shares of them.
+    """Remove the percentages from a source name.
 
     >>> whole_source("many.all.57pc+few.one")
     'many.all+few.one'

@@ -1,4 +1,4 @@
-"""Settings for `rules/evaluation.smk`: a row's network is trained on a target and tested."""
+"""Settings for `rules/evaluation.smk`: fine-tuning and testing on a target."""
 
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.plan import training
@@ -11,7 +11,7 @@ from pipelines.settings.sections import Section
 
 FOLDER = "results/evaluation"
 CLIPS = "evaluation.clips"
-# These rows learn from a teacher, which sees the given modality.
+# Input modality of each method's teacher.
 TAUGHT_BY = {"motionfit": "flow", "mers": "flow", "mars": "flow", "appearance": "rgb"}
 
 
@@ -20,7 +20,7 @@ def run_file(address: str, method: str, split: str, seed: int, name: str) -> str
 
 
 def teacher_of(plan: Plan, target: str, split: str, seed: int, modality: str) -> str:
-    """The name of the teacher that serves a target's split."""
+    """Return the name of the teacher for a target's split."""
     labels = plan.settings.targets[target]["teacher_labels"]
     dataset, name = labels["dataset"], split if labels["split"] == "same" else labels["split"]
     plan.datasets.check_split(f"targets.{target}.splits", plan.dataset(target), split)
@@ -29,7 +29,7 @@ def teacher_of(plan: Plan, target: str, split: str, seed: int, modality: str) ->
 
 
 def initial_model(plan: Plan, target: str, method: str, split: str, seed: int) -> str:
-    """The path of the weights that a row starts from, or "" for random ones."""
+    """Return the path of a method's initial weights, or "" for random initialisation."""
     preset, source = plan.preset(target), plan.datasets.source(target, split)
     if method in ("motionfit", "appearance", "mers"):
         teacher = teacher_of(plan, target, split, seed, TAUGHT_BY[method])
@@ -45,7 +45,7 @@ def initial_model(plan: Plan, target: str, method: str, split: str, seed: int) -
 
 
 def tested_model(plan: Plan, target: str, method: str, split: str, seed: int) -> str:
-    """The path of the network that a row's test videos are shown to."""
+    """Return the path of the network that is evaluated on the test videos."""
     if method in TEACHERS:
         modality = "flow" if method == "motion_teacher" else "rgb"
         teacher = teacher_of(plan, target, split, seed, modality)
@@ -69,7 +69,7 @@ def finetune(plan: Plan, target: str, method: str, split: str, seed: int) -> Sta
     dataset, preset = plan.dataset(target), plan.preset(target)
     if plan.datasets.adapter(dataset).list_boxes:
         raise ConfigError(
-            f"targets.{target}: {dataset} has boxes with actions and no class of whole videos; "
+            f"targets.{target}: {dataset} has action boxes but no video-level labels; "
             "make results/evaluation/{target}/{method}/{split}/seed{seed}/detections.parquet"
         )
     _check_row(plan, target, method, split)
@@ -97,7 +97,7 @@ def test_model(plan: Plan, target: str, method: str, split: str, seed: int, role
 
 
 def _from_initial(plan: Plan, target: str, method: str, split: str, seed: int, *more: str) -> Stage:
-    """A stage that starts from a row's initial weights, with some `more` sections of the preset."""
+    """Return a stage that starts from a method's initial weights; `more` are preset sections."""
     settings = plan.sections(plan.preset(target), CLIPS, *more) | {"split": split, "seed": seed}
     settings["backbone"] = plan.setting(plan.preset(target), "backbones.appearance")
     init_from = initial_model(plan, target, method, split, seed)
@@ -119,10 +119,10 @@ def retrieve(plan: Plan, target: str, method: str, split: str, seed: int) -> Sta
 def finetune_detector(plan: Plan, target: str, method: str, split: str, seed: int) -> Stage:
     dataset, preset = plan.dataset(target), plan.preset(target)
     if not plan.datasets.adapter(dataset).list_boxes:
-        raise ConfigError(f"targets.{target}: {dataset} has no boxes of actions to detect")
+        raise ConfigError(f"targets.{target}: {dataset} has no action boxes to detect")
     if method in ("mars", *TEACHERS) or method not in plan.settings.methods(preset):
         raise ConfigError(
-            f"targets.{target}: no detector of row {method!r}; mars has no weights of its own"
+            f"targets.{target}: can't train a detector from {method!r}; expected a pretrained row"
         )
     plan.check_schedule(preset, "evaluation.detection.recipe")
     detection = "evaluation.detection.recipe", "evaluation.detection.widen_last_stage"

@@ -11,12 +11,12 @@ from pipelines.plan.stage import Stage, scratch_file
 
 
 def has_recordings(plan: Plan, target: str) -> bool:
-    """Whether a target's dataset says when something happens in recordings."""
+    """Return whether a target's dataset consists of recordings with annotated events."""
     return bool(plan.datasets.recordings(plan.dataset(target)))
 
 
-def marks(plan: Plan, dataset: str) -> str:
-    """The path of a file that lists what is marked in a dataset's recordings."""
+def annotations(plan: Plan, dataset: str) -> str:
+    """Write a dataset's event annotations to a scratch file and return its path."""
     return scratch_file(msgspec.json.encode(plan.datasets.recordings(dataset)).decode())
 
 
@@ -28,12 +28,16 @@ def learn_events(plan: Plan, target: str) -> Stage:
     dataset, preset = plan.dataset(target), plan.preset(target)
     if not has_recordings(plan, target):
         raise ConfigError(
-            f"targets.{target}: expected a dataset whose table says when something happens in "
-            f"recordings, in columns start and end; that of {dataset} has none"
+            f"targets.{target}: expected event annotations with columns start and end, found none "
+            f"in dataset {dataset}"
         )
     with blaming(f"datasets.{dataset}"):
         check_testable(plan.datasets.recordings(dataset))
-    settings = {"recordings": marks(plan, dataset), "dataset": dataset, "root": plan.root(dataset)}
+    settings = {
+        "recordings": annotations(plan, dataset),
+        "dataset": dataset,
+        "root": plan.root(dataset),
+    }
     return Stage(
         settings | {"seed": plan.settings.targets[target]["seeds"][0]},
         dataset=dataset,

@@ -57,7 +57,7 @@ def draw_table_curves(plan: Plan, target: str, table: str) -> Stage:
     shown = definition(plan, table)
     if shown.figure is None:
         tables = [name for name in plan.tables if definition(plan, name).figure]
-        raise ConfigError(f"{table}: its rows are no curves; tables that are: {', '.join(tables)}")
+        raise ConfigError(f"{table}: this table defines no figure; choices: {', '.join(tables)}")
     return Stage({"title": f"{target}: {shown.title}", "curves": msgspec.to_builtins(shown.figure)})
 
 
@@ -76,12 +76,12 @@ def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str)
 
 
 def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> Stage:
-    """Only MoSI's networks tell pseudo motions apart."""
+    """Plot Grad-CAM of the pseudo-motion task, which only MoSI recipes have."""
     preset, method = _recipe(plan, preset, recipe)
     recipes = plan.setting(preset, "pretraining")
     of_mosi = [name for name, values in recipes.items() if values["objective"] == "mosi"]
     if method not in of_mosi:
-        raise ConfigError(f"{recipe} tells no pseudo motions apart; choices: {', '.join(of_mosi)}")
+        raise ConfigError(f"{recipe} is not a MoSI recipe; choices: {', '.join(of_mosi)}")
     motion = f"pretraining.{method}.options.motion"
     return Stage(
         plan.sections(preset, "clips", f"{motion}.granularity", f"{motion}.axes")
@@ -92,7 +92,7 @@ def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -
 
 
 def _recipe(plan: Plan, preset: str, recipe: str) -> tuple[str, str]:
-    """A preset and its recipe, which may also be named by a table and its row."""
+    """Return a preset and recipe; the arguments may instead name a table and its row."""
     if preset not in plan.settings.presets:
         preset, recipe = pretrained_row(plan, preset, recipe)
     recipe_of(plan, preset, recipe)

@@ -12,7 +12,7 @@ from pipelines.settings.sections import Section
 
 @addressed("results/motion/flow")
 def extract_flow(plan: Plan, preset: str) -> Stage:
-    """Only the parameters of the selected method count."""
+    """Compute optical flow. Only the selected method's parameters are hashed."""
     settings = plan.sections(preset, "motion.flow")
     method = settings["flow"]["source"]
     section = FLOW_METHODS[method].section
@@ -30,7 +30,7 @@ def export_flow(plan: Plan, preset: str) -> Stage:
 
 @addressed("results/motion/edges")
 def extract_edges(plan: Plan, preset: str) -> Stage:
-    """Motion maps with a size of their own are made from the videos, others from stored frames."""
+    """Compute motion maps: from the videos if `size` is set, otherwise from stored frames."""
     method = flow_of_edges(plan.setting(preset, "motion.edges"))
     settings = plan.sections(preset, "motion.edges", "frames.target_fps", "frames.max_frames")
     if method:
@@ -42,7 +42,7 @@ def extract_edges(plan: Plan, preset: str) -> Stage:
 
 
 def flow_of_edges(edges: Section) -> str:
-    """The flow method behind motion maps, or "" for frame differences."""
+    """Return the flow method behind motion maps, or "" for frame differences."""
     return "" if edges["kind"] == "frame-difference" else str(edges["flow"])
 
 
@@ -51,7 +51,7 @@ def gpus_for_edges(plan: Plan, stage: str) -> int:
 
 
 def weights_digest(plan: Plan, preset: str, *methods: str) -> str:
-    """The digest of the user's own weights for flow methods, or "" if there are none."""
+    """Return the digest of user-supplied flow weights, or "" if there are none."""
     keys = [FLOW_METHODS[method].weights for method in methods if method in FLOW_NETWORKS]
     return "".join(map(file_digest, filter(None, (plan.setting(preset, key) for key in keys))))
 
@@ -59,7 +59,7 @@ def weights_digest(plan: Plan, preset: str, *methods: str) -> str:
 def clip_stores(
     plan: Plan, preset: str, dataset: str | list[str], modalities: Sequence[str], clips: str
 ) -> Section:
-    """The addresses of the frame index and of the rgb, flow or edges that clips are cut from."""
+    """Return the hashes of the frame index and of the RGB, flow or edge stores for some clips."""
     if "flow" in modalities:
         _check_flow_clips(f"presets.{preset}.{clips}", plan.setting(preset, clips))
     frames = frames_for(plan, preset, clips, "flow" in modalities)
@@ -76,13 +76,13 @@ def clip_stores(
 def _check_flow_clips(place: str, clips: Section) -> None:
     if clips["crop_scales"]:
         raise ConfigError(
-            f"{place}.crop_scales: found {clips['crop_scales']}, expected [] where clips are of "
-            "flow: resizing would change it; set [] or leave out what reads flow: rows "
-            "motion_teacher, motionfit, mers and mars, recipes with flow in `reads`"
+            f"{place}.crop_scales: found {clips['crop_scales']}, expected [] for flow clips, "
+            "since resizing changes flow values; set [], or remove the rows that read flow: "
+            "motion_teacher, motionfit, mers, mars and recipes with flow in `reads`"
         )
     if clips["frame_size"]:
         raise ConfigError(
-            f"{place}.frame_size: found {clips['frame_size']}, expected null where clips are of "
-            "flow, too, which has the size of frames.size; set null or leave out what reads both: "
-            "row mars, recipes with flow in `reads`"
+            f"{place}.frame_size: found {clips['frame_size']}, expected null for clips with "
+            "flow, which is stored at frames.size; set null, or remove the rows that read RGB and "
+            "flow: mars and recipes with flow in `reads`"
         )

@@ -1,4 +1,4 @@
-"""Settings for `rules/inference.smk`: the model to take away, and its answers for datasets."""
+"""Settings for `rules/inference.smk`: the exported model and its predictions."""
 
 from pathlib import Path
 
@@ -14,7 +14,7 @@ from pipelines.tables.runs_store import RunConfig
 
 
 def export_model(plan: Plan, target: str) -> Stage:
-    """The model of the best method, trained again on all labels if the target asks for that."""
+    """Export the best method's model, retrained on all labels if `final_labels` is "all"."""
     model = f"results/{target}_model"
     if has_recordings(plan, target):
         folder = f"results/events/{target}"
@@ -33,16 +33,16 @@ def export_model(plan: Plan, target: str) -> Stage:
 
 
 def _model(run: RunConfig) -> str:
-    """A model that is no network lies beside the run's predictions."""
+    """Return a run's model path; feature classifiers are stored beside their predictions."""
     return run.model or str(Path(run.predictions).with_suffix(".safetensors"))
 
 
 def _first_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
-    # The SVM leaves no model: trajectories take many times longer than everything else.
+    # idt_svm is never exported: trajectories are too slow for inference.
     methods = [row["method"] for row in compared(plan, target) if row["method"] != "idt_svm"]
     if not methods:
         raise ConfigError(
-            f"targets.{target}.compare: expected a method beside idt_svm, which leaves no model"
+            f"targets.{target}.compare: expected a method other than idt_svm, which has no model"
         )
     return {method: runs(plan, target, [method])[0] for method in methods}
 
@@ -56,7 +56,7 @@ def _best_method(plan: Plan, target: str) -> str:
 
 
 def predict_videos(plan: Plan, target: str, dataset: str, shard: str) -> Stage:
-    """Videos are not read again if their features are stored."""
+    """Predict one shard, from stored features where they exist."""
     stored: Section = {}
     methods = {row["method"] for row in compared(plan, target)}
     if plan.settings.targets[target]["encoder"] and _best_method(plan, target) in ENCODER_ROWS:
@@ -69,5 +69,5 @@ def predict_videos(plan: Plan, target: str, dataset: str, shard: str) -> Stage:
         for name, folder in folders.items():
             paths = described(plan, dataset, folder=folder)
             stored[name] = [path for path in paths if f"/shard-{shard}." in path]
-    root = plan.root(dataset)  # The answers name it.
+    root = plan.root(dataset)  # Predictions contain file paths.
     return Stage({"model": f"results/{target}_model", "root": root}, content=root, **stored)

@@ -1,4 +1,4 @@
-"""Documented paths such as results/frames/PRESET/... are links to files in addressed folders."""
+"""Documented paths such as results/frames/PRESET/... are symlinks into hashed folders."""
 
 import os
 from collections.abc import Iterable, Iterator
@@ -10,7 +10,7 @@ from pipelines.plan.stage import SETTINGS, Stages, new_input
 
 
 def link(path: Path, target: Path) -> None:
-    """Let a path lead to a file, whatever it was before."""
+    """Atomically replace `path` with a relative symlink to `target`."""
     if not leads_to(path, target):
         path.parent.mkdir(parents=True, exist_ok=True)
         partial = path.with_name(f".partial-{os.getpid()}-link")
@@ -23,7 +23,7 @@ def leads_to(path: Path, target: Path) -> bool:
 
 
 def documented(stages: Stages, address: str, file: Path) -> Iterator[Path]:
-    """The documented paths of a stage's file. Variants, whose names have a dash, get none."""
+    """Yield the documented paths of a stage's file. Variants (names with a dash) have none."""
     folder = Path(stages[address].folder)
     for name in stages.names[address]:
         if "-" not in name:
@@ -31,23 +31,23 @@ def documented(stages: Stages, address: str, file: Path) -> Iterator[Path]:
 
 
 def link_all(stages: Stages, addresses: Iterable[str]) -> None:
-    """Link the files of some stages, and of those before them, as far as they are finished."""
+    """Link the finished files of some stages and of their upstream stages."""
     for address in stages.with_earlier(addresses):
         for file in Path(stages[address].folder).rglob("[!.]*"):
             if file.is_file() and file.name != SETTINGS:
-                # Some file systems have no links; the results are there all the same.
+                # Some file systems have no symlinks; the hashed paths still work.
                 with suppress(OSError):
                     for path in documented(stages, address, file):
                         link(path, file)
 
 
 def linked_file(plan: Plan, folder: str, preset: str, file: str) -> list[str]:
-    """The input of `link_result`. A link that leads elsewhere is made again."""
+    """Return the inputs of `link_result`, and invalidate a link that points elsewhere."""
     path = Path("results", folder, preset, file)
     target = plan.rules.resolved(str(path))
     if leads_to(path, Path(target)) and path.exists():
         return [target]
-    if not plan.rules.is_dry:
+    if not plan.is_dry:
         with suppress(OSError):
             path.unlink() if path.is_symlink() else os.utime(path, (0, 0))
         return [target]

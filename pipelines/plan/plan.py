@@ -4,24 +4,31 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from pipelines.io.atomic import digest_of
 from pipelines.plan.datasets import Datasets
+from pipelines.plan.job import Job
 from pipelines.plan.stage import Stages
 from pipelines.settings.checks import converted
 from pipelines.settings.load import Settings
 from pipelines.settings.sections import Section, as_given, at_path, canonical
 from pipelines.settings.training import ScheduleConfig
 
-if TYPE_CHECKING:
-    from pipelines.plan.rules import Rules
+
+class Workflow(Protocol):
+    """Queries about Snakemake's rules; implemented by `pipelines.plan.rules.Rules`."""
+
+    def asked(self) -> set[str]: ...
+    def finished_comparison(self, target: str) -> Path: ...
+    def jobs_behind(self, files: Iterable[str]) -> list[Job]: ...
+    def resolved(self, path: str) -> str: ...
 
 
 class Plan:
-    """Everything that stage functions may ask about."""
+    """The first argument of every stage function."""
 
-    rules: "Rules"  # This is set once Snakemake reads the rules.
+    rules: Workflow  # Set once Snakemake reads the rules.
 
     def __init__(
         self,
@@ -36,7 +43,11 @@ class Plan:
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
         self.stages = Stages()
-        self.missing_rows: dict[str, list[str]] = {}  # Its keys name a table and a reason.
+        self.missing_rows: dict[str, list[str]] = {}  # Rows by "table: reason".
+
+    @property
+    def is_dry(self) -> bool:
+        return self.datasets.is_dry
 
     def preset(self, target: str) -> str:
         return str(self.settings.targets[target]["preset"])
@@ -45,7 +56,7 @@ class Plan:
         return str(self.settings.targets[target]["dataset"])
 
     def splits(self, target: str) -> list[str]:
-        """The splits that a target is tested on: its own choice, or all of its dataset."""
+        """Return a target's test splits, by default all splits of its dataset."""
         splits: list[str] = self.settings.targets[target]["splits"]
         return splits or [*self.datasets.splits(self.dataset(target))]
 
@@ -59,11 +70,11 @@ class Plan:
         return at_path(self.settings.presets[preset], path)
 
     def sections(self, preset: str, *paths: str) -> Section:
-        """Some sections of a preset, keyed by their last name."""
+        """Return sections of a preset, keyed by their last name."""
         return {path.rsplit(".", 1)[-1]: as_given(self.setting(preset, path)) for path in paths}
 
     def training(self, preset: str, recipe: str, network: str, clips: str = "clips") -> Section:
-        """The settings of a training; `recipe` and `clips` are dotted paths in the preset."""
+        """Return a training's settings; `recipe` and `clips` are dotted paths in the preset."""
         self.check_schedule(preset, recipe)
         values = {"validation": self.setting(preset, "validation"), **self.setting(preset, recipe)}
         return {
@@ -86,14 +97,14 @@ class Plan:
         source: Sequence[str] | None = None,
         base: str = "",
     ) -> str:
-        """Define a variant of a target for this process, such as a table's row, and name it.
+        """Define a variant of a target for this process, such as a table row; return its name.
 
         `changes` and `protocol` apply to the preset `base`, by default the target's.
         """
-        usual = self.settings.targets[target]
-        preset = self.settings.presets.name(base or usual["preset"], changes, protocol)
-        variant = usual | {"preset": preset, "source": list(source or usual["source"])}
-        if variant == usual:
+        original = self.settings.targets[target]
+        preset = self.settings.presets.name(base or original["preset"], changes, protocol)
+        variant = original | {"preset": preset, "source": list(source or original["source"])}
+        if variant == original:
             return target
         name = f"{target}-{digest_of(canonical([preset, variant['source']]).encode())[:8]}"
         self.settings.targets[name] = variant
@@ -102,5 +113,5 @@ class Plan:
 
 @cache
 def file_digest(path: str) -> str:
-    """SHA-256 of a file, or "missing"; the command explains a missing file."""
+    """Return a file's SHA-256, or "missing": the command itself reports a missing file."""
     return digest_of(Path(path).read_bytes()) if Path(path).is_file() else "missing"

@@ -36,7 +36,7 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
 
 
 def recipe_of(plan: Plan, preset: str, recipe: str) -> Section:
-    """An entry of a preset's `pretraining`; raises a ConfigError with the choices."""
+    """Return an entry of a preset's `pretraining`, or raise a ConfigError with the choices."""
     recipes = plan.setting(preset, "pretraining")
     check_one_of(f"presets.{preset}.pretraining", recipe, recipes)
     return dict(recipes[recipe])
@@ -44,7 +44,7 @@ def recipe_of(plan: Plan, preset: str, recipe: str) -> Section:
 
 @addressed("results/pretraining/weights")
 def import_weights(plan: Plan, preset: str, weights: str) -> Stage:
-    """The file counts by its content: a copy with another time is the same file."""
+    """Import published weights. The file is hashed by content, not by modification time."""
     entries, place = plan.setting(preset, "weights"), f"presets.{preset}.weights"
     if weights not in entries:
         choices = ", ".join(entries) or "none"
@@ -61,7 +61,7 @@ def import_weights(plan: Plan, preset: str, weights: str) -> Stage:
 
 
 def pretrained(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> str:
-    """The path of the network of a pretraining recipe, or of published weights."""
+    """Return the model path of a pretraining recipe or of published weights."""
     if recipe in plan.setting(preset, "weights"):
         return f"results/pretraining/weights/{import_weights(plan, preset, recipe)}/{recipe}.pt"
     address = pretrain(plan, preset, recipe, source, seed)

@@ -1,12 +1,12 @@
-"""The input and parameter functions that `rules/*.smk` use, and the jobs behind a file."""
+"""Input and parameter functions for `rules/*.smk`, and lookup of the job that makes a file."""
 
 import inspect
 import itertools
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from functools import cache, cached_property
+from functools import cache
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -15,15 +15,10 @@ from snakemake.logging import logger
 
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, PipelineError
+from pipelines.plan.job import Job, PlanFunction, Snakemake, Wildcards
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import FOLDERS, SETTINGS, SETTINGS_FOLDER, Stage, new_input, scratch_file
 from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK
-
-# Snakemake has no types for its wildcards, rules and workflow.
-Snakemake = Any
-Wildcards = Mapping[str, Any]
-# It takes the plan, and the wildcards that its parameters are named after.
-PlanFunction = Callable[..., Any]
 
 NAME = "[a-z][a-z0-9_]*"
 LABELS = rf"{NAME}\.[a-z0-9_]+"
@@ -34,7 +29,7 @@ ANY_ADDRESS = "0" * 12
 
 
 def stop(message: object) -> NoReturn:
-    """End with one message; Snakemake would print a traceback around an exception."""
+    """Exit with one message; Snakemake would print a traceback around an exception."""
     logger.error(str(message))
     raise SystemExit(1)
 
@@ -48,7 +43,7 @@ def stopping() -> Iterator[None]:
 
 
 def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str, str]:
-    """The regular expression of every wildcard."""
+    """Return the regular expression of every wildcard."""
     tables = [*tables]
     # `x_idt_table1` is the table idt_table1 of target x, never table1 of a target x_idt.
     ends = [(name, f"_{last}") for name in tables for last in (*tables, "table5")]
@@ -85,54 +80,25 @@ def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str
     }
 
 
-class Job:
-    """A rule with its wildcards, whether or not Snakemake is going to run it."""
-
-    def __init__(self, rules: "Rules", rule: Snakemake, wildcards: Wildcards) -> None:
-        self.rule, self.name, self.wildcards = rule, rules.name_of(rule), dict(wildcards.items())
-        self._rules = rules
-        # The rule names it by `settings_of`.
-        settings = rule.params.get("settings") or rule.input.get("settings")
-        self.function = getattr(getattr(settings, "callable", settings), "function", None)
-
-    @cached_property
-    def inputs(self) -> Snakemake:
-        return self.rule.expand_input(self.wildcards)[0]
-
-    @cached_property
-    def outputs(self) -> Snakemake:
-        return self.rule.expand_output(self.wildcards)[0]
-
-    @property
-    def stage(self) -> Stage:
-        return self._rules.stage(self.function, self.wildcards) if self.function else Stage({})
-
-
 class Rules:
-    """Connects rules and the plan. A wrong setting ends the run with one message."""
+    """Adapter between Snakemake's rules and the plan. Invalid settings exit with one message."""
 
     def __init__(self, plan: Plan, workflow: Snakemake, checkpoints: Snakemake) -> None:
         self._plan, self._workflow, self._checkpoints = plan, workflow, checkpoints
         self.is_dry = True  # A dry run writes no settings into results/.
         self.waits_for_comparisons = True
-        self.target_rules: dict[str, str] = {}  # The file of each rule that only names a table.
+        self.target_rules: dict[str, str] = {}  # Table paths by target rule.
         # `use rule * from motion as motion_*` renames all rules.
-        self._renamed = workflow.modifier.modify_rulename
-        self._prefix, _, self._suffix = self._renamed("\0").partition("\0")
+        self.renamed = workflow.modifier.modify_rulename
+        self._prefix, _, self._suffix = self.renamed("\0").partition("\0")
         plan.rules = self
 
     def name_of(self, rule: Snakemake) -> str:
         """Return a rule's name as in rules/, whatever an importing workflow calls it."""
         return str(rule.name).removeprefix(self._prefix).removesuffix(self._suffix)
 
-    def add_target_rule(self, name: str, path: str, title: str) -> None:
-        """Record a rule that only names a table, and describe it for --list-target-rules."""
-        if self._workflow.is_rule(name := self._renamed(name)):
-            self._workflow.get_rule(name).docstring = f"{path}: {title}"
-            self.target_rules[name] = path
-
     def computed(self, function: PlanFunction) -> Callable[[Wildcards], Any]:
-        """An input, parameter or resource that a function of the plan computes."""
+        """Wrap a plan function as a rule's input, parameter or resource function."""
         return lambda wildcards: self._call(function, *_arguments(function, wildcards))
 
     def uncompared(self, function: PlanFunction) -> Callable[[Wildcards, object], Any]:
@@ -143,10 +109,10 @@ class Rules:
         return lambda wildcards, output: self.computed(function)(wildcards)
 
     def settings_of(self, function: PlanFunction) -> Callable[[Wildcards], str]:
-        """The file with a job's settings, which a function named like the rule computes.
+        """Return a function that gives the path of a job's settings file.
 
-        A stage with an address has it in its folder. Any other job has it as an input, and runs
-        again when it changes.
+        `function` computes the settings and is named like the rule. A hashed stage has the file in
+        its folder. Any other job has it as an input, and runs again when it changes.
         """
 
         def path(wildcards: Wildcards) -> str:
@@ -160,10 +126,10 @@ class Rules:
         return lambda wildcards: self.stage(function, wildcards).command
 
     def files(self, pattern: str, function: PlanFunction | None = None) -> Callable[..., Any]:
-        """The files of a pattern whose placeholders are wildcards or the stage's `made_from`.
+        """Return an input function that fills a pattern from wildcards and the stage's `made_from`.
 
-        A list gives a file for each entry, an empty value none, and `{shard}` all shards of the
-        dataset. A rule without an address names the function that computes its settings.
+        A list gives one file per entry, an empty value none, and `{shard}` all shards of the
+        dataset. Rules without a `{stage}` wildcard pass their stage `function`.
         """
         fields = re.findall(r"{(\w+)}", pattern)
         dataset = next((field for field in fields if field.endswith("dataset")), "")
@@ -187,7 +153,7 @@ class Rules:
         return paths
 
     def stage(self, function: PlanFunction | None, wildcards: Wildcards) -> Stage:
-        """A job's stage. Jobs on a cluster read the one that was planned for them."""
+        """Return a job's stage. Cluster jobs read the one that the main process has stored."""
         if address := wildcards.get("stage"):
             with stopping():
                 if not self.is_dry:
@@ -218,7 +184,7 @@ class Rules:
     @cache
     @stopping()
     def _as_input(self, stage: Stage) -> str:
-        """Bring a settings file up to date. Its time changes only if its results would."""
+        """Update a settings file. Its modification time changes only if its hash does."""
         if not self._workflow.is_main_process:
             return str(stage.path)
         path, text, is_same = stage.path, stage.text(), stage.is_stored()
@@ -234,21 +200,21 @@ class Rules:
 
     @cache
     def job_of(self, path: str) -> Job | None:
-        """The job that makes a file; a user's own file has none."""
+        """Return the job that makes a file, or None for a user's file."""
         rule = next((rule for rule in self._workflow.rules if rule.is_producer(path)), None)
         return rule and self.job(rule, frozenset(rule.get_wildcards(path).items()))
 
     @cache
     def job(self, rule: Snakemake, wildcards: frozenset[tuple[str, str]]) -> Job:
-        return Job(self, rule, dict(wildcards))
+        return Job(rule, self.name_of(rule), dict(wildcards), self.stage)
 
     def forget_jobs(self) -> None:
-        """Plan again from now on, since files have appeared or comparisons are waited for."""
+        """Clear cached jobs, after files have moved or `waits_for_comparisons` has changed."""
         for method in (self._without_address, self._in_folder, self.job_of, self.job):
             method.cache_clear()
 
     def jobs_behind(self, files: Iterable[str]) -> list[Job]:
-        """All jobs that some files come from, finished or not, mostly the first ones first."""
+        """Return all upstream jobs of some files, finished or not, roughly in execution order."""
         jobs: dict[Job, None] = {}
         waiting = [*files]
         for path in waiting:
@@ -258,7 +224,7 @@ class Rules:
         return [*reversed(jobs)]
 
     def resolved(self, path: str) -> str:
-        """The file that a documented path such as results/frames/PRESET/... stands for, or ""."""
+        """Resolve a documented path such as results/frames/PRESET/...; "" for any other path."""
         link = self.job_of(path)
         if link is None or link.name != "link_result":
             return ""
@@ -274,12 +240,12 @@ class Rules:
         return pattern.format(address)
 
     def asked(self) -> set[str]:
-        """The files that the command line names."""
+        """Return the files requested on the command line."""
         targets = self._workflow.dag_settings.targets
         return {os.path.normpath(self.target_rules.get(path, path)) for path in targets}
 
     def finished_comparison(self, target: str) -> Path:
-        """The comparison of a target's methods; Snakemake plans again once it is made."""
+        """Return the path of a target's method comparison, which is a Snakemake checkpoint."""
         path = Path(f"results/{target}.csv")
         if self.waits_for_comparisons or not path.exists():
             self._checkpoints.compare_methods.get(target=target)
@@ -287,7 +253,7 @@ class Rules:
 
 
 def _arguments(function: PlanFunction, wildcards: Wildcards) -> list[str | int]:
-    """The wildcards that a function's parameters after the plan are named after."""
+    """Return the wildcard values for a plan function's parameters."""
     return [(int if name == "seed" else str)(wildcards[name]) for name in _parameters(function)]
 
 

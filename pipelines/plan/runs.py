@@ -1,4 +1,4 @@
-"""The runs behind tables and pages: one for each row, split and seed of a target."""
+"""The runs behind tables and reports: one for each row, split and seed of a target."""
 
 import itertools
 from collections.abc import Iterable, Sequence
@@ -13,13 +13,13 @@ from pipelines.settings.methods import ENCODER_ROWS, FEATURE_ROWS, LOOKS_ROWS, R
 from pipelines.settings.sections import Section
 from pipelines.tables.runs_store import RunConfig
 
-# One job trains all small classifiers of a page while runs times videos stay below this number.
+# One job trains all feature classifiers of a report if runs x videos is at most this number.
 MOST_IN_ONE_JOB = 8000
 
 
 @cache
 def check_target(plan: Plan, target: str) -> None:
-    """Raise a PipelineError unless a target is defined and all its datasets are there."""
+    """Raise a PipelineError unless a target is defined and all its datasets exist."""
     try:
         teacher_labels = plan.settings.targets[target]["teacher_labels"]
     except ConfigError as error:
@@ -57,11 +57,11 @@ def check_videos(plan: Plan, target: str, planned: Sequence[RunConfig], *roles: 
 
 
 def unavailable(plan: Plan, target: str, method: str) -> str:
-    """Why a row cannot be measured, or "" if it can."""
+    """Return why a row cannot be measured, or "". Rewording a reason rebuilds finished tables."""
     preset = plan.settings.presets[plan.preset(target)]
     has_encoder = method in ENCODER_ROWS and plan.settings.targets[target]["encoder"]
-    sees_looks = method in {*LOOKS_ROWS, *ENCODER_ROWS} and not has_encoder
-    if sees_looks and (reason := classifiers.without_looks(plan, plan.preset(target))):
+    needs_appearance = method in {*LOOKS_ROWS, *ENCODER_ROWS} and not has_encoder
+    if needs_appearance and (reason := classifiers.without_looks(plan, plan.preset(target))):
         return reason if method in LOOKS_ROWS else f"targets.{target}.encoder names none"
     is_mosi = preset["pretraining"].get(method, {}).get("objective") == "mosi"
     needs_motion = not is_mosi and method not in ("random", "mars", *preset["weights"])
@@ -76,10 +76,10 @@ def unavailable(plan: Plan, target: str, method: str) -> str:
 def runs(
     plan: Plan, target: str, methods: Iterable[str], role: str = "test", splits: Sequence[str] = ()
 ) -> list[RunConfig]:
-    """All runs of the rows that can be measured, by default on all splits of the target.
+    """Return all runs of the measurable methods, by default on all splits of the target.
 
-    The role is "test" or "validation" and says whose clips are predicted. The role "retrieval" or
-    "detections" asks for nearest neighbours or boxes instead of classes.
+    `role` is "test" or "validation" for classification of these clips, "retrieval" for nearest
+    neighbours, or "detections" for action boxes.
     """
     return [
         _run(plan, target, method, split, seed, role)
@@ -118,17 +118,17 @@ def _run(plan: Plan, target: str, method: str, split: str, seed: int, role: str)
 
 
 def compared_methods(plan: Plan, target: str) -> list[str]:
-    """The methods that a target asks to compare; without looks, motion decides alone."""
+    """Return the methods to compare; without appearance features, their motion-only variant."""
     values, preset = plan.settings.targets[target], plan.preset(target)
     methods = values["compare"] or plan.setting(preset, "compare")
-    keeps_method = not values["compare"] and classifiers.is_legacy_motion(plan)
+    keeps_method = not values["compare"] and plan.settings.legacy_motion
     if {*LOOKS_ROWS} & {*methods} and (keeps_method or classifiers.without_looks(plan, preset)):
         methods = ["motion_similarity" if row in LOOKS_ROWS else row for row in methods]
     return [*dict.fromkeys([*methods, *(ENCODER_ROWS if values["encoder"] else ())])]
 
 
 def validated_roles(plan: Plan, target: str) -> list[str]:
-    """The roles that a comparison predicts: "test", and "validation" if clips can be held out."""
+    """Return the roles to predict: "test", and "validation" if clips can be held out."""
     holds_out = plan.setting(plan.preset(target), "validation.fraction")
     can = holds_out and plan.datasets.can_hold_out(plan.dataset(target), plan.splits(target))
     return ["test", "validation"] if can else ["test"]
@@ -136,11 +136,11 @@ def validated_roles(plan: Plan, target: str) -> list[str]:
 
 @cache
 def compared(plan: Plan, target: str) -> list[Section]:
-    """The methods of a target's page that can be measured, with their files of predictions."""
+    """Return the measurable methods of a target's report, with their prediction files."""
     check_target(plan, target)
     reasons = {row: unavailable(plan, target, row) for row in compared_methods(plan, target)}
     if not plan.settings.targets[target]["encoder"]:
-        # Tables may use the encoder that sees looks. A model needs one of its own.
+        # Tables may fall back on the appearance encoder; an exported model can't.
         reasons |= {r: f"targets.{target}.encoder names none" for r in reasons if r in ENCODER_ROWS}
     methods = [method for method, reason in reasons.items() if not reason]
     if not methods:
@@ -150,21 +150,21 @@ def compared(plan: Plan, target: str) -> list[Section]:
     rows: list[Section] = [{"method": method, "validation": []} for method in methods]
     is_source = plan.dataset(target) in plan.datasets.in_target(target)
     for role, row in itertools.product(validated_roles(plan, target), rows):
-        # A supervised network has seen the labels of the clips that would be held out.
+        # A supervised network was pretrained on the labels of the validation clips.
         if role == "test" or row["method"] != "supervised" or not is_source:
             row[role] = [run.predictions for run in runs(plan, target, [row["method"]], role)]
     return rows
 
 
 def final_run(plan: Plan, target: str, method: str) -> RunConfig:
-    """The run that learns from all labels, those of the test clips included."""
+    """Return the run that trains on all labelled clips, including the test clips."""
     variant = plan.changed_target(target, {"evaluation.labels.test_clips": True})
     return runs(plan, variant, [method], splits=plan.splits(target)[:1])[0]
 
 
 @cache
 def quick_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
-    """The runs that `learn_classifiers` does in one job, by address; a large dataset has none."""
+    """Return the runs batched in `learn_classifiers`, by hash; none for a large dataset."""
     small = [row for row in FEATURE_ROWS if row not in ENCODER_ROWS]
     methods = [row for row in compared_methods(plan, target) if row in small]
     methods = [row for row in methods if not unavailable(plan, target, row)]
@@ -200,12 +200,12 @@ def learn_classifiers(plan: Plan, target: str) -> Stage:
 
 
 def learned(plan: Plan, target: str, name: str = "classifiers.txt") -> str:
-    """The path of a file that `learn_classifiers` writes."""
+    """Return the path of a file that `learn_classifiers` writes."""
     return f"{evaluation.FOLDER}/{learn_classifiers(plan, target)}/{name}"
 
 
 def declared(plan: Plan, target: str, paths: Iterable[str]) -> list[str]:
-    """The outputs that stand for files of runs: `learn_classifiers` declares one for all of its."""
+    """Map files of runs to declared rule outputs: `learn_classifiers` has one for all its runs."""
 
     def output(path: str) -> str:
         is_small = any(f"/{row}/" in path for row in FEATURE_ROWS)

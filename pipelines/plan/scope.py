@@ -15,7 +15,7 @@ from pipelines.tables.scope import Coverage, Scope
 
 PAPER_PRESETS = ("paper", "modist", "modist_ava", "modist_ssv2")
 PAPER_TARGETS, PAPER_SOURCE = ("ucf101", "hmdb51", "ssv2", "ava"), "kinetics400"
-# These sections of a preset change no score.
+# Preset sections that affect no score.
 UNSCORED = ("compare", "figures", "looks")
 # Sizes by adapter and split, to notice official lists that were shortened.
 OFFICIAL = {
@@ -54,9 +54,9 @@ def table_scope(
 
 
 def rebuilt_by(scope: Scope, has_published: bool) -> Section:
-    """Return the `content` of a table's stage, if the scope matters to its scores' meaning.
+    """Return the `content` of a table's stage, if the scope changes how to read its scores.
 
-    Digests ignore `scope` itself, so that other finished tables stay up to date.
+    `scope` itself is not hashed, so that other finished tables stay up to date.
     """
     differs = scope.differences or scope.source_differences
     if scope.listed != scope.complete or (has_published and differs):

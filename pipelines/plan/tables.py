@@ -12,7 +12,7 @@ from msgspec.structs import asdict, replace
 
 from pipelines.io.errors import ConfigError, PipelineError, check_one_of
 from pipelines.models import encoder_files
-from pipelines.plan.classifiers import features_folder
+from pipelines.plan.classifiers import features_folder, needs_download
 from pipelines.plan.cost import grouped
 from pipelines.plan.datasets import blaming
 from pipelines.plan.plan import Plan
@@ -34,9 +34,9 @@ from pipelines.tables.definition import (
 )
 from pipelines.tables.publication import WITHOUT_SOURCE, labels_remark
 
-# These measures need another kind of run than predictions of classes.
+# Measures that need retrieval or detection runs instead of classification.
 ROLES = {"recall": "retrieval", "map": "detections"}
-# A target's published encoder has this name among the weights of a preset, and as a row.
+# Name of a target's published encoder, as an entry of a preset's `weights` and as a row.
 ENCODER = "encoder"
 
 
@@ -117,7 +117,7 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
 
 def _row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Section:
     with blaming(f"{table}, row {row.name}"):
-        reason = encoder_files.why_frozen_only(_encoder(plan, target)) if row.on_encoder else ""
+        reason = _encoder_unavailable(plan, _encoder(plan, target)) if row.on_encoder else ""
         variants = (target,) if reason else _row_targets(plan, target, table, row)
     values = plan.settings.targets[variants[0]]
     preset = plan.settings.presets[values["preset"]]
@@ -155,7 +155,7 @@ def _row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Sect
 
 
 def _row_targets(plan: Plan, target: str, table: str, row: RowDefinition) -> tuple[str, ...]:
-    """The variants of a target that a row stands for, one for each draw of its labels."""
+    """Return the target variants of a row, one per random subset of the labels."""
     values, preset = plan.settings.targets[target], plan.preset(target)
     base = definition(plan, table).presets.get(preset, preset)
     if not row.on_encoder:
@@ -173,8 +173,8 @@ def _row_targets(plan: Plan, target: str, table: str, row: RowDefinition) -> tup
     first = variant(changes)
     labels = plan.setting(plan.preset(first), "evaluation.labels")
     has_few = labels["per_class"] is not None or labels["fraction"] < 1
-    is_drawn = has_few and labels["choice"] == "random" and _role(row) != "detections"
-    draws = range(1, (row.draws or 1) if is_drawn else 1)
+    is_sampled = has_few and labels["choice"] == "random" and _role(row) != "detections"
+    draws = range(1, (row.draws or 1) if is_sampled else 1)
     return first, *(variant({**changes, "evaluation.labels.draw": draw}) for draw in draws)
 
 
@@ -187,8 +187,14 @@ def _encoder(plan: Plan, target: str) -> str:
     )
 
 
+def _encoder_unavailable(plan: Plan, encoder: str) -> str:
+    if needs_download(plan, encoder):
+        return f"a dry run does not download {encoder}; a real run plans these rows too"
+    return encoder_files.why_frozen_only(encoder)
+
+
 def _on_encoder(encoder: str, method: str) -> Section:
-    """The changes of a preset that let a row start from a published encoder."""
+    """Return the preset overrides that initialise a row from a published encoder."""
     recipes: Mapping[str, list[str]] = {ENCODER: [], "motionfit": ["training.self_training"]}
     trained = recipes.get(method, [f"pretraining.{method}"])
     return {
@@ -204,7 +210,7 @@ def _on_encoder(encoder: str, method: str) -> Section:
 
 
 def pretrained_row(plan: Plan, table: str, row: str) -> tuple[str, str]:
-    """The preset and the recipe of a row of a table, which is named `{target}_{table}`."""
+    """Return the preset and recipe of a table row; `table` is `{target}_{table}`."""
     for name in plan.tables:
         target = table.removesuffix(f"_{name}")
         if target in plan.settings.targets:
@@ -220,7 +226,7 @@ def pretrained_row(plan: Plan, table: str, row: str) -> tuple[str, str]:
 
 
 def _row_unavailable(plan: Plan, target: str, row: RowDefinition) -> str:
-    """Why a row cannot be measured, or "" if it can."""
+    """Return why a row cannot be measured, or "". Rewording a reason rebuilds finished tables."""
     values = plan.settings.targets[target]
     for name in (parse_entry(entry).name for entry in values["source"]):
         if name not in (*plan.settings.datasets, *plan.settings.views):
@@ -254,7 +260,7 @@ def _role(row: RowDefinition) -> str:
 
 
 def build_summary(plan: Plan, target: str) -> Stage:
-    """It shows the runs that are finished, and waits for tables that the same command makes."""
+    """Summarise the finished runs, after any tables that the same command builds."""
     check_target(plan, target)
     tables = {table: _headline_config(plan, target, table) for table in ("table5", "leaderboard")}
     paths = {Path(run["predictions"]) for table in tables.values() for run in table["runs"]}
@@ -301,9 +307,9 @@ def build_plan(plan: Plan, target: str) -> Stage:
 
 
 def _tables_of_papers(plan: Plan, target: str) -> dict[str, list[str]]:
-    """Each paper's tables, as `{target}_{table}`, for a target with the papers' settings.
+    """Return each paper's tables, as `{target}_{table}`, for a target with the papers' settings.
 
-    A table about another dataset belongs to that dataset's target, if its videos are there.
+    A table about another dataset belongs to that dataset's target, if its videos exist.
     """
     if not plan.is_based_on(target, "paper"):
         return {}
@@ -324,6 +330,6 @@ def definition(plan: Plan, table: str) -> TableDefinition:
 
 
 def _is_about(plan: Plan, target: str, datasets: Collection[str]) -> bool:
-    """Whether there is such a target, on one of the datasets, and its videos are there."""
+    """Return whether the target is defined, uses one of the datasets, and its videos exist."""
     is_on_them = target in plan.settings.targets and plan.dataset(target) in datasets
     return is_on_them and Path(plan.root(plan.dataset(target))).is_dir()

@@ -11,7 +11,7 @@ from pipelines.plan.video import decode_frames
 
 
 def parse_teacher(teacher: str) -> tuple[str, str, int]:
-    """The labels, the modality and the seed of a teacher."""
+    """Split a teacher's name into labels, modality and seed."""
     labels, modality, seed = teacher.rsplit(".", 2)
     return labels, modality, int(seed.removeprefix("seed"))
 
@@ -23,7 +23,7 @@ def train_teacher(plan: Plan, preset: str, labels: str, modality: str, seed: int
     recipe = f"training.{network}_teacher"
     made_from = clip_stores(plan, preset, dataset, [modality], "clips")
     if init_from := plan.setting(preset, recipe).get("init_from"):
-        # It is pretrained on its own videos, without their labels.
+        # Self-supervised pretraining on the teacher's training videos.
         made_from["init_from"] = pretrained(plan, preset, init_from, labels, seed)
     run = {"split": split, "modality": modality, "seed": seed}
     return Stage(plan.training(preset, recipe, network) | run, split=split, **made_from)
@@ -65,7 +65,7 @@ def self_train(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
         made_from["init_from"] = pretrained(plan, preset, init_from, source, seed)
     settings = plan.training(preset, recipe, "appearance", f"{recipe}.clips")
     if settings["recipe"]["class_weight"] == 1:
-        # The order of clips is not learned then, so its settings have no effect.
+        # The clip order loss is off, so its settings must not be hashed.
         del settings["recipe"]["class_weight"], settings["recipe"]["clip_gap"]
     return Stage(settings | {"seed": seed}, **made_from)
 

@@ -20,7 +20,7 @@ def track_trajectories(plan: Plan, preset: str) -> Stage:
 
 
 def _from_trajectories(plan: Plan, preset: str, *sections: str, **made_from: str) -> Stage:
-    """A stage that reads stored trajectories, or tracks them again without storing them."""
+    """Return a stage that reads stored trajectories or computes them on the fly."""
     settings = plan.sections(preset, *TRACKING, "encoding.descriptors", "encoding.seed", *sections)
     if settings["descriptors"] == "computed":
         return Stage(settings, boxes=detect_people(plan, preset), **made_from)
@@ -48,7 +48,7 @@ def encode_fisher(plan: Plan, preset: str, source: str) -> Stage:
 
 
 def vectors_of(plan: Plan, preset: str, source: str) -> Section:
-    """A share of a source uses the vectors of the whole, so that videos are tracked only once."""
+    """Return the Fisher vectors of the whole source, so that its subsets share the tracking."""
     whole = whole_source(source)
     return {"vectors": encode_fisher(plan, preset, whole), "whole_source": whole}
 

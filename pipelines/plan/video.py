@@ -5,7 +5,7 @@ from pipelines.plan.stage import Stage, addressed
 
 
 def probe_videos(plan: Plan, dataset: str, shard: str) -> Stage:
-    """The list of a shard's files holds no labels or splits, so edits of those decode nothing."""
+    """Probe a shard. Its file list has no labels or splits, so editing those decodes nothing."""
     plan.datasets.check_shard(dataset, shard)
     files = plan.datasets.lists(dataset).files[int(shard[:4])]
     least = plan.datasets.adapter(dataset).medium.min_frames
@@ -18,11 +18,11 @@ def decode_frames(plan: Plan, preset: str) -> Stage:
 
 
 def frames_for(plan: Plan, preset: str, clips: str = "clips", with_flow: bool = False) -> str:
-    """The address of the frames that clips are cut from; `clips` is a path in the preset."""
-    usual = plan.setting(preset, "frames.size")
-    size = plan.setting(preset, clips)["frame_size"] or usual
+    """Return the hash of the frame store for some clips; `clips` is a path in the preset."""
+    default_size = plan.setting(preset, "frames.size")
+    size = plan.setting(preset, clips)["frame_size"] or default_size
     if with_flow and isinstance(size, int):
         size = size, round(size * 4 / 3)  # Flow has one size for all videos.
-    if size != usual:
+    if size != default_size:
         preset = plan.settings.presets.variant(preset, {"frames.size": size})
     return decode_frames(plan, preset)

@@ -6,7 +6,7 @@ from pathlib import Path
 from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.csv_adapter import table_path
 from pipelines.io.errors import ConfigError
-from pipelines.plan.classifiers import features_folder, is_legacy_motion, without_looks
+from pipelines.plan.classifiers import features_folder, without_looks
 from pipelines.plan.events import has_recordings
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import compared, learned, quick_runs
@@ -17,21 +17,20 @@ from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.methods import FEATURE_ROWS, LOOKS_ROWS
 from pipelines.settings.sections import Section
 
-# A shard is a random part of a dataset, and a few are enough to show what a model finds alike.
+# Shards are random samples, so a few suffice to show the embedding.
 EMBEDDED_SHARDS = 4
 
 
 def build_page(plan: Plan, target: str) -> Stage:
     if has_recordings(plan, target):
         root, tested = plan.root(plan.dataset(target)), f"results/events/{target}/tested.parquet"
-        # Whoever asks for the page wants the model, too.
+        # Requesting the report also exports the model.
         files = [tested, f"results/{target}_model/config.json"]
         settings = {"tested": tested, "target": target, "root": root}
         return Stage(settings, command="build_recording_page", files=files, content=root)
     preset, methods = plan.preset(target), compared(plan, target)
     asked = plan.settings.targets[target]["compare"] or plan.setting(preset, "compare")
-    has_encoder = plan.setting(preset, "looks")
-    wants_looks = {*LOOKS_ROWS} & {*asked} and has_encoder and not is_legacy_motion(plan)
+    wants_looks = {*LOOKS_ROWS} & {*asked} and not plan.settings.legacy_motion
     overlap = f"results/data/overlap/{target}.parquet"
     if quick_runs(plan, target):
         overlap = learned(plan, target, "overlap.parquet")
@@ -53,9 +52,9 @@ def build_page(plan: Plan, target: str) -> Stage:
 def choose_clips(plan: Plan, target: str) -> Stage:
     if has_recordings(plan, target):
         raise ConfigError(
-            f"targets.{target}: clips to label next are chosen for datasets of clips; "
-            f"{plan.dataset(target)} has recordings. Look at results/{target}.html, and leave out "
-            f"--unlabelled, and `source` of targets.{target} in its settings"
+            f"targets.{target}: active learning needs a dataset of clips; "
+            f"{plan.dataset(target)} has recordings. Open results/{target}.html, and remove "
+            f"--unlabelled and targets.{target}.source"
         )
     entry = plan.settings.datasets[plan.dataset(target)]
     options = CsvOptions(root=entry["root"], annotations=entry.get("annotations", USUAL_TABLE))
@@ -67,7 +66,7 @@ def choose_clips(plan: Plan, target: str) -> Stage:
 
 
 def _about_clips(plan: Plan, target: str, *more_files: str) -> Stage:
-    """A page that shows clips of the tested dataset and of the sources."""
+    """Return the stage of a report that shows clips of the target dataset and its sources."""
     datasets: list[Section] = []
     for name in dict.fromkeys([plan.dataset(target), *plan.datasets.in_target(target)]):
         shards = plan.datasets.shards(name)[:EMBEDDED_SHARDS]
@@ -83,12 +82,12 @@ def _about_clips(plan: Plan, target: str, *more_files: str) -> Stage:
         {"target": target, "splits": plan.splits(target), "datasets": datasets}
         | {"config_files": plan.config_files},
         files=[*(one["manifest"] for one in datasets), *files],
-        content=[one["root"] for one in datasets],  # The pages name files.
+        content=[one["root"] for one in datasets],  # Reports contain file paths.
     )
 
 
 def _skipped(plan: Plan, target: str) -> list[str]:
-    """The tables of tested videos that turned out to be damaged when they were decoded."""
+    """Return the tables of the target dataset's videos that failed to decode."""
     methods, dataset = {row["method"] for row in compared(plan, target)}, plan.dataset(target)
     folders = {features_folder(plan, target, row) for row in methods & {*FEATURE_ROWS}}
     tables = [

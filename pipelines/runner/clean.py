@@ -1,7 +1,7 @@
-"""`motion clean`: show, or remove, the folders in results/ that nothing refers to.
+"""Command `motion clean`: list or remove the hashed folders in results/ that are no longer used.
 
-A folder is in use if the latest settings of a table, page, model or figure name its address, if a
-documented path links into it, or if a folder in use is made from it.
+A folder is in use if the latest settings of a table, report, model or figure contain its hash, if a
+documented path links into it, or if it is upstream of a folder in use.
 """
 
 import shutil
@@ -22,7 +22,7 @@ def unused_folders() -> list[Path]:
     stages = {p.parent for p in RESULTS.rglob(SETTINGS) if SETTINGS_FOLDER not in p.parents}
     folders = {folder.name: folder for folder in stages if ADDRESS.fullmatch(folder.name)}
     texts = [path.read_text() for path in SETTINGS_FOLDER.rglob(SETTINGS)]
-    # A frozen run would go on with the last addresses.
+    # A frozen run would reuse the last hashes.
     texts += [LAST_ADDRESSES.read_text()] if LAST_ADDRESSES.exists() else []
     texts += [str(path.readlink()) for path in RESULTS.rglob("*") if path.is_symlink()]
     for text in texts:
@@ -33,7 +33,7 @@ def unused_folders() -> list[Path]:
 
 def clean(remove: bool) -> None:
     if not RESULTS.is_dir():
-        raise ConfigError("expected a folder results here, found none; go to where you trained")
+        raise ConfigError("expected a folder results/ here; change to the folder where you trained")
     with hold_for_run() if remove else nullcontext():
         total, folders = 0, unused_folders()
         for folder in folders:

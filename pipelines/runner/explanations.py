@@ -1,4 +1,4 @@
-"""What a run explains: its results, work that is done again, and files that no rule makes."""
+"""Messages around a run: results, repeated work, and requested files that no rule makes."""
 
 import difflib
 import html
@@ -27,18 +27,18 @@ LONGEST_CELL = 16
 MAX_FILES = 5
 MAX_NAMED_ROWS = 8
 MAIN_COLUMNS = ("measure", "mean", "top1_mean", "published", "published_top1", "status")
-# A page's description lies within this many characters of its start.
-HEAD_LETTERS = 2000
+# A report's <meta> description is within this many characters of its start.
+HEAD_CHARACTERS = 2000
 
 
 def show_results(console: Console, files: Iterable[str]) -> None:
-    """Print each page's summary, or else its table; then the paths and the next command."""
+    """Print each report's summary or table, then the output paths and the next command."""
     made = sorted(map(Path, files))
     described = {path: text for path in made if (text := _description(path))}
     for text in described.values():
         console.print(Text(text, style="bold"), soft_wrap=True)
-    beside = dict.fromkeys(path.with_suffix(".csv") for path in made if path not in described)
-    tables = [path for path in beside if path.is_file()]
+    csv_paths = dict.fromkeys(path.with_suffix(".csv") for path in made if path not in described)
+    tables = [path for path in csv_paths if path.is_file()]
     for table in tables:
         if len(tables) > 1:
             console.print(Text(f"{table}:"), soft_wrap=True)
@@ -46,31 +46,33 @@ def show_results(console: Console, files: Iterable[str]) -> None:
         console.print(_as_text(content, console.width))
         for line in _remarks(content):
             console.print(Text(line), soft_wrap=True)
-    said = [str(path) for path in made[:MAX_FILES] if path.suffix != ".html"]
+    lines = [str(path) for path in made[:MAX_FILES] if path.suffix != ".html"]
     if len(made) > MAX_FILES:
-        said.append(f"and {len(made) - MAX_FILES} more files")
+        lines.append(f"and {len(made) - MAX_FILES} more files")
     for stem in dict.fromkeys(path.with_suffix("") for path in made):
         pages = [stem.with_suffix(suffix) for suffix in (".html", ".md")]
-        said += [f"Open {page}" for page in pages if page.is_file()][:1]
+        lines += [f"Open {page}" for page in pages if page.is_file()][:1]
         model = stem.with_name(f"{stem.name}_model")
         config = model / "config.json"
         if config.is_file():
             kinds = {member["type"] for member in json.loads(config.read_bytes())["members"]}
-            said.append(
-                f"Find out what happens when: motion find {model} RECORDINGS"
+            lines.append(
+                f"Detect events: motion find {model} RECORDINGS"
                 if "events" in kinds
                 else f"Classify new clips: motion predict {model} VIDEOS"
             )
-    for line in said:
+    for line in lines:
         console.print(Text(line, style="bold"), soft_wrap=True)
 
 
 def _description(page: Path) -> str:
-    """The summary in the head of a page; "" for other files."""
+    """Return the <meta> description of an HTML report; "" for other files."""
     if page.suffix != ".html":
         return ""
     with page.open(encoding="utf-8") as text:
-        written = re.search(r'<meta name="description" content="([^"]*)">', text.read(HEAD_LETTERS))
+        written = re.search(
+            r'<meta name="description" content="([^"]*)">', text.read(HEAD_CHARACTERS)
+        )
     return html.unescape(written[1]) if written else ""
 
 
@@ -125,7 +127,7 @@ LEAST_SECONDS = 600.0
 
 
 def describe_repeated_work(stages: Stages, jobs: Iterable[Any]) -> str:
-    """A warning with the reason, or "" if Snakemake's jobs repeat little of what was finished."""
+    """Return a warning if the jobs repeat much finished work, or else ""."""
     calls = [call for call in stages.planned if call in stages.last]
     before = {stages.planned[call]: stages.last[call] for call in calls}
     seconds, reason = defaultdict[str, float](float), "settings or labels have changed"
@@ -144,7 +146,7 @@ def describe_repeated_work(stages: Stages, jobs: Iterable[Any]) -> str:
     longest = sorted(seconds, key=seconds.__getitem__, reverse=True)[:3]
     parts = ", ".join(f"{rule} {duration(seconds[rule])}" for rule in longest)
     return (
-        f"Finished work is made again, because {reason}. It took "
+        f"Finished work will be recomputed, because {reason}. It took "
         f"{duration(sum(seconds.values()))} before ({parts}). To keep using it, stop now (Ctrl-C) "
         "and add --rerun-triggers mtime input"
     )
@@ -162,13 +164,13 @@ _WILDCARD = re.compile(r"{(\w+)}")
 def explain(
     path: str, patterns: Iterable[str], names: Mapping[str, Sequence[str]], targets: Sequence[str]
 ) -> str:
-    """Why there is no such file, with the choices and the one that was likely meant.
+    """Explain why no rule makes a file, with the valid choices and the closest match.
 
     `patterns` are the outputs of all rules. `names` lists the values of the wildcards that have a
     fixed set, such as all tables for `page`. `targets` leaves out those that table rows derive.
     """
     if path.startswith("/"):
-        return f"{path}: files are named from the working folder on, as results/TARGET_TABLE.csv"
+        return f"{path}: expected a path relative to the working folder, such as results/NAME.csv"
     candidates = sorted(set(_filled(patterns, names)))
     asked = path.split("/")
     is_folder = any(pattern.startswith(f"{path}/") for pattern in candidates)
@@ -184,13 +186,13 @@ def explain(
 
 
 def _meant(name: str, patterns: Iterable[str], targets: Sequence[str]) -> str:
-    """Files of results/ that were likely meant by a name, the best guess first."""
+    """Suggest the files in results/ that are closest to a misspelt name."""
     stem = name.partition(".")[0]
     owners = [target for target in targets if f"{stem}_".startswith(f"{target}_")]
     hint = "" if owners else ". A target of your own needs --configfile"
     owners = sorted(owners, key=len)[-1:] or difflib.get_close_matches(stem, targets, n=1)
     files = [file for file in _filled(patterns, {"target": owners or targets}) if "{" not in file]
-    # A target's main results have the shortest names. A page comes before its table.
+    # A target's main results have the shortest names. A report comes before its table.
     files.sort(key=lambda file: (len(file.partition(".")[0]), not file.endswith(".html"), file))
     near = difflib.get_close_matches(f"results/{name}", files, n=MAX_GUESSES, cutoff=0.8)
     guesses = files if stem in owners else [*near, *files] if owners else near
@@ -211,22 +213,22 @@ def _no_such_file(path: str, patterns: Sequence[str]) -> str:
 
 
 def _no_such_name(asked: Sequence[str], depth: int, patterns: Sequence[str]) -> str:
-    """A message with the valid folder or file names at the place where a path goes wrong."""
+    """List the valid names at the first path component that matches no rule."""
     parts = [pattern.split("/") for pattern in patterns]
     is_last = depth == len(asked) - 1
     choices = {p[depth] for p in parts if len(p) > depth and (is_last or len(p) > depth + 1)}
     path, name = "/".join(asked), asked[depth]
     if not choices:
         return _no_such_file(path, patterns)
-    place = "/".join(asked[:depth]) or "the working folder"
+    parent = "/".join(asked[:depth]) or "the working folder"
     return (
-        f"{path}: rules make no {name!r} in {place}; choices: {', '.join(sorted(choices))}"
+        f"{path}: rules make no {name!r} in {parent}; choices: {', '.join(sorted(choices))}"
         f"{did_you_mean(name, choices)}"
     )
 
 
 def _fits(name: str, pattern: Sequence[str], depth: int) -> bool:
-    """Whether one part of a path matches the part of a pattern at the same depth."""
+    """Return whether a path component matches the pattern's component at the same depth."""
     if any(wildcard in part for part in pattern[: depth + 1] for wildcard in SPANNING):
         return True
     if depth >= len(pattern):
@@ -236,9 +238,9 @@ def _fits(name: str, pattern: Sequence[str], depth: int) -> bool:
 
 
 def _filled(patterns: Iterable[str], names: Mapping[str, Sequence[str]]) -> list[str]:
-    """The patterns with the wildcards in `names` replaced by each of their values."""
+    """Expand the wildcards in `names` to all their values."""
     paths = [*patterns]
     for wildcard, values in names.items():
-        mark = f"{{{wildcard}}}"
-        paths = [p.replace(mark, v) for p in paths for v in (values if mark in p else [""])]
+        field = f"{{{wildcard}}}"
+        paths = [p.replace(field, v) for p in paths for v in (values if field in p else [""])]
     return paths

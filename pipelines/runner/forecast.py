@@ -1,4 +1,4 @@
-"""The time and disk space that a run needs on this machine, estimated before its first job."""
+"""Estimate a run's time and disk space on this machine before its first job."""
 
 import functools
 import shutil
@@ -18,8 +18,8 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 from pipelines.io.errors import PipelineError, listed
 from pipelines.io.gpu_slots import visible_gpus
 from pipelines.plan import cost
+from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Job
 from pipelines.runner.terminal import duration, with_start
 from pipelines.settings.sections import Section
 from pipelines.tables import build_plan as costs
@@ -32,7 +32,7 @@ SMALL_PRESET, FEW_CLASSES = "laptop", 9
 NUM_SAMPLED = 16
 # A job that asks a cluster for at most this many minutes costs only its start-up.
 QUICK_MINUTES = 60
-# These take little time beside the jobs that make their inputs.
+# Rules whose time is negligible compared with their upstream jobs.
 SMALL_RULES = (
     *("probe_videos", "fit_clusters", "assign_pseudolabels", "fit_encoder", "classify_vectors"),
     *("learn_classifiers", "classify_videos", "compare_motion", "predict_videos"),
@@ -46,11 +46,11 @@ SECONDS_BY_VIDEO = {
 
 
 class Demand(NamedTuple):
-    """What a job asks of the scheduler."""
+    """A job's requested resources and dependencies."""
 
     threads: int
     minutes: float
-    dependencies: Collection[Job]  # Those that have yet to run.
+    dependencies: Collection[Job]  # Unfinished ones only.
 
 
 class Forecast(NamedTuple):
@@ -72,7 +72,7 @@ class Forecast(NamedTuple):
 
     @property
     def excess(self) -> str:
-        """Why the run is too large for this machine, or ""."""
+        """Return why the run is too large for this machine, or ""."""
         if self.total.disk_gb > self.free_gb:
             return "The disk is too small for this run."
         return "That is more than a week." if self.seconds > LONG_SECONDS else ""

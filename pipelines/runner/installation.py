@@ -1,4 +1,4 @@
-"""Which commands need more than the small installation, found out without importing them."""
+"""Detect missing optional packages by scanning the imports of commands, without importing them."""
 
 import importlib.util
 import re
@@ -27,7 +27,7 @@ def _torch_first(package: str) -> tuple[bool, str]:
 
 
 def imported_packages(modules: Iterable[str]) -> set[str]:
-    """The other packages that importing some of this project's modules would import.
+    """Return the external packages that some of this project's modules import, transitively.
 
     >>> "torch" in imported_packages(["pipelines.training.finetune"])
     True

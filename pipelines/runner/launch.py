@@ -1,4 +1,4 @@
-"""The workflow from any folder: `motion make` is `snakemake` with this project's Snakefile."""
+"""Launch Snakemake with this project's Snakefile and profile, from any folder."""
 
 import argparse
 import importlib.metadata
@@ -14,17 +14,23 @@ from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import NAME, is_installed, origin, project_folder
 
 START = (sys.executable, "-m", "pipelines.runner.start")
+# Options of `motion train --force`: every rule that reads videos or fits a classifier. --forceall
+# would also delete and download the encoder, which fails offline.
+RETRAIN = (
+    *("--forcerun", "probe_videos", "decode_frames", "describe_motion", "describe_looks"),
+    *("encode_videos", "learn_classifiers", "classify_videos", "learn_events"),
+)
 
 
 def run_here(options: Sequence[str], variables: dict[str, str]) -> NoReturn:
-    """Become the process that runs the workflow, so that Ctrl-C and `kill` reach it."""
+    """Replace this process with the workflow, so that Ctrl-C and `kill` reach it."""
     arguments = command(options)
     sys.stdout.flush()
     os.execve(arguments[0], arguments, variables | environment())
 
 
 def command(options: Sequence[str]) -> list[str]:
-    """The program that runs the workflow, and its arguments."""
+    """Return the command line that runs the workflow."""
     check_packages()
     from pipelines.settings.config_file import check_config_file
 
@@ -33,13 +39,13 @@ def command(options: Sequence[str]) -> list[str]:
     for path in parser.parse_known_args(options)[0].configfile:
         check_config_file(path)
     folder = project_folder() / "workflow"
-    # Of an option that is given twice the last counts.
-    usual = ["--snakefile", folder / "Snakefile", "--workflow-profile", folder / "profiles/default"]
-    return [*START, "snakemake", *map(str, usual), *options]
+    # The user's options come last, and so override these.
+    ours = ["--snakefile", folder / "Snakefile", "--workflow-profile", folder / "profiles/default"]
+    return [*START, "snakemake", *map(str, ours), *options]
 
 
 def environment() -> dict[str, str]:
-    """Variables of that program: a folder of the user's may be called like a module."""
+    """Return the workflow's environment, in which a user's folder can't shadow a module."""
     return os.environ | {"PYTHONSAFEPATH": "1"}
 
 
@@ -50,9 +56,9 @@ def check_packages() -> None:
 
 
 def unfit_packages(has_extras: bool = True) -> str:
-    """Which packages are of a version that this does not work with, and what to do; "" if none.
+    """Return a message on installed packages with incompatible versions, or "".
 
-    pip only warns where another program that is installed later brings an older one.
+    pip only warns when installing another program downgrades one of our dependencies.
     """
     from packaging.requirements import Requirement
 
@@ -74,7 +80,7 @@ def unfit_packages(has_extras: bool = True) -> str:
 
 
 def missing_packages(error: ModuleNotFoundError) -> str:
-    """What to do where a package is missing that `[train]` adds."""
+    """Return installation advice for a missing package of the extra `[train]`."""
     if str(error.name).startswith("pipelines"):
         raise error
     return (
@@ -84,7 +90,7 @@ def missing_packages(error: ModuleNotFoundError) -> str:
 
 
 def install_command() -> str:
-    """How to install what `[train]` adds, from where this came."""
+    """Return the command that installs `[train]` from the source of this installation."""
     if not is_installed():
         return "run `make setup` in the project's folder, and `. .venv/bin/activate`"
     source = origin()

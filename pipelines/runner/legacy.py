@@ -1,9 +1,9 @@
-"""Takes over the results of versions 0.1 and 0.2, so that an upgrade repeats nothing.
+"""Migrate the results of versions 0.1 and 0.2, so that an upgrade repeats nothing.
 
-These versions named folders after presets and targets, and kept a record of each output in
-`.provenance/` beside it. The record has a digest of all arguments of the job. Where the present
-settings give the same digest, a stage's files move to their address and leave links behind, and
-any other job gets a settings file that is as old as its outputs.
+These versions named folders after presets and targets, and stored a record of each output in
+`.provenance/`, with a digest of the job's arguments. If the current settings give the same digest,
+a stage's files move to their hashed folder and leave symlinks behind; a job with a fixed output
+path gets a backdated settings file.
 """
 
 import itertools
@@ -17,36 +17,73 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+import yaml
 from snakemake.exceptions import IncompleteCheckpointException
 
 from pipelines.io.atomic import digest_of, write_text
+from pipelines.io.errors import PipelineError
+from pipelines.io.parquet import read_stamp
+from pipelines.plan.job import Job
 from pipelines.plan.links import documented, link
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Job, Snakemake
+from pipelines.plan.rules import Rules
 from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable, hashed_settings
+from pipelines.settings.config_file import is_own_config
 from pipelines.settings.sections import Section, canonical
+from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 log = logging.getLogger(__name__)
 
-# This file maps addresses to the names that their folders had.
+# Former folder names by content hash.
 FORMER_NAMES = SETTINGS_FOLDER / "legacy_names.json"
-# These rules have more arguments than they had.
+# Arguments added since 0.2, by rule.
 ADDED = {"learn_events": ["encoder"], "assign_pseudolabels": ["kmeans", "seed"]}
+
+
+def missing_pins(config: Section) -> Section:
+    """Return the settings that a 0.1 project needs to keep its method, unless they are given."""
+    if "legacy_motion" in config:
+        return {}
+    for path in Path("results/descriptors").glob("*/*/skipped/*.parquet"):
+        with suppress(PipelineError):  # The job that reads a damaged file reports it.
+            height = json.loads(read_stamp(path)["config"]).get("motion_height")
+            return {"legacy_motion": True} if height in (None, LEGACY_MOTION_HEIGHT) else {}
+    return {}
+
+
+def save_pins(pins: Section, is_dry: bool) -> None:
+    """Append `missing_pins` to config.yaml, so that the configuration alone defines the method."""
+    if not pins:
+        return
+    path, line, action = Path("config.yaml"), yaml.safe_dump(pins).strip(), "Add"
+    with suppress(OSError, ValueError, PipelineError, yaml.YAMLError):
+        old = path.read_bytes().decode() if path.exists() else ""
+        new = f"{old}\n{line} # the default method of version 0.1; false switches\n".lstrip("\n")
+        # Appending is not valid for JSON or indented YAML.
+        is_valid = yaml.safe_load(new) == (yaml.safe_load(old) or {}) | pins
+        if is_valid and (not old or is_own_config(path)):
+            if not is_dry:
+                write_text(path, new)
+            action = "A real run adds" if is_dry else "Added"
+    log.warning(
+        f"This project has motion features of version 0.1 and keeps that method. {action} `{line}` "
+        f"to {path}; set it to false to train the current method instead."
+    )
 
 
 def record_path(output: str) -> Path:
     return Path(output).parent / ".provenance" / f"{Path(output).name}.json"
 
 
-def adopt(plan: Plan, files: Iterable[str]) -> None:
-    """Take over what some files are made from, if an earlier version has left anything."""
+def adopt(plan: Plan, rules: Rules, files: Iterable[str]) -> None:
+    """Migrate some files and their upstream results, if an earlier version wrote any."""
     if not any(Path("results").rglob(".provenance/*.json")):
         return
     if not FORMER_NAMES.exists():
         # Snakemake's own records would compare former rules with today's.
         shutil.rmtree(".snakemake/metadata", ignore_errors=True)
         write_text(FORMER_NAMES, "{}")
-    adoption, rules = Adoption(plan), plan.rules
+    adoption = Adoption(plan, rules)
     was_dry, rules.is_dry, rules.waits_for_comparisons = rules.is_dry, True, False
     for path in files:
         adoption.is_current(rules.resolved(path) or path)
@@ -56,29 +93,22 @@ def adopt(plan: Plan, files: Iterable[str]) -> None:
         log.warning(
             f"An earlier version has trained {len(adoption.left_behind)} of the networks with "
             f"other settings, so they are trained again. First: {adoption.left_behind[0]}. To keep "
-            "them, stop now (Ctrl-C) and go back to those settings"
+            "them, stop now (Ctrl-C) and restore those settings"
         )
 
 
-def record_adopted(workflow: Snakemake) -> None:
-    """After a run, give Snakemake records of adopted files: it needs them to compare checksums."""
-    for job in workflow.dag.jobs if FORMER_NAMES.exists() else ():
-        if not workflow.persistence.has_metadata(job) and all(map(os.path.exists, job.output)):
-            workflow.async_run(workflow.persistence.finished(job))
-
-
 class Adoption:
-    def __init__(self, plan: Plan) -> None:
-        self._plan, self._rules = plan, plan.rules
+    def __init__(self, plan: Plan, rules: Rules) -> None:
+        self._plan, self._rules = plan, rules
         self._names: dict[str, str] = json.loads(FORMER_NAMES.read_bytes())
-        self._times: dict[str, int] = {}  # These are the former times of touched files.
+        self._times: dict[str, int] = {}  # Original mtimes of touched files.
         self.left_behind: list[str] = []
 
     def is_current(self, path: str) -> bool:
-        """Adopt a file and its inputs; False if it will have to be made again."""
+        """Migrate a file and its inputs; return False if it must be recomputed."""
         job = self._rules.job_of(path)
         if job and job.name == "link_result":
-            return True  # This is the former path of an input that has an address now.
+            return True  # The former path of an input that is now in a hashed folder.
         try:
             return job is None or self._adopt(job)
         except IncompleteCheckpointException as error:
@@ -123,7 +153,7 @@ class Adoption:
         return _renamed(text, self._names)
 
     def _matching_record(self, job: Job) -> Section | None:
-        """The record of a former job with the same arguments, in a folder of any name."""
+        """Find the record of a former job with the same arguments, in a folder of any name."""
         address, last = job.wildcards.get("stage", ""), str(job.outputs[-1])
         candidates = [record_path(last)]
         if address:
@@ -171,13 +201,13 @@ class Adoption:
                     link(former, Path(output))
 
     def _adopt_classifiers(self, job: Job) -> bool:
-        """The runs of small classifiers were jobs of their own."""
+        """Migrate classifier runs, which were separate jobs, into one `learn_classifiers` job."""
         if Path(job.outputs.out).exists():
             return True
         runs = [run["out"] for run in job.stage.settings["runs"]]
         (target, *_) = self._plan.stages.names[job.wildcards["stage"]]
         overlap = f"results/data/overlap/{target}.parquet"
-        # Only the best method has learned from all labels.
+        # Only the best method was retrained on all labels.
         are_current = {path: self.is_current(path) for path in [*runs, overlap]}
         tested = [run["out"] for run in job.stage.settings["runs"] if not _is_final(run)]
         if not all(are_current[path] and Path(path).exists() for path in [*tested, overlap]):
@@ -191,7 +221,7 @@ class Adoption:
         return True
 
     def _is_newer_than_inputs(self, outputs: list[str], record: Section) -> bool:
-        """As Snakemake has judged it: a newer input with the recorded checksum is not new."""
+        """Compare mtimes as Snakemake does: ignore a newer input if its checksum is unchanged."""
         oldest = min(Path(path).stat().st_mtime_ns for path in outputs if Path(path).exists())
         for name in record["input"]:
             path = Path(name)
@@ -205,7 +235,7 @@ class Adoption:
         return True
 
     def _keep_newer(self, outputs: list[str], inputs: Iterable[str]) -> None:
-        """Without records, Snakemake compares only the times of files."""
+        """Touch outputs that are older than an input: without metadata only mtimes count."""
         paths = [Path(path) for path in inputs if path.startswith("results/")]
         newest = max((path.stat().st_mtime_ns for path in paths if path.exists()), default=0)
         for path in map(Path, outputs):
@@ -223,7 +253,7 @@ def _renamed(text: str, names: dict[str, str]) -> str:
 
 
 def _names_in(paths: Iterable[str], former_paths: list[str]) -> dict[str, str]:
-    """The names that stand in former paths where today's have their addresses."""
+    """Map the content hashes in current paths to the folder names in former paths."""
     names = {}
     for path, former in itertools.product(paths, former_paths):
         before, address, _ = path.partition("".join(ADDRESS.findall(path)[:1]) or "\0")

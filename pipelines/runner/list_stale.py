@@ -13,7 +13,7 @@ from pipelines.io.command import log, run
 from pipelines.io.errors import PipelineError
 from pipelines.runner.launch import command, environment
 
-# This is how a dry run prints a job: its rule, its first output, and Snakemake's reason.
+# A job in the output of a dry run: its rule, its first output, and Snakemake's reason.
 JOB = re.compile(
     r"^(?:local)?rule (\w+):\n(?:    .*\n)*?    output: ([^,\n]*).*\n"
     r"(?:    .*\n)*?    reason: (.*)",

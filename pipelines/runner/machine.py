@@ -1,6 +1,6 @@
-"""What a run has of its machine: `compute` in config.yaml, its lock and its temporary folder.
+"""Environment variables of jobs, the run lock, and the temporary folder.
 
-None of it is a reason to run a job again.
+None of these affects a content hash.
 """
 
 import fcntl
@@ -24,12 +24,12 @@ log = logging.getLogger(__name__)
 
 
 def job_environment(settings: Settings, root: Path) -> dict[str, str]:
-    """Variables that every job is started with; in a clone its code lies in `root`."""
+    """Return the environment variables of every job; `root` is the clone's folder."""
     compute = settings.compute
     variables = {
-        # A folder of the user's may be called like a module.
+        # A user's folder must not shadow a module.
         "PYTHONSAFEPATH": 1,
-        # Names and pages hold more than a cluster's old locale may know.
+        # File names and reports need UTF-8, which a cluster's locale may lack.
         "PYTHONUTF8": 1,
         "OMP_WAIT_POLICY": "passive",
         "OMP_NUM_THREADS": compute["num_threads"],
@@ -44,8 +44,8 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         "PIPELINE_SYNC_BATCH_NORM": compute["sync_batch_norm"],
         "PIPELINE_COMPILE_NETWORKS": compute["compile_networks"],
         "PIPELINE_MAX_SKIPPED_FRACTION": settings.limits["max_skipped_fraction"],
-        # glibc's defaults give freed tensors back to the system at every step and fetch them anew:
-        # training is up to 1.5 times faster when it keeps them.
+        # By default glibc returns freed tensors to the system at every step. Training is up to
+        # 1.5 times faster if it doesn't.
         "MALLOC_MMAP_THRESHOLD_": 32 << 20,
         "MALLOC_TRIM_THRESHOLD_": 4 << 30,
         "MALLOC_TOP_PAD_": 64 << 20,
@@ -56,7 +56,7 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
 
 
 def shell_prefix(settings: Settings, root: Path) -> str:
-    """What every job's shell does first."""
+    """Return the shell commands that precede every job."""
     # Only trainings are started by torchrun.
     count, torchrun = settings.compute["num_processes"], ""
     if count > 1:
@@ -66,20 +66,20 @@ def shell_prefix(settings: Settings, root: Path) -> str:
     return f"set -euo pipefail; export PIPELINE_WORKFLOW_PID=$PPID {exported}; "
 
 
-# One run works in a folder at a time. Both locks are the kernel's, so they end with their process,
+# One run per folder at a time. Both locks use flock, so they are released when their process ends,
 # also after `kill -9`. Snakemake's own locks are files, which would have to be removed by hand.
 
 RUN = Path(".snakemake/run.lock")
-# Jobs on a cluster hold this one; they outlive the run.
+# Held by cluster jobs, which can outlive the run.
 JOBS = Path(".snakemake/jobs.lock")
 SNAKEMAKE_LOCKS = Path(".snakemake/locks")
 
 
 def hold_for_run() -> IO[str]:
-    """Keep other runs out of the working folder until the handle is closed.
+    """Lock the working folder until the returned handle is closed.
 
-    What a killed run left is cleared: Snakemake's locks and partial files. Where the file system
-    knows no locks they stay, and Snakemake's must do.
+    Also removes the stale Snakemake locks and partial files of a killed run. On a file system
+    without flock nothing is removed, and only Snakemake's own locks apply.
     """
     handle = _opened(RUN)
     with suppress(OSError), _opened(JOBS) as jobs:
@@ -87,17 +87,17 @@ def hold_for_run() -> IO[str]:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError as error:
             handle.seek(0)
-            raise PipelineError(f"another run works in this folder: {handle.read()}") from error
+            raise PipelineError(f"another run is active in this folder: {handle.read()}") from error
         try:
             fcntl.flock(jobs, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError as error:
             raise PipelineError(
-                "jobs of a killed run still work in this folder, on other machines; wait for them "
-                "or cancel them (squeue lists them), then give the same command again"
+                "cluster jobs of a killed run are still active in this folder; wait for them "
+                "or cancel them (squeue lists them), then run the same command again"
             ) from error
         for stale in SNAKEMAKE_LOCKS.glob("*.lock"):
             stale.unlink()
-        # Jobs that still wait in a cluster's queue end where their run's folder is gone.
+        # Queued cluster jobs exit once their run's temporary folder is gone.
         for stale in RUN.parent.glob("tmp.*"):
             shutil.rmtree(stale, ignore_errors=True)
         remove_partial_files(Path("results"))
@@ -106,14 +106,14 @@ def hold_for_run() -> IO[str]:
     handle.truncate(0)
     handle.write(
         f"process {os.getpid()} on {platform.node()}, since {time.strftime('%H:%M on %d %B')}. "
-        f"Wait for it, or stop it there by: kill {os.getpid()}"
+        f"Wait for it, or stop it there with: kill {os.getpid()}"
     )
     handle.flush()
     return handle
 
 
 def _undo_future_times(folder: Path) -> None:
-    """Snakemake deletes what is made from a newer file, as happens after a clock was set back."""
+    """Reset mtimes in the future: Snakemake deletes outputs that are older than their inputs."""
     now = time.time()
     for path in folder.rglob("*"):
         if path.lstat().st_mtime > now + 60:
@@ -121,7 +121,7 @@ def _undo_future_times(folder: Path) -> None:
 
 
 def hold_for_job() -> IO[str]:
-    """Tell later runs that a job of this one is at work until the handle is closed."""
+    """Hold the shared job lock until the returned handle is closed."""
     handle = _opened(JOBS)
     with suppress(OSError):
         fcntl.flock(handle, fcntl.LOCK_SH)
@@ -130,11 +130,11 @@ def hold_for_job() -> IO[str]:
 
 def _opened(path: Path) -> IO[str]:
     path.parent.mkdir(exist_ok=True)
-    # Over NFS a shared lock wants a file that can be read.
+    # Over NFS a shared lock needs a readable file.
     return path.open("a+")
 
 
-USUAL = "/tmp"  # Snakemake writes its temporary files there.
+DEFAULT_TMP = "/tmp"  # Snakemake writes its temporary files there.
 # Its scheduler needs less than this, even for thousands of jobs.
 NEEDED_BYTES = 2**20
 
@@ -142,14 +142,14 @@ NEEDED_BYTES = 2**20
 def check_temporary_folder() -> None:
     """Raise a MachineError unless a temporary file can be written."""
     named = {name: os.environ[name] for name in ("TMPDIR", "TMP") if os.environ.get(name)}
-    for name, folder in (named or {"TMPDIR": USUAL}).items():
+    for name, folder in (named or {"TMPDIR": DEFAULT_TMP}).items():
         try:
             with tempfile.TemporaryFile(dir=folder) as file:
                 file.write(bytes(NEEDED_BYTES))
         except FileNotFoundError:
-            log.warning(f"{name} names the folder {folder}, which is not there; {USUAL} is used")
+            log.warning(f"{name}={folder} does not exist; using {DEFAULT_TMP}")
         except OSError as error:
             raise MachineError(
-                f"cannot write temporary files to {folder}: {(error.strerror or '').lower()}. Make "
-                f"room there, or name another folder: export {name}=FOLDER"
+                f"cannot write temporary files to {folder}: {(error.strerror or '').lower()}. Free "
+                f"up space there, or use another folder: export {name}=FOLDER"
             ) from error

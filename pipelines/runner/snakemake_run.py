@@ -1,6 +1,5 @@
-"""How a run of Snakemake begins, what it shows and how it ends."""
+"""Set-up, progress display and clean-up around a Snakemake run."""
 
-import functools
 import gc
 import json
 import logging
@@ -13,7 +12,7 @@ from collections.abc import Callable, Iterable
 from contextlib import ExitStack, nullcontext, suppress
 from pathlib import Path
 from types import FrameType
-from typing import Any, NoReturn
+from typing import NoReturn
 
 import psutil
 from rich.console import Console
@@ -26,11 +25,13 @@ from pipelines.io import shared_imports
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import project_folder
 from pipelines.io.threads import num_processors
+from pipelines.plan.job import Job, Snakemake
 from pipelines.plan.links import link_all
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import PAGES, Job, Snakemake, stop, stopping
+from pipelines.plan.rules import PAGES, Rules, stop, stopping
 from pipelines.plan.stage import scratch_file
 from pipelines.runner import forecast, legacy
+from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.explanations import describe_repeated_work, explain, show_results
 from pipelines.runner.installation import check_commands
 from pipelines.runner.machine import (
@@ -40,21 +41,22 @@ from pipelines.runner.machine import (
     job_environment,
 )
 from pipelines.runner.start import hide_interrupt
-from pipelines.runner.terminal import Terminal, last_words
+from pipelines.runner.terminal import Terminal, failure_summary
+from pipelines.settings.sections import Section
 
-# The time of a shorter run is not announced.
+# Shorter runs get no forecast.
 MIN_FORECAST_SECONDS = 10
 
 
 class SnakemakeRun:
-    """One process of Snakemake: the one that a person has started, or that of a single job."""
+    """One Snakemake process: the main one, or that of a single cluster job."""
 
-    def __init__(self, workflow: Snakemake, plan: Plan) -> None:
-        self._workflow, self._plan = workflow, plan
+    def __init__(self, workflow: Snakemake, plan: Plan, rules: Rules, pins: Section) -> None:
+        self._workflow, self._plan, self._rules, self._pins = workflow, plan, rules, pins
         self._terminal: Terminal | None = None
         self._while_jobs_run = ExitStack()
         self.is_module = not workflow.modifier.is_main_snakefile()
-        # Those of an importing workflow, which keep their own logs and environments.
+        # Rules of an importing workflow keep their own logs and environments.
         self.earlier_rules = set(workflow.rules)
         if workflow.modifier.modify_path("results/x") != "results/x" and self.is_module:
             stop(
@@ -66,17 +68,20 @@ class SnakemakeRun:
         os.environ["PATH"] = os.pathsep.join([str(programs), os.environ.get("PATH", "")])
         logging.getLogger("pipelines").parent = logger
         exit_quickly()
+        patches.correct_benchmarks()
         if not workflow.is_main_process:
             self._at_work = hold_for_job()
             return
         sys.excepthook = hide_interrupt
-        # A large plan keeps millions of objects, and searching them for garbage finds little.
+        # A large plan has millions of live objects, which make garbage collection slow.
         gc.set_threshold(5_000_000)
-        # This is the only part of Snakemake that is wrapped. It has no hook before it plans, none
-        # for a dry run and none for a run with nothing to do. Without the wrapper users would need
-        # --unlock after a kill, and would lose the quiet terminal, help with misspelt targets, the
-        # price of a dry run and the results of earlier versions.
-        self._execute, workflow.execute = workflow.execute, self.execute
+        patches.wrap_execute(workflow, self.execute)
+
+    def add_target_rule(self, name: str, path: str, title: str) -> None:
+        """Register a rule that is an alias of a table, and describe it for --list-target-rules."""
+        if self._workflow.is_rule(name := self._rules.renamed(name)):
+            patches.set_docstring(self._workflow.get_rule(name), f"{path}: {title}")
+            self._rules.target_rules[name] = path
 
     def add_logs(self) -> None:
         """Give every rule the environment, and a log and a benchmark named like its output."""
@@ -84,39 +89,42 @@ class SnakemakeRun:
             if rule.output and rule not in self.earlier_rules:
                 output = Path(strip_wildcard_constraints(rule.output[0]))
                 name = "-".join(part for part in output.with_suffix("").parts if "{" in part)
-                place = f"{Path(rule.snakefile).stem}/{self._plan.rules.name_of(rule)}/{name}"
-                rule.log_modifier = rule.benchmark_modifier = rule.output_modifier
-                rule.conda_env = "../envs/pipeline.yaml"
-                rule.set_log(f"logs/{place}.log")
-                rule.benchmark = f"benchmarks/{place}.tsv"
+                stem = f"{Path(rule.snakefile).stem}/{self._rules.name_of(rule)}/{name}"
+                paths = f"logs/{stem}.log", f"benchmarks/{stem}.tsv"
+                patches.add_directives(rule, *paths, conda="../envs/pipeline.yaml")
 
     @stopping()
-    def execute(self, *args: Any, **kwargs: Any) -> None:  # noqa: ANN401 - Snakemake's
-        """Run, one at a time in a folder, with a quiet terminal and the results at the end."""
+    def execute(self, execute: Callable[[], None]) -> None:
+        """Lock the folder, migrate old results, and call Snakemake's `execute`."""
         workflow, plan = self._workflow, self._plan
-        execute = functools.partial(self._execute, *args, **kwargs)
         output = workflow.output_settings
         plan.stages.is_frozen = RerunTrigger.PARAMS not in workflow.dag_settings.rerun_triggers
-        plan.rules.is_dry = plan.datasets.is_planned_only = output.dryrun
+        self._rules.is_dry = plan.datasets.is_dry = output.dryrun
         has_lock = workflow.execution_settings.lock and not output.dryrun
-        if not output.dryrun:
+        if output.dryrun:
+            # Planning reads the config.json of published encoders; use only cached copies.
+            os.environ["HF_HUB_OFFLINE"] = "1"
+        else:
             check_temporary_folder()
         with hold_for_run() if has_lock else nullcontext():
             self._check_asked_files()
             defaults = workflow.get_rule(workflow.default_target).input
-            legacy.adopt(plan, sorted(plan.rules.asked()) or map(str, defaults))
+            legacy.save_pins(self._pins, is_dry=output.dryrun)
+            legacy.adopt(plan, self._rules, sorted(self._rules.asked()) or map(str, defaults))
             if output.dryrun:
                 execute()
                 for line in forecast.dry_run_lines(plan, self._waiting_jobs(), self._num_cores()):
                     logger.info(line)
                 return
-            self._keep_config()
-            usual = [one for one in logger.handlers if one.name == "DefaultStreamHandler"]
+            self._snapshot_config()
+            default = [
+                handler for handler in logger.handlers if handler.name == "DefaultStreamHandler"
+            ]
             # A module's `onstart` and `onerror` are not called, which the terminal needs.
-            if output.quiet or output.verbose or not usual or self.is_module:
+            if output.quiet or output.verbose or not default or self.is_module:
                 self._execute_and_link(execute)
             else:
-                self._show(execute, *usual)
+                self._show(execute, *default)
 
     def _execute_and_link(self, execute: Callable[[], None]) -> None:
         try:
@@ -124,18 +132,11 @@ class SnakemakeRun:
                 execute()
         finally:
             if self._workflow.scheduler:
-                self._forget_failed_jobs()
+                patches.forget_failed_jobs(self._workflow)
                 self._link()
-        if not self._plan.stages.is_frozen:
-            legacy.record_adopted(self._workflow)
+        if not self._plan.stages.is_frozen and legacy.FORMER_NAMES.exists():
+            patches.record_finished_jobs(self._workflow)
         self._plan.stages.remember()
-
-    def _forget_failed_jobs(self) -> None:
-        """Snakemake records the inputs of a failed job, too, and would then see nothing new."""
-        for job in self._workflow.dag.needrun_jobs():
-            for path in job.output:
-                if not Path(path).exists():
-                    self._workflow.persistence.cleanup_metadata(path)
 
     def _link(self) -> None:
         addresses = {job.wildcards.get("stage", "") for job in self._workflow.dag.jobs}
@@ -144,7 +145,7 @@ class SnakemakeRun:
     def _waiting_jobs(self) -> dict[Job, forecast.Demand]:
         dag = self._workflow.dag
         waiting = dag.needrun_jobs(exclude_finished=False)
-        jobs = {job: Job(self._plan.rules, job.rule, job.wildcards) for job in waiting}
+        jobs = {job: self._rules.job(job.rule, frozenset(job.wildcards.items())) for job in waiting}
         return {
             planned: forecast.Demand(
                 job.threads,
@@ -157,17 +158,16 @@ class SnakemakeRun:
     def _num_cores(self) -> int:
         return int(min(self._workflow.resource_settings.cores or sys.maxsize, num_processors()))
 
-    def _keep_config(self) -> None:
-        """Let jobs that wait in a cluster's queue read the configuration as it is now."""
+    def _snapshot_config(self) -> None:
         config = self._workflow.globals["config"] | {"config_files": self._plan.config_files}
-        kept = Path(scratch_file(json.dumps(config))).absolute()
-        self._workflow.config_settings.configfiles = [kept]
+        snapshot = Path(scratch_file(json.dumps(config))).absolute()
+        patches.pass_config_to_jobs(self._workflow, snapshot)
 
     def begin(self) -> None:
-        """Call this when jobs begin, after Snakemake has set its own signal handlers."""
+        """Prepare for the first job; `onstart` calls this after Snakemake has set its signals."""
         gc.freeze()
         gc.set_threshold(10_000)
-        # Files of earlier versions name their inputs by documented paths, which jobs may follow.
+        # Files of earlier releases refer to their inputs by documented paths, so link those first.
         self._link()
         waiting = [*self._workflow.dag.needrun_jobs()]
         if self._workflow.local_exec and not self._workflow.deployment_settings.deployment_method:
@@ -188,7 +188,7 @@ class SnakemakeRun:
             signal.signal(signal.SIGHUP, self._end_quietly)
 
     def _announce(self) -> None:
-        """State the run's time and disk space; ask a person before one that is too large."""
+        """Print the forecast of time and disk space, and ask before starting an oversized run."""
         jobs, terminal = self._waiting_jobs(), self._terminal
         estimate = forecast.forecast(self._plan, jobs, self._num_cores())
         if terminal:
@@ -202,34 +202,32 @@ class SnakemakeRun:
         elif terminal and estimate.seconds >= MIN_FORECAST_SECONDS:
             terminal.say(str(estimate))
 
-    def tell_failed_jobs(self) -> None:
-        """Name every job that failed, with its reason."""
+    def report_failed_jobs(self) -> None:
+        """Log every failed job with its reason."""
         jobs = _single_jobs(self._workflow.scheduler.failed)
         if failed := [(job.rule.name, dict(job.wildcards.items()), job.log) for job in jobs]:
-            logger.error(last_words(failed))
+            logger.error(failure_summary(failed))
 
     def _check_asked_files(self) -> None:
         plan = self._plan
-        for path in sorted(plan.rules.asked()):
-            job = plan.rules.job_of(path)
-            is_made = job and (job.name != "link_result" or plan.rules.resolved(path))
+        for path in sorted(self._rules.asked()):
+            job = self._rules.job_of(path)
+            is_made = job and (job.name != "link_result" or self._rules.resolved(path))
             if is_made or self._workflow.is_rule(path):
                 continue
-            rules = [r for r in self._workflow.rules if plan.rules.name_of(r) != "link_result"]
+            rules = [r for r in self._workflow.rules if self._rules.name_of(r) != "link_result"]
             patterns = [documented_pattern(file) for rule in rules for file in rule.output]
             tables = [*plan.tables]
             names = {"table": tables, "page": [*tables, *PAGES], "role": ["test", "validation"]}
             stop(explain(path, patterns, names, [t for t in plan.settings.targets if "-" not in t]))
 
-    def _show(self, execute: Callable[[], None], usual: logging.Handler) -> None:
-        """Run with a line for every running job in place of the usual output, then show results."""
+    def _show(self, execute: Callable[[], None], default: logging.Handler) -> None:
+        """Run with the progress display instead of Snakemake's output, then print the results."""
         self._terminal = terminal = Terminal(
             Console(stderr=True),
             lambda: {job.jobid for job in _single_jobs(self._workflow.scheduler.running)},
         )
-        terminal.filters = usual.filters
-        logger.removeHandler(usual)
-        logger.addHandler(terminal)
+        patches.replace_log_handler(default, terminal)
         try:
             with terminal:
                 self._execute_and_link(execute)
@@ -237,16 +235,16 @@ class SnakemakeRun:
             if terminal.is_stopping:
                 stopped = "; ".join(job.name for job in terminal.running_jobs())
                 terminal.say(f"Stopped{': ' * bool(stopped)}{stopped or '.'}")
-                terminal.say("The same command continues where it stopped.")
+                terminal.say("Run the same command to resume.")
                 self._leave()
             if not self._workflow.scheduler or not self._workflow.scheduler.failed:
                 raise
-            raise SystemExit(1) from None  # `tell_failed_jobs` has explained it.
+            raise SystemExit(1) from None  # `report_failed_jobs` has explained it.
         terminal.say(terminal.summary())
         show_results(terminal.console, self._workflow.dag.derived_targetfiles)
 
     def _end_quietly(self, number: int, frame: FrameType | None) -> None:
-        """Stop at once by Ctrl-C, `kill` or a closed terminal; a second signal waits for no job."""
+        """Handle SIGINT, SIGTERM and SIGHUP: interrupt all jobs; a second signal exits at once."""
         if self._terminal is None or self._terminal.is_stopping:
             Console(stderr=True).show_cursor()
             self._leave()
@@ -258,13 +256,13 @@ class SnakemakeRun:
         raise KeyboardInterrupt
 
     def _leave(self) -> NoReturn:
-        """End here: Ctrl-C may have met Snakemake where it can't close its event loop."""
+        """Exit immediately: after Ctrl-C, Snakemake may be unable to close its event loop."""
         shutil.rmtree(self._workflow.snakemake_tmp_dir, ignore_errors=True)
         os._exit(130)
 
 
 def documented_pattern(output: str) -> str:
-    """A rule's output as people ask for it, with a preset or target in place of the address."""
+    """Return a rule's output pattern with a preset or target instead of the content hash."""
     name = "{target}" if output.startswith("results/evaluation/") else "{preset}"
     return str(strip_wildcard_constraints(output)).replace("{stage}", name)
 

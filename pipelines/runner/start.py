@@ -1,4 +1,4 @@
-"""Runs a module such as Snakemake. Ctrl-C shows no traceback, even during its imports."""
+"""Run a module such as Snakemake without a traceback on Ctrl-C, even during its imports."""
 
 import gc
 import io
@@ -19,22 +19,24 @@ OPENING = re.compile(
 def hide_interrupt(
     kind: type[BaseException], error: BaseException, trace: TracebackType | None
 ) -> None:
-    """End without a traceback by Ctrl-C, also while a run is still planned."""
+    """Exit without a traceback on Ctrl-C; for use as `sys.excepthook`."""
     if kind is KeyboardInterrupt:
-        sys.stderr.write("Stopped. The same command goes on from here.\n")
-        # What Python does at the end may be interrupted, too, and would say so at length.
+        sys.stderr.write("Stopped. Run the same command to resume.\n")
+        # Skip exit handlers: interrupting them would print another traceback.
         os._exit(130)
     else:
         sys.__excepthook__(kind, error, trace)
 
 
 def run_snakemake() -> None:
-    """Snakemake's `main`, without its opening lines, which mean nothing to users of `motion`."""
+    """Run Snakemake's `main` without its start-up messages."""
     from snakemake.cli import args_to_api, parse_args
     from snakemake.exceptions import print_exception
-    from snakemake.logging import logger
 
-    logger.addFilter(lambda record: not OPENING.match(f"{record.msg}\n"))
+    from pipelines.runner import snakemake_patches as patches
+
+    patches.decode_config_files()
+    patches.hide_log_messages(lambda message: OPENING.match(f"{message}\n"))
     printed = io.StringIO()
     try:
         try:

@@ -1,8 +1,8 @@
-"""A run as its terminal shows it: a line for every running job, and the time left.
+"""Terminal progress display: one line per running job, and the estimated time left.
 
-Snakemake reports on a run by log records with an `event`; its own log file has them in full. Where
-there is no terminal, a plain line says when a job begins, and one when it ends. Jobs that end
-within seconds are only counted, unless they have something to say.
+It consumes Snakemake's log records that have an `event`; Snakemake's own log file stays complete.
+Without a terminal, it prints a plain line when a job starts and when it ends. Jobs that finish
+within seconds are only counted, unless they log a score or a warning.
 """
 
 import logging
@@ -29,52 +29,52 @@ from pipelines.io.progress import LOG_SECONDS, Logged, logged_progress
 from pipelines.plan.training import parse_teacher
 from pipelines.settings.methods import METHOD_NAMES
 
-# These phrases replace rule names that say too little; braces hold wildcards.
+# Display names of rules; braces hold wildcards.
 _PHRASES = {
     "probe_videos": "check the videos",
     "build_manifest": "list the videos",
-    "select_split": "choose clips to test on",
-    "select_source": "choose clips to learn from",
-    "report_overlap": "look for equal clips",
-    "fetch_encoder": "get the network that sees looks",
-    "describe_motion": "measure motion",
-    "describe_looks": "measure looks",
-    "compare_motion": "compare how clips move",
-    "learn_classifiers": "learn and test",
-    "compare_methods": "choose the best method",
-    "export_model": "write the model",
-    "predict_videos": "name what each video shows",
-    "build_page": "make the page",
+    "select_split": "split into train and test",
+    "select_source": "select pretraining clips",
+    "report_overlap": "check for duplicate clips",
+    "fetch_encoder": "fetch DINOv2",
+    "describe_motion": "extract motion features",
+    "describe_looks": "extract appearance features",
+    "compare_motion": "compute motion similarities",
+    "learn_classifiers": "train and test classifiers",
+    "compare_methods": "select the best method",
+    "export_model": "export the model",
+    "predict_videos": "classify the videos",
+    "build_page": "write the report",
     "choose_clips": "choose clips to label next",
-    "describe_recordings": "see how recordings move",
-    "learn_events": "learn what happens when",
+    "describe_recordings": "extract recording features",
+    "learn_events": "train the event detector",
     "train_teacher": "train {modality} network",
     "extract_features": "extract {modality} features",
     "fit_clusters": "cluster {modality} features",
     "assign_pseudolabels": "assign {modality} pseudo-labels",
-    "self_train": "learn {modality} pseudo-labels",
+    "self_train": "train on {modality} pseudo-labels",
     "distill_motion": "distil motion",
     "finetune": "fine-tune {method}",
     "test_model": "test {method}",
-    "classify_videos": "{try} {feature_method}",
+    "classify_videos": "{verb} {feature_method}",
     "link_result": "link the result",
     "retrieve": "retrieve with {method}",
 }
 _MODALITIES = {"flow": "motion", "rgb": "appearance"}
-# These wildcards follow the name of a rule that has no phrase.
+# Wildcards appended to the name of a rule without a display name.
 _OBJECTS = ("recipe", "method", "row", "weights", "table", "page", "sweep")
 _SHARD = re.compile(r"(\d{4})-of-(\d{4})")
 
 
 def job_name(rule: str, wildcards: Mapping[str, str]) -> str:
-    """What a job does and on what.
+    """Return a job's display name.
 
     >>> job_name("train_teacher", {"labels": "demo.split1", "modality": "flow", "seed": "0"})
     'train motion network, split1 seed 0'
     >>> job_name("decode_frames", {"preset": "demo", "dataset": "demo", "shard": "0001-of-0004"})
     'decode frames, demo part 2 of 4'
     >>> job_name("classify_videos", {"feature_row": "motion_and_looks", "split": "split4"})
-    'test motion and looks, split4'
+    'test motion and appearance, split4'
     """
     names = defaultdict(str, wildcards)
     if "teacher" in names:
@@ -105,27 +105,27 @@ def job_name(rule: str, wildcards: Mapping[str, str]) -> str:
 
 
 def _name_method(names: dict[str, str]) -> None:
-    """Name a small classifier and its run in plain words."""
+    """Add the display name of a feature classifier and the verb for its run."""
     name = METHOD_NAMES[names["feature_row"]]
     names["feature_method"] = name[0].lower() + name[1:]
-    names["try"] = "try" if names.pop("role", "") == "validation" else "test"
+    names["verb"] = "validate" if names.pop("role", "") == "validation" else "test"
     if names.get("seed") == "0":
         del names["seed"]
 
 
-# Snakemake's record of an event has these fields beside its message.
+# Attributes of a Snakemake log record.
 Fields = dict[str, Any]
 CLOCK = "%H:%M:%S"
 # Shorter jobs are only counted.
 QUICK_SECONDS = 5.0
-# This message adds nothing, since each failed job has been reported.
-NO_NEWS = "Exiting because a job execution failed"
-# These are the widths of a job's name, and of its time, its amount and its bar.
-LONGEST_NAME, BESIDE = 38, (20, 22, 20)
-# Python and its libraries take this long to start; jobs with planned work load larger ones.
+# Each failed job has already been reported when Snakemake logs this.
+REDUNDANT_MESSAGE = "Exiting because a job execution failed"
+# Column widths: job name; then time, progress count and progress bar.
+NAME_WIDTH, OTHER_WIDTHS = 38, (20, 22, 20)
+# Start-up time of a job; jobs with estimated work import heavier libraries.
 START_SECONDS, HEAVY_START_SECONDS = 1.5, 5.0
 
-# These match the lines that `pipelines.io.command` logs.
+# Lines that `pipelines.io.command` logs.
 _ERROR = re.compile(r"^\d\d:\d\d:\d\d ERROR (\w+Error: )?")
 _PROGRESS = re.compile(r"^\d\d:\d\d:\d\d (DEBUG|INFO|WARNING) ")
 _WARNING = re.compile(r"^\d\d:\d\d:\d\d WARNING (.+)", re.MULTILINE)
@@ -148,7 +148,7 @@ class RunningJob:
         return time.monotonic() - self._started
 
     def progress(self) -> Logged | None:
-        """What it has last logged, carried on to this moment at the same speed."""
+        """Return the last logged progress, extrapolated to now."""
         logged = logged_progress(self.log)
         if logged != self._logged:
             self._logged, self._logged_at = logged, time.monotonic()
@@ -161,7 +161,7 @@ class RunningJob:
         return logged._replace(done=done, seconds_left=round(logged.seconds_left - passed))
 
     def outcome(self) -> tuple[str, list[str]]:
-        """What a test measured, to be put behind its name, and the first warnings of the log."""
+        """Return the test accuracy as a suffix for the job's name, and the first warnings."""
         text = self.log.read_text(errors="replace") if self.log.is_file() else ""
         measured = re.findall(r"top-1 [\d.]+ % on \d+ test videos", text)
         logged = _WARNING.findall(text)
@@ -171,9 +171,9 @@ class RunningJob:
 
 
 class Terminal(logging.Handler):
-    """Shows a run to a person; a handler of Snakemake's logger, for as long as its context.
+    """Log handler that shows the progress display while used as a context manager.
 
-    `running` gives the ids of the jobs that run now.
+    `running` returns the ids of the running jobs.
     """
 
     def __init__(self, console: Console, running: Callable[[], Collection[int]]) -> None:
@@ -181,7 +181,7 @@ class Terminal(logging.Handler):
         self.console = console
         # While a run is being stopped, its messages are not shown.
         self.is_stopping = False
-        # The seconds that one job of each rule takes, as far as they are known.
+        # Estimated seconds per job, by rule.
         self.planned_seconds: Mapping[str, float] = {}
         self._running = running
         self._jobs: dict[int, RunningJob] = {}
@@ -195,7 +195,7 @@ class Terminal(logging.Handler):
         )
         self._events: dict[str, Callable[[Fields], None]] = {
             "run_info": self._plan,
-            "progress": self._count_anew,
+            "progress": self._update_total,
             "job_info": self._begin,
             "job_finished": self._end,
             "job_error": self._fail,
@@ -219,23 +219,23 @@ class Terminal(logging.Handler):
         return f"{jobs} done in {duration(time.monotonic() - self._started)}."
 
     def running_jobs(self) -> list[RunningJob]:
-        """Jobs that have begun and not ended, the oldest first."""
+        """Return the running jobs, oldest first."""
         running = self._running()
         return [job for number, job in list(self._jobs.items()) if number in running]
 
-    def say(self, message: str, style: str = "", is_cut: bool = False) -> None:
-        """Print above the lines of the running jobs; without a terminal every line is whole."""
+    def say(self, message: str, style: str = "", truncate: bool = False) -> None:
+        """Print above the progress lines. Without a terminal, nothing is wrapped or truncated."""
         if not self.console.is_terminal:
             self.console.print(Text(message), soft_wrap=True)
             return
         for line in message.splitlines():
             text = Text(
-                line.lstrip(), style, no_wrap=is_cut, overflow="ellipsis" if is_cut else "fold"
+                line.lstrip(), style, no_wrap=truncate, overflow="ellipsis" if truncate else "fold"
             )
             self.console.print(Padding(text, (0, 0, 0, len(line) - len(text))))
 
     def confirm(self, question: str) -> bool:
-        """Ask a question whose default is no. Without a person at a terminal the answer is yes."""
+        """Ask a yes/no question that defaults to no. Non-interactive runs answer yes."""
         if not _is_interactive():
             return True
         was_live = self._live.is_started
@@ -250,31 +250,31 @@ class Terminal(logging.Handler):
         return is_confirmed
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Show a log record if a person would want to see it."""
+        """Update the display from an event, or print a relevant message."""
         if self.is_stopping:
             return
         try:
             event = getattr(record, "event", None)
             if event in self._events:
                 self._events[event](vars(record))
-            elif self._is_news(record):
+            elif self._is_relevant(record):
                 self.say(record.getMessage(), "red" if record.levelno >= logging.ERROR else "")
         except Exception:  # noqa: BLE001 - as the handlers of the standard library do
             self.handleError(record)
 
     @staticmethod
-    def _is_news(record: logging.LogRecord) -> bool:
-        """Whether it is from our plan, or a warning or an error that nothing else reports."""
+    def _is_relevant(record: logging.LogRecord) -> bool:
+        """Accept this package's messages, and warnings or errors not reported elsewhere."""
         if record.levelno < logging.WARNING:
             return record.name.startswith("pipelines.")
-        return not str(record.msg).startswith(NO_NEWS)
+        return not str(record.msg).startswith(REDUNDANT_MESSAGE)
 
     def _plan(self, fields: Fields) -> None:
         self._waiting = Counter(fields["stats"])
         self._num_gathering = self._waiting.pop("all", 0)
         self._num_jobs = self._waiting.pop("total") - self._num_gathering
 
-    def _count_anew(self, fields: Fields) -> None:
+    def _update_total(self, fields: Fields) -> None:
         # A checkpoint may have brought more jobs.
         self._num_jobs = max(self._num_jobs, fields["total"] - self._num_gathering)
 
@@ -288,12 +288,12 @@ class Terminal(logging.Handler):
         if not self._live.is_started:
             how = "again" if fields["jobid"] in self._failed else "begin"
             line = f"{time.strftime(CLOCK)} {how:<6} {job.name}"
-            timer = Timer(QUICK_SECONDS, self._tell_running, (fields["jobid"], line))
+            timer = Timer(QUICK_SECONDS, self._report_running, (fields["jobid"], line))
             timer.daemon = True
             timer.start()
         self._failed.discard(fields["jobid"])
 
-    def _tell_running(self, number: int, line: str) -> None:
+    def _report_running(self, number: int, line: str) -> None:
         if number in self._jobs and not self.is_stopping:
             self.say(line)
 
@@ -313,7 +313,7 @@ class Terminal(logging.Handler):
         self._failed.add(fields["jobid"])
         reasons = "; ".join(reason_in(Path(log)) for log in fields["log"])
         # The end of the run repeats the reason in full.
-        self.say(f"{self._ending('failed', job)}: {reasons}", "red", is_cut=True)
+        self.say(f"{self._ending('failed', job)}: {reasons}", "red", truncate=True)
 
     def _explain(self, fields: Fields) -> None:
         # The reason of a command that failed is in its log, see `_fail`.
@@ -335,11 +335,11 @@ class Terminal(logging.Handler):
         return f"{done}, {len(self._failed)} failed" if self._failed else done
 
     def _now(self) -> RenderableType:
-        """Lines of the running jobs, and one of the whole run."""
+        """Render one line per running job and a status line."""
         if self.is_stopping:
             return Text("Stopping the running jobs ...", style="bold")
         if not self._num_jobs:
-            return Text("Looking for what is to be done ...", style="dim")
+            return Text("Planning jobs ...", style="dim")
         jobs = [(job, job.progress()) for job in self.running_jobs()]
         widths = self._widths()
         lines = Table.grid(padding=(0, 2, 0, 0))
@@ -353,7 +353,7 @@ class Terminal(logging.Handler):
         return Group(lines, Text(", ".join(whole), style="bold"))
 
     def _time_left(self, jobs: Iterable[tuple[RunningJob, Logged | None]]) -> str:
-        """A range, a lower bound if some work is unknown, or "" if nothing can be said."""
+        """Format the time left: a range, a lower bound if some jobs have no estimate, or ""."""
         planned = self.planned_seconds
         # Jobs that need a failed one will not run.
         if not planned or not self._most_at_once or self._failed:
@@ -366,18 +366,18 @@ class Terminal(logging.Handler):
         return f"more than {duration(left)}" if left >= 1 else ""
 
     def _widths(self) -> list[int]:
-        """Columns of a job's line, see `_cells`; narrow windows have fewer."""
-        widths = [BESIDE[0]]
-        for width in BESIDE[1:]:
-            if self.console.width >= LONGEST_NAME + sum(widths) + width:
+        """Return the column widths for `_cells`; narrow windows get fewer columns."""
+        widths = [OTHER_WIDTHS[0]]
+        for width in OTHER_WIDTHS[1:]:
+            if self.console.width >= NAME_WIDTH + sum(widths) + width:
                 widths.append(width)
         return [self.console.width - sum(widths), *(width - 2 for width in widths)]
 
 
 def _is_interactive() -> bool:
-    """Whether input and messages use a terminal, in whose foreground this process runs."""
+    """Return whether stdin and stderr are a terminal and this process is in the foreground."""
     try:
-        # The live display replaces sys.stderr, so the descriptors are asked.
+        # The live display replaces sys.stderr, so check the file descriptors.
         if not (os.isatty(0) and os.isatty(2)):
             return False
         return os.name == "nt" or os.tcgetpgrp(0) == os.getpgrp()
@@ -398,7 +398,7 @@ def _cells(job: RunningJob, progress: Logged | None) -> list[RenderableType]:
 
 
 def duration(seconds: float) -> str:
-    """Two units at most, and seconds only where they matter.
+    """Format a duration with at most two units.
 
     >>> duration(8.2), duration(100), duration(1000), duration(7500), duration(1e8)
     ('8 s', '1 min 40 s', '17 min', '2 h 5 min', '1,157 days')
@@ -414,7 +414,7 @@ def duration(seconds: float) -> str:
 
 
 def time_range(seconds: float) -> str:
-    """An estimate as a range from two thirds of it to twice as much.
+    """Format an estimate as a range from two thirds to twice its value.
 
     >>> time_range(30), time_range(400), time_range(40_000), time_range(2)
     ('20 to 60 s', '4 to 13 min', '7 to 22 h', '')
@@ -436,17 +436,17 @@ def seconds_left(
     ended: Mapping[str, Sequence[float]],
     num_at_once: int,
 ) -> float:
-    """An estimate; a job that is neither planned nor known from others counts as a quick one.
+    """Estimate the remaining time of a run.
 
-    How much slower than planned jobs are here is learnt from those that have ended and those that
-    are late already.
+    Planned times are scaled by the median ratio of actual to planned time among finished and
+    overdue jobs. A rule with neither a plan nor a finished job costs only its start-up.
 
     Args:
-        planned: Rule -> seconds of work of one of its jobs.
-        waiting: Rule -> its jobs that have not begun.
-        running: Rule, seconds so far and seconds left by its own log of every running job.
-        ended: Rule -> seconds that its jobs took.
-        num_at_once: Jobs that run side by side.
+        planned: Seconds of work per job, by rule.
+        waiting: Number of jobs that have not started, by rule.
+        running: Rule, elapsed seconds and self-reported seconds left of every running job.
+        ended: Durations of finished jobs in seconds, by rule.
+        num_at_once: Number of concurrent jobs.
     """
     work = dict.fromkeys([*waiting, *(rule for rule, _, _ in running)], 0.0) | dict(planned)
     idle = {rule: with_start(seconds) for rule, seconds in work.items()}
@@ -462,8 +462,8 @@ def seconds_left(
     return max([(coming + sum(left)) / num_at_once, *left])
 
 
-def last_words(jobs: Collection[tuple[str, Mapping[str, str], Sequence[str]]]) -> str:
-    """Every failed job (rule, wildcards, logs), each reason once, and how to go on."""
+def failure_summary(jobs: Collection[tuple[str, Mapping[str, str], Sequence[str]]]) -> str:
+    """Format failed jobs, given as (rule, wildcards, logs), grouped by their error."""
     failures = sorted(
         (
             "\n".join(f"    {reason_in(Path(log))}" for log in logs),
@@ -481,18 +481,18 @@ def last_words(jobs: Collection[tuple[str, Mapping[str, str], Sequence[str]]]) -
 
 
 def reason_in(log: Path) -> str:
-    """The last line of a log that reports an error, or else the last with a word in it.
+    """Return a log's last error line, or else its last non-blank line.
 
-    A log that is empty, or ends as if its job went on, is one of a job that was killed.
+    An empty log, or one that ends with a progress message, means that the job was killed.
     """
     try:
         lines = log.read_text(errors="replace").splitlines()
     except OSError:
         return "no log was written"
-    telling = [line for line in lines if _ERROR.match(line)]
+    errors = [line for line in lines if _ERROR.match(line)]
     worded = [line for line in lines if _WORD.search(line)]
-    reason = _ERROR.sub("", (telling or worded or [""])[-1].strip())
+    reason = _ERROR.sub("", (errors or worded or [""])[-1].strip())
     if not reason or _PROGRESS.match(reason):
-        last = f" after: {reason}" if reason else ", before it has logged anything"
+        last = f" after: {reason}" if reason else ", before it logged anything"
         reason = f"it was probably killed for lack of memory or time{last}"
     return reason if len(reason) <= MAX_REASON else f"{reason[:MAX_REASON]} ..."

@@ -173,6 +173,10 @@ class ConfigFile(Config):
     sweeps: dict[Name, SweepConfig] = {}
     limits: LimitsConfig = LimitsConfig()
     compute: ComputeConfig = ComputeConfig()
+    # Keep the default method of version 0.1: motion features from 120 px frames, without the crop
+    # around the motion and without appearance features. The first run in a project of that version
+    # adds `legacy_motion: true` to config.yaml; set it to false to switch to the current method.
+    legacy_motion: bool = False
     # Overrides of all presets, for the command line: `--config
     # set=evaluation.finetuning.optimizer.learning_rate=0.01`.
     set: str = ""

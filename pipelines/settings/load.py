@@ -53,6 +53,7 @@ class Settings:
     trials: dict[str, list[Trial]]  # By sweep name.
     limits: Section
     compute: Section
+    legacy_motion: bool
 
     def methods(self, preset: str) -> tuple[str, ...]:
         """Return all methods of a preset: built-in ones, baselines, recipes and weights."""
@@ -111,6 +112,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
         trials={},
         limits=file["limits"],
         compute=file["compute"],
+        legacy_motion=file["legacy_motion"],
     )
     # Resolve bases first, so that an error names the preset that caused it.
     for name in sorted(files, key=lambda name: len(settings.bases_of(name))):

@@ -1,1 +1,1 @@
-"""Measured rows beside published numbers."""
+"""Result tables: measured scores beside the published ones."""

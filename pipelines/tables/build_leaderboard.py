@@ -1,4 +1,4 @@
-"""Command: every method side by side on one target, one backbone and one protocol."""
+"""Command: compare all methods on one target, with the same backbone and protocol."""
 
 from pipelines.evaluation.metrics import paired_gap
 from pipelines.io.command import run
@@ -29,7 +29,7 @@ def main(args: BuildLeaderboard) -> None:
 
 
 def leaderboard_rows(config: TableConfig, measured: publication.Measured) -> list[publication.Row]:
-    """One row per method of the config, the best mean first, rows without a value last."""
+    """Return one row per method, sorted by mean accuracy, with unmeasured rows last."""
     base, rows = publication.top1_of(measured, "random"), []
     for method in config.methods:
         row = publication.empty_row(method, config) | dict.fromkeys(GAP_COLUMNS, "")

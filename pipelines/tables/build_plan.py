@@ -1,4 +1,4 @@
-"""Command: CPU-hours, GPU-hours and disk of a target, estimated before anything heavy runs."""
+"""Command: estimate a target's CPU hours, GPU hours and disk space before running it."""
 
 import csv
 import math
@@ -19,17 +19,15 @@ from pipelines.settings.motion import FLOW_NETWORKS
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size
 
-# A job's cost is its work, counted in the videos of manifests, at speeds that were measured.
+# Cost model: the work of a job, counted from the manifests, divided by a measured throughput.
 #
-# - A megapixel (MP) is 10^6 px of one frame: of the source in decoding, of a stored frame in frames
-#   and flow, of the crop in everything that networks see.
-# - Every video of a split is counted, held-out ones too: they are scored as the others are trained.
-# - Loading is the time of the cores that cut clips from stored frames, flow and motion maps. It is
-#   counted apart from the network's time, since it is spent on cores even where there is a GPU.
-# - Start-up of jobs, validation between epochs and waiting for disks are not counted.
-# - `measured_throughputs.csv` says how much of a unit one hour of one device gets done, or how many
-#   bytes a unit takes on disk, and where and when that was measured. Rows are added, for other
-#   networks and devices, never guessed.
+# - A megapixel (MP) is 10^6 px of a source frame (decoding), a stored frame (frames and flow) or a
+#   crop (networks).
+# - All videos of a split count, including validation videos, which are scored during training.
+# - Data loading is counted separately from network time, since it runs on the CPU even with a GPU.
+# - Job start-up, validation between epochs and disk waits are not counted.
+# - `measured_throughputs.csv` has units per device-hour or bytes per unit, with the machine and
+#   date of each measurement. Add only measured rows.
 
 MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 # A key is (work, variant, device). The variant is a network or method, or "" if there is only one.
@@ -39,39 +37,39 @@ Manifests = Mapping[str, Sequence[ProbedVideo]]
 
 
 class PlanRow(NamedTuple):
-    """What a target's Table 5 will cost: a row for each kind of job, then rows with sums.
+    """Estimated cost of a target's Table 5: one row per kind of job, then totals.
 
-    It is estimated from the manifests and `pipelines/tables/measured_throughputs.csv`. A cell is
+    Computed from the manifests and `pipelines/tables/measured_throughputs.csv`. A cell is
     empty where nothing was measured.
     """
 
     # The rule, in several rows if its jobs are of several kinds; or total, or the name of a paper.
     stage: str
-    rows: str  # Rows of Table 5 that need it, separated by blanks; empty if it serves all.
+    rows: str  # Rows of Table 5 that need it, separated by spaces; empty if all do.
     videos: str  # The datasets, each with its split if not all of its videos count.
     jobs: int  # Number of jobs.
     amount: float  # Work of all these jobs, in `unit`.
     unit: str  # Unit of the work, such as megapixels (MP) of frames.
-    cpu_hours: float  # Hours of one core, also for trainings if they ran on it.
+    cpu_hours: float  # Hours of one core, also for trainings, as if they ran on a CPU.
     gpu_hours: float  # Hours of one GPU.
-    artifact: str  # Kind of file that the jobs leave.
+    artifact: str  # Kind of file that the jobs write.
     disk_gb: float  # Size of all these files, in 10^9 bytes.
-    remark: str  # What was not measured.
+    remark: str  # Why a cell is empty or extrapolated.
     loading_hours: float  # Hours of one core for loading clips, which the other hours leave out.
 
 
 COLUMNS = PlanRow._fields
 SUMS = ["cpu_hours", "gpu_hours", "disk_gb", "loading_hours"]
-# AVA annotates this many seconds of each film.
+# AVA annotates this many seconds of each video.
 AVA_SECONDS = 897
-# This network's speed on a GPU was measured; that of others follows from their operations.
+# GPU speeds of other networks are extrapolated from this one by their operation counts.
 KNOWN_ON_GPU, REFERENCE_GPU = "r2plus1d-18", "NVIDIA H200"
-# Going through the distances of K-means takes as long as so many columns of features.
+# Overhead of K-means per point-centroid pair, expressed in feature dimensions.
 PAIR_COLUMNS = 200
 
 
 class TypicalVideo(NamedTuple):
-    """Stands in for the videos of a dataset that has not been probed."""
+    """Assumed length and size of the videos of a dataset that has not been probed."""
 
     num_frames: int
     fps: float
@@ -94,61 +92,61 @@ TYPICAL_VIDEOS = {
     "demo": TypicalVideo(50, 25.0, 120, 160),
     "ava_demo": TypicalVideo(72, 12.0, 80, 128),
 }
-# This serves the user's own folders, and Kinetics' validation part, which is read as one.
+# For plain folders, including Kinetics' validation set.
 OTHER_VIDEO = TYPICAL_VIDEOS["kinetics"]
 AnyVideo = ProbedVideo | TypicalVideo
 
 
 class Videos(Config):
-    """Some videos of a dataset: those with one of these roles in a split; without a split all."""
+    """The videos of a dataset that have one of `roles` in `split`; all if `split` is empty."""
 
     dataset: str
     split: str = ""
     roles: tuple[str, ...] = ()
     percent: int = 100
-    # These two are known before any file is probed.
+    # Known before any file is probed.
     num_videos: int = 0
     adapter: str = ""
 
     def named(self) -> str:
-        """As in a target's source, such as "kinetics400.all@57%"."""
+        """Format like an entry of a target's source, such as "kinetics400.all@57%"."""
         name = f"{self.dataset}.{self.split}" if self.split else self.dataset
         name += "/unlabelled" if self.roles == ("unlabelled",) else ""
         return name if self.percent == 100 else f"{name}@{self.percent}%"
 
-    def chosen(self, manifests: Manifests) -> list[ProbedVideo]:
-        offered = list(manifests[self.dataset])
+    def select(self, manifests: Manifests) -> list[ProbedVideo]:
+        videos = list(manifests[self.dataset])
         if self.split:
-            offered = [video for video in offered if video.roles.get(self.split) in self.roles]
-        return videos_in_share(offered, self.percent)
+            videos = [video for video in videos if video.roles.get(self.split) in self.roles]
+        return videos_in_share(videos, self.percent)
 
     def like(self, sample: Sequence[TypicalVideo]) -> list[TypicalVideo]:
-        """Return `num_videos` stand-ins, equally many for each video of a sample."""
+        """Return `num_videos` videos by repeating those of a sample evenly."""
         bounds = [self.num_videos * index // len(sample) for index in range(len(sample) + 1)]
         counts = [end - start for start, end in pairwise(bounds)]
         return [*chain.from_iterable([video] * n for video, n in zip(sample, counts, strict=True))]
 
 
 class Volume(NamedTuple):
-    """An amount of work, and what it leaves on disk."""
+    """An amount of work, and the size of its output."""
 
     amount: float
     unit: str
-    speeds: tuple[tuple[str, str], ...]  # These (work, variant) name its measured speeds.
+    speeds: tuple[tuple[str, str], ...]  # (work, variant) keys of the measured throughputs.
     artifact: str
-    size: tuple[str, str] | None  # This names its measured size, unless it is small.
-    num_kept: float
-    is_on_gpu: bool = True  # A GPU can do it.
-    loaded_mp: tuple[tuple[str, float], ...] = ()  # Loaders read so many MP from each store.
-    effort: float = 1.0  # A unit takes this many times as long as where it was measured.
-    stored_mp: float = 0.0  # So many MP of frames are resized and compressed as well.
+    size: tuple[str, str] | None  # Key of the measured output size; None if negligible.
+    num_stored: float
+    is_on_gpu: bool = True  # Whether the work can run on a GPU.
+    loaded_mp: tuple[tuple[str, float], ...] = ()  # MP loaded from each store.
+    effort: float = 1.0  # Time per unit, relative to the measured configuration.
+    stored_mp: float = 0.0  # MP of frames that are also resized and compressed.
 
 
 class Loading(Config):
-    """What loaders read of a video each time that a network sees it."""
+    """Data loaded each time a video is sampled."""
 
-    store: str  # It is "frames", "flow" or "motion maps".
-    size: Size  # Frames are stored at this size.
+    store: str  # "frames", "flow" or "motion maps".
+    size: Size  # Of the stored frames.
     num_frames: int
 
     def megapixels(self, videos: Sequence[AnyVideo], num_visits: int) -> tuple[str, float]:
@@ -159,24 +157,24 @@ class Loading(Config):
 
 
 class Task(Config, tag=True):
-    """What a job does; `volume` says how much that is for some videos."""
+    """A kind of work. Subclasses implement `volume(videos)`."""
 
 
 class Decoding(Task):
-    """Videos are decoded and their frames stored."""
+    """Decoding videos and storing their frames."""
 
     frames: FramesConfig
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        seen = _sum(videos, lambda video: video.num_frames * video.height * video.width) / 1e6
-        kept = _stored_mp(videos, self.frames)
-        speeds = (("decode", ""),)
-        volume = Volume(seen, "MP of source frames", speeds, "frames", ("frames", ""), kept, False)
-        return volume._replace(stored_mp=kept)
+        source_mp = _sum(videos, lambda video: video.num_frames * video.height * video.width) / 1e6
+        stored_mp = _stored_mp(videos, self.frames)
+        speeds, size = (("decode", ""),), ("frames", "")
+        volume = Volume(source_mp, "MP of source frames", speeds, "frames", size, stored_mp, False)
+        return volume._replace(stored_mp=stored_mp)
 
 
 class FlowExtraction(Task):
-    """Flow of frames, or motion maps of it; for `effort` see `Volume`."""
+    """Optical flow, or motion maps derived from it; for `effort` see `Volume`."""
 
     frames: FramesConfig
     method: str
@@ -193,7 +191,7 @@ class FlowExtraction(Task):
 
 
 class Tracking(Task):
-    """Trajectories of whole videos, which higher ones are shrunk for; of so many, or of all."""
+    """Dense trajectories of `num_videos` videos (None: all), downscaled to `max_height_px`."""
 
     max_height_px: int | None
     num_videos: int | None = None
@@ -210,7 +208,7 @@ class Tracking(Task):
 
 
 class PeopleDetection(Task):
-    """A detector sees every so many-th frame, which it resizes."""
+    """Person detection on every `every_frames`-th frame; the cost is independent of frame size."""
 
     detector: str
     every_frames: int
@@ -222,7 +220,7 @@ class PeopleDetection(Task):
 
 
 class Clustering(Task):
-    """K-means of videos, `times` over."""
+    """K-means on one vector per video, repeated `times` times."""
 
     num_features: int
     num_clusters: int
@@ -230,23 +228,23 @@ class Clustering(Task):
     times: int
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        # An iteration, the fit's distances and the clusters at the end each compare all with all.
+        # One pass over all pairs per iteration, one for the inertia and one for the assignment.
         passes = self.times * (self.num_iterations + 2)
         pairs = passes * len(videos) * self.num_clusters
         amount = 2 * pairs * (self.num_features + PAIR_COLUMNS) / 1e12
         return Volume(amount, "10^12 operations", (("cluster", ""),), "clusters", None, 0)
 
     def memory_gb(self, num_videos: float) -> float:
-        """Of one process: vectors as they are read, centred and sorted by cluster."""
+        """Return the memory per process, which holds raw, centred and sorted vectors."""
         return 4 * num_videos * self.num_features * 4 / 1e9
 
 
 class Training(Task):
-    """A network learns, maybe from a second one that sees every clip, too.
+    """Training of a network, optionally with a teacher's forward pass on every clip.
 
-    The work of published encoders follows from their size: 10^12 operations for a clip.
-    `clips_per_video` is for recipes that make more or fewer of a video than they are told. With key
-    frames each second that AVA annotates counts as a video.
+    `tera_operations` (TFLOPs per clip) replaces the measured throughput for published encoders.
+    `clips_per_video` overrides the recipe's value. With key frames, each second that AVA annotates
+    counts as one video.
     """
 
     backbone: str
@@ -285,7 +283,7 @@ class Training(Task):
 
 
 class Testing(Task):
-    """A network predicts some clips of every video."""
+    """Inference on `num_clips` clips of every video."""
 
     backbone: str
     clips: ClipConfig
@@ -304,7 +302,7 @@ class Testing(Task):
 
 
 class FeatureExtraction(Task):
-    """A network sees all of every video, a clip every `step` frames; None: clips side by side."""
+    """Sliding-window inference with one clip every `step` frames (None: no overlap)."""
 
     backbone: str
     clips: ClipConfig
@@ -323,7 +321,7 @@ class FeatureExtraction(Task):
 
 
 class Encoding(Task):
-    """A published encoder looks at every video once; None where its files are not at hand."""
+    """One forward pass of a published encoder per video; TFLOPs are None if not known."""
 
     encoder: str
     tera_operations: float | None
@@ -353,10 +351,10 @@ class Jobs(Config):
 
     rule: str
     num_jobs: int
-    work: Work | None = None  # Without it the jobs are not estimated.
+    work: Work | None = None  # None if the jobs are not estimated.
     videos: tuple[Videos, ...] = ()
-    repeats: int | float = 1  # Together the jobs go through all of the videos this often.
-    rows: tuple[str, ...] = ()  # These rows of the table need them.
+    repeats: int | float = 1  # Passes over the videos, summed over the jobs.
+    rows: tuple[str, ...] = ()  # Table rows that need these jobs.
 
 
 @cache
@@ -367,13 +365,13 @@ def measured_throughputs() -> Measured:
 
 
 def datasets_of(jobs: Iterable[Jobs]) -> list[str]:
-    """Datasets whose manifests an estimate needs."""
+    """Return the datasets whose manifests an estimate needs."""
     return sorted({part.dataset for group in jobs for part in group.videos})
 
 
 def estimate(jobs: Iterable[Jobs], manifests: Manifests, measured: Measured) -> pd.DataFrame:
-    """One line for each group of jobs; a cell is empty where nothing was measured."""
-    return _estimate(jobs, lambda part: part.chosen(manifests), measured)
+    """Return one row per group of jobs; a cell is empty where nothing was measured."""
+    return _estimate(jobs, lambda part: part.select(manifests), measured)
 
 
 def _estimate(
@@ -392,7 +390,7 @@ def estimate_from_samples(
 
 
 def with_sums(table: pd.DataFrame) -> pd.DataFrame:
-    """An estimate with a last line that has its sums and says what they lack."""
+    """Append a row of totals, with a remark on what they omit."""
     sums = {name: _rounded(table[name].sum()) for name in SUMS if table[name].notna().any()}
     total = {"stage": "total", "jobs": table["jobs"].sum(), **sums}
     remark = "; ".join(["Table 5", *_gaps(table)])
@@ -419,10 +417,10 @@ class Total(NamedTuple):
     """The sums of an estimate when a GPU does what it can, and cores do the rest."""
 
     gpu_hours: float
-    cpu_hours: float  # They leave out loading.
+    cpu_hours: float  # Without data loading.
     loading_hours: float
     disk_gb: float
-    unmeasured: tuple[str, ...]  # The speed of these rules is not known on any device.
+    unmeasured: tuple[str, ...]  # Rules without a measured throughput on any device.
 
     @classmethod
     def of(cls, table: pd.DataFrame) -> "Total":
@@ -461,33 +459,31 @@ def total_of(paper: str, tables: Sequence[str], table: pd.DataFrame) -> dict[str
 
 
 def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:
-    """Frames that are kept of a video: every so many-th, up to a number."""
+    """Count a video's stored frames, after subsampling and truncation."""
     step = 1 if frames.target_fps is None else max(1, round(video.fps / frames.target_fps))
     count = math.ceil(video.num_frames / step)
     return count if frames.max_frames is None else min(count, frames.max_frames)
 
 
 def _sum(videos: Iterable[AnyVideo], amount: Callable[[AnyVideo], float]) -> float:
-    """Add up an amount. A typical video, which stands for thousands, is looked at once."""
+    """Sum over videos, evaluating `amount` once per run of equal videos."""
     return sum(amount(video) * len([*copies]) for video, copies in groupby(videos))
 
 
 def _stored_mp(videos: Iterable[AnyVideo], frames: FramesConfig) -> float:
-    """Megapixels of all stored frames."""
     return _sum(videos, lambda video: stored_frames(video, frames) * _frame_mp(video, frames.size))
 
 
 def _frame_mp(video: AnyVideo, size: Size) -> float:
-    """Megapixels of one stored frame."""
     sides = short_side_size(video.height, video.width, size) if isinstance(size, int) else size
     return math.prod(sides) / 1e6
 
 
 def _operations(
-    amount: float, artifact: str, size: tuple[str, str] | None = None, num_kept: int = 0
+    amount: float, artifact: str, size: tuple[str, str] | None = None, num_stored: int = 0
 ) -> Volume:
-    """Work of a published encoder, 10^12 operations."""
-    return Volume(amount, "10^12 operations", (("encode", ""),), artifact, size, num_kept)
+    """Return the volume of a published encoder; `amount` is in TFLOPs."""
+    return Volume(amount, "10^12 operations", (("encode", ""),), artifact, size, num_stored)
 
 
 def _clip_mp(clips: ClipConfig) -> float:
@@ -495,7 +491,7 @@ def _clip_mp(clips: ClipConfig) -> float:
 
 
 def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[str, object]:
-    """A line of the table, with the reason for every empty cell."""
+    """Return one row of the estimate, with the reason for every empty cell."""
     line = {"stage": jobs.rule, "rows": " ".join(jobs.rows), "jobs": jobs.num_jobs}
     if jobs.work is None:
         return {**line, "remark": "time and disk not estimated"}
@@ -530,29 +526,33 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
         "unit": volume.unit,
         **{f"{device}_hours": _rounded(value) for device, value in hours.items()},
         "artifact": volume.artifact,
-        "disk_gb": _rounded(jobs.repeats * volume.num_kept * size / 1e9) if size else None,
+        "disk_gb": _rounded(jobs.repeats * volume.num_stored * size / 1e9) if size else None,
         "remark": "; ".join(remarks),
         "loading_hours": _rounded(jobs.repeats * sum(loading)) if loading else None,
     }
 
 
 def _gaps(table: pd.DataFrame) -> Iterator[str]:
-    """What each sum lacks."""
-    for name, mark in ("cpu_hours", "on a CPU"), ("gpu_hours", "on a GPU"), ("disk_gb", "size of"):
-        stages = table["stage"][table["remark"].str.contains(mark)].unique()
+    """Yield a remark for each total that omits some rules."""
+    for name, phrase in (
+        ("cpu_hours", "on a CPU"),
+        ("gpu_hours", "on a GPU"),
+        ("disk_gb", "size of"),
+    ):
+        stages = table["stage"][table["remark"].str.contains(phrase)].unique()
         if len(stages):
             yield f"{name} without {', '.join(stages)}, which was not measured"
     if not_estimated := [*table["stage"][table["amount"].isna()].unique()]:
-        yield f"nothing of {', '.join(not_estimated)} but their jobs"
+        yield f"only the number of jobs for {', '.join(not_estimated)}"
 
 
 def _rounded(value: float) -> float:
-    """Three digits: an estimate has no more."""
+    """Round to three significant digits."""
     return float(f"{value:.3g}")
 
 
 def _figure(value: float) -> str:
-    """Two digits, without an exponent."""
+    """Format with two significant digits and no exponent."""
     return f"{float(f'{value:.2g}'):,f}".rstrip("0").rstrip(".")
 
 
@@ -561,7 +561,7 @@ def disk_size(gigabytes: float) -> str:
 
 
 def _duration(hours: float, device: str) -> str:
-    """Such as "3.5 GPU-hours" or "120 core-days"."""
+    """Format as "3.5 GPU-hours" or "120 core-days"."""
     amount, unit = (hours / 24, "days") if hours >= 48 else (hours, "hours")
     return f"{_figure(amount)} {device}-{unit}"
 
@@ -575,7 +575,7 @@ class Paper(Config):
 
 
 class BuildPlan(Arguments, kw_only=True):
-    manifests: Files  # They are sorted by the names of their datasets.
+    manifests: Files  # Sorted by dataset name.
     jobs: tuple[Jobs, ...]
     papers: tuple[Paper, ...] = ()
     out: Output

@@ -1,4 +1,4 @@
-"""Command: what has been measured of a target's headline tables, and what has not, on one page."""
+"""Command: summarise a target's Table 5 and leaderboard from the runs finished so far."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -18,11 +18,10 @@ from pipelines.tables.scope import shared_remarks
 
 NUMERIC = ("top-1 (%)", "published (%)", "runs")
 NOTE = (
-    "Top-1: share of test videos classified rightly, mean over splits of the mean over seeds, with "
-    "the sample standard deviation over splits (over seeds where there is one split). Published: "
-    "what the method's paper prints for this dataset, often with another backbone or source. Runs: "
-    "splits times seeds. Rows with status smoke only prove that the pieces fit; their numbers mean "
-    "nothing."
+    "Top-1: test accuracy, averaged over seeds and then splits, with the sample standard deviation "
+    "over splits (over seeds if there is one split). Published: the value in the method's paper "
+    "for this dataset, often with another backbone or source. Runs: splits times seeds. Rows with "
+    "status smoke come from a smoke test; their scores are meaningless."
 )
 
 
@@ -33,10 +32,10 @@ class BuildSummary(Arguments):
 
 
 class Summary(NamedTuple):
-    table: pd.DataFrame  # what `headline` gives
-    missing: Sequence[str]  # rows that are not measured, or not all of whose runs are
-    whole: str  # name of the file that has them all
-    remarks: Sequence[str]  # on all measured rows
+    table: pd.DataFrame  # From `headline`.
+    missing: Sequence[str]  # Methods with unfinished runs.
+    whole: str  # File name of the complete table.
+    remarks: Sequence[str]  # Shared by all measured rows.
 
 
 def main(args: BuildSummary) -> None:
@@ -52,16 +51,16 @@ def main(args: BuildSummary) -> None:
 
 
 def summarise(config: TableConfig, name: str, make_rows: MakeRows) -> Summary:
-    """One table, as far as its runs are there; `name` is as in the file name of the whole table."""
-    # The networks are not looked at: they may have been removed since.
-    there = [
+    """Summarise the finished runs of one table; `name` is "table5" or "leaderboard"."""
+    # Skip the model files, which may have been deleted.
+    finished = [
         msgspec.structs.replace(item, model="", initial="")
         for item in config.runs
         if Path(item.predictions).is_file()
     ]
     planned = Counter(item.method for item in config.runs)
-    counts = Counter(item.method for item in there)
-    rows = make_rows(config, [measure(item) for item in there])
+    counts = Counter(item.method for item in finished)
+    rows = make_rows(config, [measure(item) for item in finished])
     for row in rows:
         if planned[row["method"]] and not counts[row["method"]]:
             row["status"] = "not measured"
@@ -75,7 +74,7 @@ def summarise(config: TableConfig, name: str, make_rows: MakeRows) -> Summary:
 
 
 def headline(rows: Sequence[Row]) -> pd.DataFrame:
-    """The columns that matter, as text, of rows that have a number, ours or printed."""
+    """Return the main columns, as text, of rows with a measured or published value."""
     shown = [
         {
             "method": row["method"],
@@ -91,18 +90,15 @@ def headline(rows: Sequence[Row]) -> pd.DataFrame:
 
 
 def summary_page(target: str, tables: Mapping[str, Summary]) -> str:
-    """Every table in Markdown with what is missing, then every table in LaTeX.
-
-    Columns that are empty everywhere are left out.
-    """
+    """Render all tables in Markdown and then in LaTeX, without empty columns."""
     lines, latex = [f"# {target}: summary", "", NOTE], []
     for title, (table, missing, whole, remarks) in tables.items():
         lines += ["", f"## {title}", "", *scope_lines(remarks)]
         if len(table):
             filled = table.loc[:, (table != "").any()]
             lines += [*grid(filled), ""]
-            places = "".join("r" if name in NUMERIC else "l" for name in filled.columns)
-            source = filled.to_latex(index=False, escape=True, column_format=places)
+            alignment = "".join("r" if name in NUMERIC else "l" for name in filled.columns)
+            source = filled.to_latex(index=False, escape=True, column_format=alignment)
             source = source.replace("+-", r"$\pm$")
             latex += ["", title, "", "```latex", *source.splitlines(), "```"]
         if missing:

@@ -1,4 +1,4 @@
-"""Command: every trial of a sweep with its accuracy on validation videos."""
+"""Command: tabulate the validation accuracy of every trial of a hyperparameter sweep."""
 
 from statistics import fmean
 from typing import NamedTuple
@@ -24,7 +24,7 @@ class TrialRow(NamedTuple):
     """The trials of a sweep. Within a method the best comes first."""
 
     method: str  # The row of the table that was tuned.
-    overrides: str  # What the trial changes, as JSON.
+    overrides: str  # The trial's settings, as JSON.
     validation_top1: float  # Accuracy on validation videos in percent: the mean over runs.
     lowest: float  # Accuracy of the worst run.
     highest: float  # Accuracy of the best run.

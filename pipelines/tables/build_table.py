@@ -1,4 +1,4 @@
-"""Command: one of the tables that are defined as data, measured values beside printed ones."""
+"""Command: build a table defined in `workflow/tables/`, with measured and published values."""
 
 import math
 from collections.abc import Sequence
@@ -32,12 +32,12 @@ class TableLine(NamedTuple):
     A cell without a value is empty.
     """
 
-    row: str  # The row of the definition, or the paper's name for a row that is not ours.
+    row: str  # The row of the definition, or the paper's name for a row that is only quoted.
     method: str  # A row of Table 5, a recipe, motion_teacher or appearance_teacher.
     backbone: str  # The network.
     frames: int  # Frames of a tested clip.
     resolution: int  # Side of the crop, in px.
-    source: str  # Whose videos were used without labels.
+    source: str  # Datasets used without labels.
     measure: str  # One of top1, top5, pretext_top1, percent_of_supervised, gain, recall_k and map.
     mean: float  # The measure in percent: the mean over splits of the mean over seeds and draws.
     std: float  # Its sample standard deviation over splits, or over seeds and draws with one split.
@@ -45,7 +45,7 @@ class TableLine(NamedTuple):
     high: float  # Upper end of the interval.
     num_splits: int  # Number of splits behind the mean.
     num_seeds: int  # Number of seeds for each split and draw.
-    num_draws: int  # Number of random draws of few labels.
+    num_draws: int  # Number of random subsets of the labels.
     published: float  # The value that the paper prints; in `reason` if it is not comparable.
     status: str  # One of measured, smoke, published and unavailable.
     reason: str  # The reason for the status, and remarks.
@@ -57,21 +57,21 @@ COLUMNS = TableLine._fields
 class RowConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     name: str
     method: str
-    backbone: str  # of the network that is tested
-    num_frames: int  # of its clips
-    resolution: int  # of its clips, px
-    source: str  # what it learns from without labels
-    measures: tuple[str, ...]  # one line each
-    gain_over: str  # row that `gain` is counted from
-    supervised: str  # row that `percent_of_supervised` is a share of
-    published: dict[str, float]  # measure -> printed value
-    unavailable: str  # why there are no runs; "" where there are
+    backbone: str  # Of the tested network.
+    num_frames: int  # Per clip.
+    resolution: int  # Crop size in px.
+    source: str  # Datasets used without labels.
+    measures: tuple[str, ...]  # One table line each.
+    gain_over: str  # Baseline row of the measure `gain`.
+    supervised: str  # Reference row of the measure `percent_of_supervised`.
+    published: dict[str, float]  # By measure.
+    unavailable: str  # Why there are no runs, or "".
     note: str
-    runs: tuple[RunConfig, ...]  # per split, seed and draw of the labels
+    runs: tuple[RunConfig, ...]  # One per split, seed and label subset.
     # Training curves of the runs' initial weights, or "", in the order of `runs`.
     histories: tuple[str, ...]
-    retrievals: tuple[str, ...]  # what was retrieved or detected with them, or "", likewise
-    # Of frame-mAP, see `pipelines.action_boxes.detection_store`.
+    retrievals: tuple[str, ...]  # Retrieval or detection files, or "", in the same order.
+    # For frame-mAP, see `pipelines.action_boxes.detection_store`.
     max_labels_per_frame: int | None = MAX_LABELS_PER_FRAME
 
 
@@ -80,7 +80,7 @@ class BuildTable(publication.TableArguments, kw_only=True):
     target: str
     is_smoke: bool
     rows: tuple[RowConfig, ...]
-    others: tuple[Printed, ...]  # of rows that are not ours
+    others: tuple[Printed, ...]  # Published values of methods that are not implemented.
     scope: Scope = Scope()
 
 
@@ -89,7 +89,7 @@ def main(args: BuildTable) -> None:
         row.name: [measure(*files) for files in zip(row.runs, row.retrievals, strict=True)]
         for row in args.rows
     }
-    values = {row.name: _own_values(row, measured[row.name]) for row in args.rows}
+    values = {row.name: _absolute_values(row, measured[row.name]) for row in args.rows}
     for row in args.rows:
         _compare(row, values)
     lines = [
@@ -105,8 +105,8 @@ def main(args: BuildTable) -> None:
     publication.write_files(args, table, page, behind)
 
 
-def _own_values(row: RowConfig, measured: publication.Measured) -> dict[str, Values]:
-    """Measure -> values of one row, those that need no other row."""
+def _absolute_values(row: RowConfig, measured: publication.Measured) -> dict[str, Values]:
+    """Return a row's values by measure, except those relative to another row."""
     values: dict[str, Values] = {}
     if any(run.predictions for run in row.runs):
         values["top1"] = publication.top1_of(measured)
@@ -130,7 +130,7 @@ def _top5(predictions: Path) -> float:
 
 
 def _retrieved(path: Path, measure: str, row: RowConfig) -> float:
-    """R@k of neighbours or frame-mAP of boxes, in percent."""
+    """Return R@k for retrieval or frame-mAP for detection, in percent."""
     if measure == "map":
         precisions = average_precisions(read_detections(path), row.max_labels_per_frame)
         return 100.0 * fmean(precisions.values())
@@ -139,7 +139,7 @@ def _retrieved(path: Path, measure: str, row: RowConfig) -> float:
 
 
 def _last_accuracy(history: Path) -> float:
-    """The pretext task's last accuracy in percent: on held-out videos where there are any."""
+    """Return the final pretext accuracy in percent, on validation videos if there are any."""
     curve = read_history(history)
     for column in ("validation_score", "top1"):
         accuracies: Sequence[float] = curve[column].dropna().tolist()
@@ -147,16 +147,16 @@ def _last_accuracy(history: Path) -> float:
             return 100.0 * accuracies[-1]
     raise ContractError(
         f"{history}: expected the accuracy of a pretext task, found none; the row's method has no "
-        "classes, leave pretext_top1 out of its measures"
+        "classes, so remove pretext_top1 from its measures"
     )
 
 
 def _compare(row: RowConfig, values: dict[str, dict[str, Values]]) -> None:
-    """Add the measures that stand against another row."""
+    """Add the measures that are relative to another row."""
     row_values = values[row.name]
     top1 = row_values.get("top1", {})
     if "gain" in row.measures:
-        # Of accuracy, or of what is measured in its place.
+        # The gain is in the row's first measure, usually top-1.
         measure = next(iter(row_values), "top1")
         row_values["gain"] = gain_of(
             row_values.get(measure, {}), values[row.gain_over].get(measure, {})
@@ -167,12 +167,12 @@ def _compare(row: RowConfig, values: dict[str, dict[str, Values]]) -> None:
 
 
 def gain_of(values: Values, base: Values) -> dict[Repeat, float]:
-    """Points above another row, on the splits, seeds and draws that both have."""
+    """Return paired differences in points, on the splits, seeds and draws that both rows have."""
     return {run: value - base[run] for run, value in values.items() if run in base}
 
 
 def percent_of(values: Values, supervised: Values) -> dict[Repeat, float]:
-    """A row's value as a share of the supervised row's on the same split, in percent.
+    """Return a row's values as percentages of the supervised row's on the same split.
 
     The supervised value of a split is the mean of its runs (Video LA, section 4.1, "% sup."), which
     may have other seeds. Splits where that is zero are left out.
@@ -193,7 +193,7 @@ def percent_of(values: Values, supervised: Values) -> dict[Repeat, float]:
 
 
 def _line(row: RowConfig, measure: str, values: Values, is_smoke: bool) -> publication.Row:
-    """One line of the table, from the value of each run; none where it was not measured."""
+    """Summarise the runs of one row and measure; `values` is empty if it was not measured."""
     line: publication.Row = dict.fromkeys(COLUMNS, "") | {
         "row": row.name,
         "method": row.method,
@@ -215,7 +215,7 @@ def _line(row: RowConfig, measure: str, values: Values, is_smoke: bool) -> publi
 
 
 def _printed_line(item: Printed) -> publication.Row:
-    """A row that the paper prints and this project has no method for."""
+    """Return the line of a published method that is not implemented here."""
     return dict.fromkeys(COLUMNS, "") | {
         "row": item.row,
         "measure": item.measure,

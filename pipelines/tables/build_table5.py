@@ -1,4 +1,4 @@
-"""Command: MotionFit's Table 5 on any target, measured rows beside the printed ones."""
+"""Command: build MotionFit's Table 5 for any target, with measured and published values."""
 
 from pipelines.io.command import run
 from pipelines.tables import publication
@@ -6,8 +6,7 @@ from pipelines.tables.definition import transcript
 from pipelines.tables.runs_store import TableConfig
 from pipelines.tables.scope import qualify
 
-# MotionFit's Table 5, in its order, and each row's key in the transcript: name, backbone, labels
-# beyond the target's.
+# Rows in the paper's order, with their keys in published_results.yaml: name|backbone|extra labels.
 TABLE5_ROWS = {
     "random": "Random initialisation|R(2+1)D-18",
     "appearance": "",
@@ -33,7 +32,7 @@ def main(args: BuildTable5) -> None:
 
 
 def table5_rows(config: TableConfig, measured: publication.Measured) -> list[publication.Row]:
-    """One row per method of MotionFit's Table 5, in its order, beside the printed values."""
+    """Return one row per method of MotionFit's Table 5, with the published values."""
     rows = [_table5_row(method, config, measured) for method in TABLE5_ROWS]
     return qualify(rows, config.scope, "published_top1")
 

@@ -15,8 +15,6 @@ from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import ContractError, remedy
 from pipelines.settings.methods import METHOD_NAMES
 
-# Methods side by side on a target's clips, and the one that is chosen: `results/{target}.csv`.
-
 
 class MethodConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A method and its files of predictions, one per run; `validation` may be empty."""
@@ -27,15 +25,15 @@ class MethodConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Compared(msgspec.Struct, frozen=True):
-    """A target's methods side by side, one row for each, the best on test clips first.
+    """Comparison of a target's methods: one row each, sorted by test accuracy.
 
-    Each clip counts once: what splits and seeds predict for it is averaged.
+    Each clip counts once: its results are averaged over splits and seeds.
     """
 
-    name: str  # Name of the method for people.
+    name: str  # Display name of the method.
     top1: float  # Accuracy on test clips, in percent.
-    # Lower end of its 95 % interval (Wilson), which follows from the number of clips and from how
-    # alike the clips of one recording are.
+    # Lower end of its 95 % interval (Wilson), adjusted for the correlation between clips of the
+    # same recording.
     low: float
     high: float  # Upper end of the interval.
     test_clips: int  # Number of test clips.
@@ -48,24 +46,23 @@ class Compared(msgspec.Struct, frozen=True):
 
 
 def method_name(method: str) -> str:
-    """What people read in place of a row's name; recipes of one's own keep theirs."""
+    """Return a method's display name; user-defined recipes keep their own."""
     return METHOD_NAMES.get(method, method.replace("_", " "))
 
 
 def clip_scores(paths: Sequence[str]) -> "pd.Series[float]":
-    """Share of right predictions of each clip, by video id, over the runs that predict it."""
+    """Return each clip's accuracy over the runs that predict it, indexed by video id."""
     predictions = pd.concat([read_predictions(Path(path)) for path in paths])
-    right = (predictions["label"] == predictions["predicted"]).astype(float)
-    return right.groupby(predictions["video_id"]).mean()
+    is_correct = (predictions["label"] == predictions["predicted"]).astype(float)
+    return is_correct.groupby(predictions["video_id"]).mean()
 
 
 def compare(methods: Sequence[MethodConfig], recordings: Mapping[str, str]) -> list[Compared]:
-    """All methods on the clips that each of them could use, the best first.
+    """Score all methods on the clips that they have in common, the best first.
 
-    The first one that is given is chosen, unless another is better on validation clips by more than
-    a standard error, which one clip alone never is. What tests say has no part in it.
-
-    `recordings` has those of clips, by id, as far as they are known.
+    The first method is selected unless another has a higher validation accuracy by more than one
+    standard error of the paired difference; a single clip is never enough. Test scores play no
+    part in the selection. `recordings` maps clip ids to their recording, where it is known.
     """
     tested = _of_same_clips({row.method: clip_scores(row.test) for row in methods})
     held_out = _of_same_clips(
@@ -80,18 +77,18 @@ def compare(methods: Sequence[MethodConfig], recordings: Mapping[str, str]) -> l
         and (gain := held_out[method] - held_out[preferred]).mean()
         > gain.std() / len(gain) ** 0.5 + 1e-9
     ]
-    chosen = max(better, key=lambda method: validation[method], default=preferred)
+    selected = max(better, key=lambda method: validation[method], default=preferred)
     rows = []
     for candidate in methods:
         method, scores = candidate.method, tested[candidate.method]
         score = score_tests(scores.tolist(), [recordings.get(clip, clip) for clip in scores.index])
-        choice = validation.get(method), method == chosen, method
+        choice = validation.get(method), method == selected, method
         rows.append(Compared(method_name(method), *score, *choice))
     return sorted(rows, key=lambda row: -row.top1)
 
 
 def _of_same_clips(scores: Mapping[str, "pd.Series[float]"]) -> dict[str, "pd.Series[float]"]:
-    """Scores of the clips that all methods could use; all where there is none."""
+    """Restrict scores to the clips that all methods have, unless there are none."""
     shared = (
         set.intersection(*(set(method_scores.index) for method_scores in scores.values()))
         if scores
@@ -104,16 +101,14 @@ def _of_same_clips(scores: Mapping[str, "pd.Series[float]"]) -> dict[str, "pd.Se
 
 
 def best_method(rows: Sequence[Compared], usable: Sequence[str]) -> str:
-    """The chosen method, or where it is not usable the best of those that are on validation clips.
-
-    Of equals the first of `usable` is taken.
-    """
+    """Return the selected method if `usable`, else the first with the best validation accuracy."""
     score = {row.method: (row.chosen, row.validation_top1 or 0.0) for row in rows}
-    return max(usable, key=lambda method: score[method])
+    # The migration of old results may read a comparison of other methods.
+    return max(usable, key=lambda method: score.get(method, (False, -1.0)))
 
 
 def write_comparison(path: Path, rows: Sequence[Compared]) -> None:
-    """Write a table that a spreadsheet opens; `chosen` is "yes" or empty."""
+    """Write the comparison as CSV; `chosen` is "yes" or empty."""
     table = pd.DataFrame([msgspec.structs.asdict(row) for row in rows])
     table["chosen"] = ["yes" if row.chosen else "" for row in rows]
     table.round(2).to_csv(path, index=False)

@@ -1,18 +1,17 @@
-"""What a table is: rows of recipes and changes, columns of measures, and what the paper prints.
+"""Table definitions: rows of methods with preset overrides, measures, and published values.
 
-A table is data, one file `workflow/tables/<table>.yaml` with the keys of `TableDefinition`. Keys
-of `RowDefinition` hold there for all rows that say nothing else. With `each`, every row is made
-once for each entry of it: `{16: {changes: ...}, 32: {changes: ...}}` makes `random_16` and
-`random_32` of a row `random`. What a table does not say stands in the one that it names as `base`.
+Each table is a file `workflow/tables/<table>.yaml` with the keys of `TableDefinition`. Keys of
+`RowDefinition` at the top level are defaults for all rows. `each` repeats every row per entry:
+`{16: {changes: ...}, 32: {changes: ...}}` turns a row `random` into `random_16` and `random_32`.
+`base` names a table to inherit missing keys from.
 
-Values in `changes` replace those of the target's preset; ``{times: 2}`` multiplies the preset's
-own, so that one definition serves every preset, from 16 frames of the paper to 4 of a smoke test;
-``{times: 0.128, at_least: 2}`` bounds the product. ``{from: r2plus1d-18, to: r2d3d-18}`` exchanges
-the paper preset's value alone; a preset that has another one, such as the demo's, keeps it. Of a
-section `from` may name some keys: where all of them are as there, those of `to` take their places.
+`changes` overrides the target's preset. Relative values let one definition serve every preset:
 
-A setup is changes that several tables make, such as a paper's fine-tuning: one file
-`workflow/tables/setups/<setup>.yaml` of dotted paths and values.
+- ``{times: 2}`` multiplies the preset's value; ``{times: 0.128, at_least: 2}`` adds a lower bound.
+- ``{from: r2plus1d-18, to: r2d3d-18}`` applies only if the preset has the value `from`. For a
+  section, the keys in `to` are set if all keys in `from` match.
+
+A setup, `workflow/tables/setups/<setup>.yaml`, holds overrides that several tables share.
 """
 
 import itertools
@@ -30,7 +29,7 @@ from pipelines.settings.sections import Section, at_path, is_known, merged
 
 @cache
 def transcript() -> dict[tuple[str, str, str, str], float]:
-    """Numbers as papers print them, by paper, table, row and column."""
+    """Return the published values by paper, table, row and column."""
     papers = msgspec.yaml.decode(Path(__file__).with_name("published_results.yaml").read_bytes())
     return {
         (paper, table, row, column): float(value)
@@ -43,19 +42,19 @@ def transcript() -> dict[tuple[str, str, str, str], float]:
 
 
 Name = Annotated[str, msgspec.Meta(pattern="^[a-z][a-z0-9_]*$")]
-# What a line is about; recall_5 is R@5, map frame-mAP, gain stands above another row.
+# recall_5 is R@5, map is frame-mAP, and gain is the difference to a baseline row.
 _MEASURES = "top1|top5|pretext_top1|percent_of_supervised|gain|map|recall_[0-9]+"
 Measure = Annotated[str, msgspec.Meta(pattern=f"^({_MEASURES})$")]
-# A column of the transcript, or its row and column where the row is not the one of `printed`.
+# A column in published_results.yaml, or (row, column) if the row differs from `printed`.
 Column = str | tuple[str, str]
 # Dotted path in a preset -> value, factor or exchange.
 Changes = dict[str, Any]
-# In place of a dataset in a source: the target's own.
+# Placeholder in a source for the target's dataset.
 TARGET = "target"
 
 
 class Cell(NamedTuple):
-    """Where the transcript has a value: keys of its columns."""
+    """Key of a value in published_results.yaml."""
 
     paper: str
     table: str
@@ -64,7 +63,7 @@ class Cell(NamedTuple):
 
 
 class Printed(NamedTuple):
-    """A value of somebody else's row."""
+    """A published value of a method that is not implemented here."""
 
     row: str
     measure: str
@@ -73,52 +72,51 @@ class Printed(NamedTuple):
 
 
 class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    name: Name  # of the row, one of its kind in the table
-    method: Name  # a row of Table 5, a control or a recipe of the preset
-    changes: Changes = {}  # dotted path in the preset -> value, factor or exchange
-    # Target's dataset -> changes for it alone, laid over all others.
+    name: Name  # Unique within the table.
+    method: Name  # A row of Table 5, a baseline or a recipe of the preset.
+    changes: Changes = {}
+    # Overrides by target dataset; they take precedence over `changes`.
     changes_on: dict[str, Changes] = {}
-    on_encoder: bool = False  # whether its network is the target's published encoder, trained on
-    protocol: str = ""  # how it is judged, an entry of `protocols`; "" for the preset's own way
-    protocols: dict[str, str] = {}  # target's dataset -> how it is judged there instead
+    on_encoder: bool = False  # Whether the row trains the target's published encoder.
+    protocol: str = ""  # Evaluation protocol; "" for the preset's.
+    protocols: dict[str, str] = {}  # Replaces `protocol`, by target dataset.
     # Datasets as in a target's `source`, ``target`` for the target's own; None for the target's.
     source: tuple[str, ...] | None = None
-    # Share of that source's videos, chosen by their ids.
+    # Percentage of the source's videos, selected by id.
     source_percent: Annotated[int, msgspec.Meta(ge=1, le=100)] = 100
-    # So many random draws of the labels, each a run of its own, where the row knows few of them
-    # (`evaluation.labels`).
+    # Number of random label subsets in few-label rows (`evaluation.labels`), one run each.
     draws: Annotated[int, msgspec.Meta(ge=1)] = 1
-    measures: tuple[Measure, ...] = ("top1",)  # one line of the table each
-    gain_over: str = ""  # row that `gain` is counted from
-    supervised: str = "supervised"  # row that `percent_of_supervised` is a share of
-    printed: str = ""  # the paper's name of the row; "" where it prints none
-    table: str = ""  # the paper's name of the table; "" for that of `TableDefinition`
+    measures: tuple[Measure, ...] = ("top1",)  # One table line each.
+    gain_over: str = ""  # Baseline row of the measure `gain`.
+    supervised: str = "supervised"  # Reference row of the measure `percent_of_supervised`.
+    printed: str = ""  # The row's name in the paper, if it has one.
+    table: str = ""  # The table's name in the paper; "" for `TableDefinition.printed`.
     # Target's dataset -> measure -> the paper's column.
     columns: dict[str, dict[Measure, Column]] = {}
-    unavailable: str = ""  # why it cannot be measured at all; "" where it can
-    note: str = ""  # what a reader must know
+    unavailable: str = ""  # Why the row can never be measured, or "".
+    note: str = ""  # Shown in the column `reason`.
 
     def judged_by(self, dataset: str) -> str:
-        """Protocol for a target on `dataset`."""
+        """Return the evaluation protocol for a target on `dataset`."""
         return self.protocols.get(dataset, self.protocol)
 
 
 class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     title: str
     rows: tuple[RowDefinition, ...]
-    paper: str = ""  # of the transcript; "" for a table that no paper has
-    printed: str = ""  # the table's name there; "" where it prints no value
-    # "first" of the target's, as most ablations of the papers, or "all".
+    paper: str = ""  # Key in published_results.yaml; "" if no paper has this table.
+    printed: str = ""  # The table's name in the paper; "" without published values.
+    # Which of the target's splits to use; most ablations in the papers use the first.
     splits: Literal["first", "all"] = "first"
-    # Target's preset -> the one that rows differ from in its place.
+    # Replacement for the target's preset as the base of all rows.
     presets: dict[str, str] = {}
-    # Target -> the one whose videos, preset and seeds the table uses instead.
+    # Replacement for the target, whose videos, preset and seeds are used instead.
     targets: dict[str, str] = {}
-    columns: dict[str, dict[Measure, Column]] = {}  # as of a row
-    figure: CurveDefinition | None = None  # its rows as curves; None where they are none
+    columns: dict[str, dict[Measure, Column]] = {}  # Default for the rows.
+    figure: CurveDefinition | None = None  # How to plot the rows as curves, if at all.
 
     def cells(self, row: RowDefinition, dataset: str) -> dict[str, Cell]:
-        """Measure -> where the transcript has the value of a row."""
+        """Return the keys of a row's published values, by measure."""
         by_column = {}
         for measure, column in row.columns.get(dataset, {}).items():
             printed, name = (row.printed, column) if isinstance(column, str) else column
@@ -126,14 +124,14 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return by_column
 
     def published(self, row: RowDefinition, dataset: str) -> dict[str, float]:
-        """Printed values of a row by measure, for a target on `dataset`."""
+        """Return a row's published values by measure, for a target on `dataset`."""
         printed = transcript()
         cells = self.cells(row, dataset)
         return {measure: printed[cell] for measure, cell in cells.items() if cell in printed}
 
     def others(self, dataset: str) -> list[Printed]:
-        """Printed values in our columns of rows that are not ours."""
-        # Of any dataset: a paper may print each dataset's value in a row of its own.
+        """Return the published values, in this table's columns, of methods that it lacks."""
+        # Check all datasets: a paper may print each dataset's value in a row of its own.
         ours = {
             cell
             for row in self.rows
@@ -155,22 +153,24 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 def read_definition(path: Path) -> TableDefinition:
     try:
-        content = _told(path)
+        content = _read_with_base(path)
         variants, table_keys = (
             content.pop("each", {"": {}}),
             {*TableDefinition.__struct_fields__} - {"columns"},
         )
-        usual = {key: content.pop(key) for key in {*content} - table_keys}
-        content["rows"] = [*_rows(content.get("rows", ()), variants, usual, path.parent / "setups")]
+        defaults = {key: content.pop(key) for key in {*content} - table_keys}
+        content["rows"] = [
+            *_rows(content.get("rows", ()), variants, defaults, path.parent / "setups")
+        ]
         definition = msgspec.convert(
-            content | {"columns": usual.get("columns", {})}, TableDefinition
+            content | {"columns": defaults.get("columns", {})}, TableDefinition
         )
     except (msgspec.ValidationError, ConfigError) as error:
         raise ConfigError(f"{path}: {error}") from error
     names = [row.name for row in definition.rows]
     twice = sorted({name for name in names if names.count(name) > 1})
     if twice:
-        raise ConfigError(f"{path}: rows {', '.join(twice)} stand in it twice; give each a name")
+        raise ConfigError(f"{path}: rows {', '.join(twice)} are defined twice; use unique names")
     for row in definition.rows:
         _check_row(f"{path}: row {row.name}", definition, row, names)
     if definition.figure is not None:
@@ -184,29 +184,29 @@ def read_header(path: Path) -> tuple[str, set[str]]:
     An invalid file has none; `read_definition` explains its error when the table is asked for.
     """
     try:
-        content = _told(path)
+        content = _read_with_base(path)
         parts = [content, *content["rows"], *content.get("each", {}).values()]
         return content["title"], {name for part in parts for name in part.get("columns", {})}
     except (msgspec.MsgspecError, ConfigError, KeyError, TypeError, AttributeError):
         return "", set()
 
 
-def _told(path: Path) -> Section:
-    """What a file says, over what its base does."""
+def _read_with_base(path: Path) -> Section:
+    """Read a definition and inherit missing keys from its `base`."""
     content = msgspec.yaml.decode(path.read_bytes(), type=dict[str, Any])
     if base := content.pop("base", ""):
         check_one_of("base", base, sorted(other.stem for other in path.parent.glob("*.yaml")))
-        return _told(path.with_name(f"{base}.yaml")) | content
+        return _read_with_base(path.with_name(f"{base}.yaml")) | content
     return content
 
 
 def _rows(
-    rows: Iterable[Section], variants: Mapping[str, Section], usual: Section, setups: Path
+    rows: Iterable[Section], variants: Mapping[str, Section], defaults: Section, setups: Path
 ) -> Iterator[Section]:
-    """Rows with what is usual in their table, each of them once for every entry of `variants`."""
-    usual = _over({"measures": ["top1"], "columns": {}}, usual, setups)
+    """Yield each row once per variant, with the table's defaults filled in."""
+    defaults = _over({"measures": ["top1"], "columns": {}}, defaults, setups)
     for row, (ending, more) in itertools.product(rows, variants.items()):
-        complete = _over(_over(usual, more, setups), row, setups)
+        complete = _over(_over(defaults, more, setups), row, setups)
         for key in ("name", "gain_over") if ending else ():
             complete |= {key: f"{row[key]}_{ending}"} if key in row else {}
         if "columns" not in row:
@@ -218,11 +218,13 @@ def _rows(
         yield complete
 
 
-def _over(usual: Section, specific: Section, setups: Path) -> Section:
-    """What is said over what is usual: changes add up, and so do notes."""
+def _over(defaults: Section, specific: Section, setups: Path) -> Section:
+    """Merge a row over its defaults; `changes` and `note` accumulate."""
     changes = with_setups(setups, specific.get("setups", ()), specific.get("changes", {}))
-    note = "; ".join(filter(None, (specific.get("note"), usual.get("note"))))
-    combined = usual | specific | {"changes": usual.get("changes", {}) | changes, "note": note}
+    note = "; ".join(filter(None, (specific.get("note"), defaults.get("note"))))
+    combined = (
+        defaults | specific | {"changes": defaults.get("changes", {}) | changes, "note": note}
+    )
     if "protocol" in specific and "protocols" not in specific:
         combined["protocols"] = {}
     return {key: value for key, value in combined.items() if key != "setups"}
@@ -249,7 +251,7 @@ def _check_row(place: str, table: TableDefinition, row: RowDefinition, names: li
 
 
 def with_setups(folder: Path, setups: Iterable[str], changes: Changes) -> Changes:
-    """Changes laid over those of some setups in a folder, the later over the former."""
+    """Merge the named setups and then `changes`; later values win."""
     available = sorted(path.stem for path in folder.glob("*.yaml"))
     from_setups: Changes = {}
     for name in setups:
@@ -263,7 +265,7 @@ def with_setups(folder: Path, setups: Iterable[str], changes: Changes) -> Change
 
 
 def resolved(changes: Mapping[str, Any], preset: Section) -> Section:
-    """A row's changes of a preset with the factors worked out; whole numbers stay whole."""
+    """Resolve relative overrides against a preset; integers stay integers."""
     result: Section = {}
     for path, value in changes.items():
         if not is_known(preset, path):
@@ -279,8 +281,8 @@ def resolved(changes: Mapping[str, Any], preset: Section) -> Section:
 
 
 def _exchanged(path: str, current: Any, old: Any, new: Any) -> Section:  # noqa: ANN401 - any value
-    """What takes the place of `old`; nothing where the preset has something else."""
-    # Laid over the preset's value, an equal one changes nothing; a section may name some keys.
+    """Return the overrides for `new` if the preset's value matches `old`, else {}."""
+    # Merging compares only the keys that `old` has.
     if merged({path: current}, {path: old}) != {path: current}:
         return {}
     if isinstance(old, dict):

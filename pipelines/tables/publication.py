@@ -1,4 +1,4 @@
-"""How tables are published: measured runs, a CSV file and a page to read."""
+"""Write a table as CSV and Markdown, together with the runs behind it."""
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -30,11 +30,11 @@ class HeadlineRow(msgspec.Struct):
     # One of random, appearance, mers, mars, stc, distinit, supervised and motionfit. The
     # leaderboard also has methods without a network, and the preset's `pretraining` and `weights`.
     method: str
-    backbone: str  # The network, or what stands in its place, such as optical flow.
+    backbone: str  # The network, or the features of a method without one, such as optical flow.
     frames: int  # Frames of a clip.
     resolution: int  # Side of the crop, in px.
     additional_labels: str  # Labels that were used beyond the target's.
-    source: str  # Whose videos were used without labels.
+    source: str  # Datasets used without labels.
     top1_mean: float  # Accuracy in percent: the mean over splits of the mean over seeds.
     top1_std: float  # Its sample standard deviation over splits, or over seeds with one split.
     num_splits: int  # Number of splits behind the mean.
@@ -47,23 +47,23 @@ class HeadlineRow(msgspec.Struct):
 
 COLUMNS = HeadlineRow.__struct_fields__
 
-# Rows that learn from the target's labelled videos alone.
+# Methods that train only on the target's labelled videos.
 WITHOUT_SOURCE = (
     "random",
     "mars",
     *(name for name, method in FEATURE_METHODS.items() if not method.learns_unlabelled),
 )
-SEEN = {
+FEATURE_NAMES = {
     "motion": "optical flow",
     "motion and looks": "optical flow and frozen encoder",
     "encoder": "frozen encoder",
 }
-# Rows that train no backbone, and what stands in its place.
+# The column `backbone` of methods that train no network.
 WITHOUT_NETWORK = {
     "idt_svm": "trajectories",
-    **{name: SEEN[method.sees] for name, method in FEATURE_METHODS.items()},
+    **{name: FEATURE_NAMES[method.sees] for name, method in FEATURE_METHODS.items()},
 }
-SMOKE = "smoke preset: proves the plumbing, the number means nothing"
+SMOKE = "smoke test: the score is meaningless"
 
 Row = dict[str, Any]
 # Runs as `pipelines.tables.runs_store.measure` gives them.
@@ -71,7 +71,7 @@ Measured = Sequence[Mapping[str, Any]]
 
 
 def empty_row(method: str, config: TableConfig) -> Row:
-    """Every column; what is not measured is empty."""
+    """Return a row with its descriptive columns filled and its scores empty."""
     source = "" if method in WITHOUT_SOURCE else config.source
     if method in config.published:
         source = f"published weights ({config.published[method]})"
@@ -84,14 +84,14 @@ def empty_row(method: str, config: TableConfig) -> Row:
 
 
 def network_cells(method: str, backbone: str, num_frames: int, resolution: int) -> Row:
-    """What a row's videos are seen by, and at what size."""
+    """Return the columns backbone, frames and resolution."""
     if method in WITHOUT_NETWORK:
         return {"backbone": WITHOUT_NETWORK[method], "frames": "", "resolution": ""}
     return {"backbone": backbone, "frames": num_frames, "resolution": resolution}
 
 
 def top1_of(measured: Measured, method: str = "") -> dict[Repeat, float]:
-    """Top-1 in percent of all runs, or of those of one method."""
+    """Return top-1 in percent of all runs, or of those of one method."""
     return {
         Repeat(item["split"], item["seed"], item["draw"]): item["top1"]
         for item in measured
@@ -100,7 +100,7 @@ def top1_of(measured: Measured, method: str = "") -> dict[Repeat, float]:
 
 
 def measured_cells(method: str, config: TableConfig, measured: Measured) -> Row:
-    """Mean, spread, counts and status of a row, or why it has none."""
+    """Return a row's mean, standard deviation, counts and status, or why it is unavailable."""
     top1 = top1_of(measured, method)
     if not top1:
         reason = config.unavailable.get(method, "not among the target's methods")
@@ -117,12 +117,12 @@ def measured_cells(method: str, config: TableConfig, measured: Measured) -> Row:
 
 
 def rounded(value: float | None) -> float | str:
-    """A number for a table; "" for none."""
+    """Round to two decimals; None becomes an empty cell."""
     return "" if value is None else round(value, 2)
 
 
 def remark(method: str, config: TableConfig) -> str:
-    """What a reader must know about a measured row, "" for nothing."""
+    """Return the caveat of a measured row, or ""."""
     if config.is_smoke:
         return SMOKE
     return labels_remark(
@@ -132,9 +132,9 @@ def remark(method: str, config: TableConfig) -> str:
     )
 
 
-def labels_remark(foreign: Iterable[str]) -> str:
-    """Whose labels trained the teachers, other than those of the run's split; "" for none."""
-    named = sorted({*foreign} - {""})
+def labels_remark(teacher_labels: Iterable[str]) -> str:
+    """Return a remark on teachers trained on another split than the tested one, or ""."""
+    named = sorted({*teacher_labels} - {""})
     return f"teacher labels {', '.join(named)} for all splits" if named else ""
 
 
@@ -144,7 +144,7 @@ MEASURES_SHOWN = ["row", "method", "measure", "value", "published", "source", "s
 def headline_page(
     title: str, table: pd.DataFrame, comparisons: pd.DataFrame, notes: Sequence[str]
 ) -> str:
-    """Table 5, or the leaderboard, which has gaps to random initialisation."""
+    """Render Table 5 or the leaderboard as Markdown."""
     rows = table.to_dict("records")
     shown = table.assign(top1=[spread(row["top1_mean"], row["top1_std"]) for row in rows])
     beside, lines = "published_top1", []
@@ -171,7 +171,7 @@ def headline_page(
 
 
 def measures_page(title: str, table: pd.DataFrame, notes: Sequence[str]) -> str:
-    """A table that is defined as data, with the columns that `build_table` gives it."""
+    """Render the output of `build_table` as Markdown."""
     value = [
         spread(row["mean"], row["std"], row["low"], row["high"]) for row in table.to_dict("records")
     ]
@@ -184,14 +184,14 @@ def measures_page(title: str, table: pd.DataFrame, notes: Sequence[str]) -> str:
 
 
 def spread(mean: object, std: object, low: object = "", high: object = "") -> str:
-    """A cell such as "50.0 +- 2.3 [47.1, 52.9]", without the parts that are empty."""
+    """Format a cell such as "50.0 +- 2.3 [47.1, 52.9]", without the parts that are empty."""
     deviation = "" if std == "" else f" +- {std}"
     interval = "" if low == "" else f" [{low}, {high}]"
     return f"{mean}{deviation}{interval}"
 
 
 def grid(table: pd.DataFrame) -> list[str]:
-    """The lines of a Markdown table; every cell as it is."""
+    """Return the lines of a Markdown table, without reformatting numbers."""
     return table.to_markdown(index=False, disable_numparse=True).splitlines()
 
 
@@ -212,7 +212,7 @@ MakeRows = Callable[[TableConfig, Measured], list[Row]]
 
 
 class TableArguments(Arguments, kw_only=True):
-    """What a command takes that builds a table of runs."""
+    """Arguments shared by all table commands."""
 
     overlap: Path
     out: Output
@@ -221,7 +221,7 @@ class TableArguments(Arguments, kw_only=True):
 
 
 class HeadlineArguments(TableArguments, kw_only=True):
-    """The same of a table with a row for each method."""
+    """Arguments of a table with one row per method."""
 
     table: TableConfig
 
@@ -239,7 +239,7 @@ def publish_table(
 
 
 def write_files(args: TableArguments, table: pd.DataFrame, page: str, runs: Measured) -> None:
-    """Write a table, the page to read and the runs behind it."""
+    """Write a table as CSV and Markdown, and its runs as Parquet."""
     schema = ROW_RUNS_SCHEMA if "row" in table.columns else RUNS_SCHEMA
     write_table(args.runs, pd.DataFrame(runs, columns=schema.names), schema, args.stamp())
     write_text(args.markdown, page)
@@ -273,7 +273,7 @@ def leak_notes(overlap: Path, num_tested: int = 0) -> list[str]:
         )
     if num_shared:
         lines.append(
-            f"{_test_videos(num_shared)} in the source, too: methods may have learned from them "
+            f"{_test_videos(num_shared)} also in the source: methods may have trained on them "
             "without their labels."
         )
     return lines

@@ -1,4 +1,4 @@
-"""Command: a page of Markdown as one HTML file."""
+"""Command: render Markdown as a self-contained HTML file."""
 
 import html
 from pathlib import Path
@@ -29,7 +29,7 @@ def main(args: RenderPage) -> None:
 
 
 def html_page(markdown: str) -> str:
-    """CommonMark with tables as a page that needs no other file; HTML in it is shown as text."""
+    """Render CommonMark with tables; embedded HTML is escaped."""
     headings = [line.lstrip("# ") for line in markdown.splitlines() if line.startswith("#")]
     title = html.escape(headings[0]) if headings else "results"
     body = MarkdownIt("commonmark", {"html": False}).enable("table").render(markdown)

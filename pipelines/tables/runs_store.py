@@ -1,4 +1,4 @@
-"""The runs behind a table: which files hold them, and how they compare."""
+"""The runs behind a table: their files, scores and paired comparisons."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -14,36 +14,34 @@ from pipelines.io.atomic import digest_of
 from pipelines.io.parquet import Int64, read_stamp, schema_of
 from pipelines.tables.scope import Scope
 
-# File name of what a detector found.
 DETECTIONS = "detections.parquet"
 
 
 class RunConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One run, and the files that hold it."""
 
-    method: str  # its row
-    split: str  # of the target's dataset
-    seed: int  # of everything random
-    predictions: str  # of the tested clips
-    model: str  # the tested network; "" where there is none
-    initial: str  # the network that fine-tuning started from; "" for random weights
-    teacher_labels: str  # whose labels trained the teacher; "" for none
-    source: str  # whose videos it learned from; "" for weights that others published
-    draw: int = 0  # number of the random draw of its labels
+    method: str
+    split: str
+    seed: int
+    predictions: str
+    model: str  # The tested network, or "".
+    initial: str  # Initial weights of fine-tuning; "" for random initialisation.
+    teacher_labels: str  # Dataset and split that trained the teacher, or "".
+    source: str  # Pretraining data; "" for published weights.
+    draw: int = 0  # Index of the random label subset.
 
     def beside(self, name: str) -> str:
-        """Path of another file of the run."""
+        """Return the path of another file of the run."""
         return str(Path(self.predictions).with_name(name))
 
     def repeat(self) -> Repeat:
-        """Which run of its row it is."""
         return Repeat(self.split, self.seed, self.draw)
 
 
 class TableConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the table is about and where its runs are.
+    """A table's target, settings and runs.
 
-    `published` holds the layout of each row that starts from weights that others published.
+    `published` holds the layout of each row that starts from published weights.
     """
 
     target: str
@@ -61,10 +59,9 @@ class TableConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:
-    """One row of the runs table.
+    """Score one run and return its row of the runs table.
 
-    `retrieved` are neighbours or boxes of actions, where the network was asked for these and not
-    for classes; `top1` then stays empty.
+    `retrieved` is the output file of a retrieval or detection run, for which `top1` is None.
     """
     files = {
         "predictions": run.predictions or retrieved,
@@ -91,7 +88,7 @@ def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:
 
 
 def outcomes(runs: Sequence[RunConfig]) -> "pd.Series[bool]":
-    """Right or wrong by (split, seed, video id), sorted."""
+    """Return whether each prediction is correct, sorted by (split, seed, video id)."""
     tables = [read_predictions(Path(run.predictions)).set_index("video_id") for run in runs]
     parts = [table["label"] == table["predicted"] for table in tables]
     keys = [(run.split, run.seed) for run in runs]
@@ -99,7 +96,7 @@ def outcomes(runs: Sequence[RunConfig]) -> "pd.Series[bool]":
 
 
 def comparisons(runs: Sequence[RunConfig]) -> pd.DataFrame:
-    """Every measured row against random initialisation, video by video, as text.
+    """Compare every method with random initialisation, paired by video; cells are text.
 
     Rows that were tested on other videos, splits or seeds are left out.
     """
@@ -125,7 +122,7 @@ class MeasuredRun:
     method: str  # The method, as in the table.
     split: str  # The target's split.
     seed: Int64  # Random seed of the run.
-    draw: Int64  # Number of the random draw of its labels, if it has only a few.
+    draw: Int64  # Index of the random label subset in few-label rows.
     top1: float  # Accuracy in percent; null if the run gave neighbours or boxes.
     num_videos: Int64  # Number of tested videos.
     source: str  # Source of the row.

@@ -1,4 +1,4 @@
-"""What a table measured, where that differs from the papers' experiments."""
+"""Caveats of a table whose data or settings differ from the papers' experiments."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -119,7 +119,7 @@ def answer(
     if args.without_looks:
         notes.append(
             "The model uses only motion features, although appearance features often help: "
-            f"{args.without_looks}. Run the same command again when the download is available."
+            f"{args.without_looks}."
         )
     if not any(clips.videos[video_id].group for video_id in predictions["video_id"]):
         notes.append(

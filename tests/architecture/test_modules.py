@@ -3,6 +3,7 @@
 import ast
 import re
 from functools import cache
+from graphlib import TopologicalSorter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -51,6 +52,15 @@ def calls(tree: ast.Module) -> list[str]:
 
 def is_io(name: str) -> bool:
     return name.startswith("pipelines.io.")
+
+
+def test_planning_has_no_import_cycle():
+    names = {
+        name for name in modules() if name.startswith(("pipelines.plan.", "pipelines.runner."))
+    }
+    graph = {name: imported(modules()[name]) & names for name in names}
+    # A cycle raises CycleError; imports under TYPE_CHECKING count.
+    assert {*TopologicalSorter(graph).static_order()} == names
 
 
 def test_no_command_imports_itself():

@@ -1,5 +1,6 @@
-"""Every rule shows its command, and the workflow uses nothing private of Snakemake."""
+"""Every rule shows its command, and Snakemake is patched in one file only."""
 
+import ast
 import re
 from pathlib import Path
 
@@ -37,3 +38,66 @@ def test_no_private_member_is_used():
     text = TEXT + "".join(path.read_text() for path in paths)
 
     assert re.findall(r"\b(?!self\b|os\b)\w+\._(?!replace|asdict|fields)[a-z]\w+", text) == []
+
+
+# Variables and attributes that hold Snakemake's objects.
+SNAKEMAKE_OBJECTS = {"workflow", "rule", "dag", "scheduler", "persistence", "modifier"}
+MUTATORS = {"setattr", "delattr", "patch", "addHandler", "removeHandler", "addFilter"}
+
+
+def patches_in(source):
+    """Return the statements that modify something imported from Snakemake, or its objects."""
+    tree, names = ast.parse(source), set(SNAKEMAKE_OBJECTS)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            names |= {
+                alias.asname or alias.name.partition(".")[0]
+                for alias in node.names
+                if (getattr(node, "module", None) or alias.name).startswith("snakemake")
+            }
+    modified = []
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Attribute) and not isinstance(node.ctx, ast.Load):
+            modified.append((node, node.value))
+        elif isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] in MUTATORS:
+            modified += [(node, part) for part in (node.func, *node.args[:1])]
+    return [
+        ast.unparse(node)
+        for node, owner in modified
+        if names & {name.lstrip("_") for name in re.findall(r"\w+", ast.unparse(owner))}
+    ]
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "from snakemake.common import configfile as c\nc.open = open",
+        "import snakemake.shell\nsetattr(snakemake.shell, 'x', 1)",
+        "self._old, self._workflow.execute = 1, 2",
+        "workflow.get_rule(name).docstring = ''",
+        "from snakemake.logging import logger\nlogger.addFilter(f)",
+    ],
+)
+def test_patches_are_recognised(source):
+    assert patches_in(source)
+
+
+def test_snakemake_is_patched_in_one_file_only():
+    sources = {path.name: path.read_text("utf-8") for path in ROOT.glob("pipelines/runner/*.py")}
+    assert patches_in(sources["snakemake_patches.py"])
+    offenders = [
+        f"{path.name}: {patch}"
+        for path in ROOT.glob("pipelines/**/*.py")
+        if path.name != "snakemake_patches.py"
+        and "snakemake" in (source := path.read_text("utf-8")).lower()
+        for patch in patches_in(source)
+    ]
+    # Rule files are not Python, so look for any assignment to an attribute.
+    rules = TEXT + (ROOT / "workflow/Snakefile").read_text("utf-8")
+    offenders += re.findall(r"^\s*[\w.]+(?:\(.*\))?\.\w+ [|+]?= .*|setattr.*", rules, re.MULTILINE)
+    assert offenders == []
+
+
+@pytest.mark.parametrize("path", sorted(ROOT.glob("workflow/profiles/*/*.yaml")))
+def test_profiles_contain_no_python(path):
+    assert "__use_yte__" not in path.read_text("utf-8")

@@ -44,6 +44,16 @@ def test_a_training_with_other_settings_is_named_and_kept_until_they_come_back(p
     assert (work.folder / MODEL).read_bytes() == weights
 
 
+def test_the_first_release_switches_its_method_by_a_setting(project):
+    work = project("f3d9ed1")
+    model = "results/mine_model/config.json"
+    assert work.plan(model) == []
+
+    counts = work.counts(model, overlay={"legacy_motion": False})
+
+    assert {"describe_motion", "describe_looks", "export_model"} <= counts.keys()
+
+
 def test_frames_that_were_deleted_to_save_space_cost_no_training(project):
     work = project("f3d9ed1")
     for shard in work.folder.glob("results/frames/smoke/demo_smoke/*.h5"):

@@ -66,10 +66,9 @@ def test_a_planned_run_reads_what_windows_saves_and_leaves_the_clips_alone(
         "# Clips der Küche\ndatasets: {mine: {root: clips}}\n", encoding=encoding
     )
     before = sorted((work.folder / "clips").rglob("*"))
-    snakefile = str(work.code / "workflow/Snakefile")
 
     answer = work.execute(
-        ["snakemake", "-n", "results/mine.csv", "--configfile", "mine.yaml", "-s", snakefile]
+        ["pipelines.cli.main", "make", "-n", "results/mine.csv", "--configfile", "mine.yaml"]
     )
 
     assert (answer.returncode == 0) == is_read, answer.stdout

@@ -102,6 +102,8 @@ def _run(command: list[str], folder: str, environment: dict[str, str], streams: 
         runpy.run_module(command[0], run_name="__main__", alter_sys=True)
     except SystemExit as end:
         code = end.code if isinstance(end.code, int) else int(end.code is not None)
+        if isinstance(end.code, str):
+            sys.stderr.write(f"{end.code}\n")
     except BaseException:  # noqa: BLE001 - as Python does
         traceback.print_exc()
         code = 1

@@ -1,9 +1,9 @@
-# Minutes on two cores. Fine-tuning, the length and rate of self-training, random initialisation and
-# the rates of vcop, mosi, video_ir, modist and rgb_contrast (of the last two momentum, too) and of local
-# aggregation (with the clusters of video_la) were chosen on validation videos by docs/sweeps/demo.yaml, with
-# easier clips than the demo's; the rest was set by hand.
+# Runs in minutes on two cores. Tuned on validation videos with docs/sweeps/demo.yaml, on easier clips than the demo's:
+# fine-tuning, random initialisation, length and learning rate of self-training, the learning rates of vcop, mosi,
+# video_ir, modist, rgb_contrast and local aggregation, the momentum of modist and rgb_contrast, and the clusters of
+# video_la. All other values are untuned.
 base: paper
-# No clips are held out here, so the first one is chosen: the default for real clips.
+# Without validation clips, the first method is always selected.
 compare: [motion_similarity, motion_histogram]
 frames: {size: [64, 86], target_fps: 12.5, jpeg_quality: 95}
 motion:
@@ -11,9 +11,9 @@ motion:
     bound_px: 8.0
     tvl1: # a coarse, 10 times faster setting
       {lambda_: 0.1, num_scales: 4, num_warps: 2, epsilon: 0.05, inner_iterations: 10, outer_iterations: 3, scale_step: 0.5, median_filtering: 3}
-  # No weights needed; stored frames, which lie as far apart as 5 of 30 per second.
+  # Needs no weights. Uses the stored frames, with a gap equivalent to 5 frames at 30 fps.
   edges: {flow: tvl1, size: null, frame_gap: 2}
-trajectories: {people: {detector: none}, tracks: {max_scales: 4}} # cartoons hold no people
+trajectories: {people: {detector: none}, tracks: {max_scales: 4}} # the synthetic clips show no people
 clips:
   num_frames: 8
   crop_px: 56
@@ -22,7 +22,7 @@ clips:
   rgb_std: [0.225, 0.225, 0.225]
   flow_scale_px: 8.0
 backbones: {motion: r2plus1d-tiny, appearance: r2plus1d-tiny}
-validation: {fraction: 0.0} # all labels train; sweeps hold out half
+validation: {fraction: 0.0} # train on all labels; sweeps hold out half
 training:
   common:
     batch_size: 16
@@ -80,7 +80,7 @@ pretraining:
     options: &contrast
       queue_size: 512
       num_groups: 1 # 16 videos are too few to divide
-      momentum: 0.99 # 600 steps are few
+      momentum: 0.99 # lower, for only 600 steps
       blur: {px: [0.1, 0.5]} # a quarter of the paper's side
       motion: {backbone: r2plus1d-tiny, copies: 1, clips: {num_frames: 8, stride: 1, crop_px: 56}}
   rgb_contrast: {clips: {stride: 1}, schedule: *longer, options: {<<: *contrast, motion: null}}

@@ -1,5 +1,5 @@
 # The smallest trainings that show the papers' claims on dataset demo_claims (docs/papers.md). All values were chosen on
-# another draw of its clips, seed 100. Each method and its baseline share their settings and their number of steps.
+# clips generated with another seed, 100. Each method and its baseline share their settings and their number of steps.
 base: demo
 frames: {size: [28, 28], target_fps: null}
 motion: {flow: {bound_px: 4.0, tvl1: {num_scales: 2}}}
@@ -20,7 +20,7 @@ pretraining:
       optimizer: {learning_rate: 0.004}
       schedule: {length: 1600, warmup: 50, validate_every: 1600}
     options:
-      # With Equation 2 as printed, each modality chases the other's slow keys. In so short a training both collapse
+      # With Equation 2 as printed, each modality targets the other's momentum keys. In a short training both collapse
       # unless keys and queue follow the networks closely.
       <<: &options {momentum: 0.6, queue_size: 64, crop_area: [0.5, 1.0], blur: null}
       motion: {clips: {num_frames: 4, stride: 2, crop_px: 24}}

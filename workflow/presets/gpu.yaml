@@ -1,11 +1,11 @@
-# The same on one GPU, in an evening: larger pictures, longer clips and a larger network.
+# Your own clips on one GPU, in a few hours: larger frames, longer clips and a larger network.
 base: cpu
 compare: [motion_and_looks, motionfit, random, motion_histogram]
 frames: {size: [128, 171]}
 clips: {num_frames: 16, crop_px: 112, flow_scale_px: 18.0}
 motion: {flow: {bound_px: 18.0}}
 backbones: {motion: r2plus1d-18, appearance: r2plus1d-18}
-# Usual for such networks and AdamW; not tuned here.
+# Common values for such networks with AdamW; not tuned here.
 training: {common: {optimizer: {learning_rate: 0.001}}}
 pretraining:
   mosi: {options: {motion: {source_px: 152, reference_frames: 16}}}

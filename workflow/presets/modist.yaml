@@ -1,5 +1,4 @@
-# MoDist: its network, what that sees, and the supervised network that it is compared with. Where the paper is
-# silent, as SlowFast.
+# MoDist: its backbone, input clips and supervised baseline. Values that the paper omits are SlowFast's.
 base: paper
 compare: [modist, rgb_contrast, supervised, random]
 frames: {size: 256} # the shorter side

@@ -1,5 +1,5 @@
-# The papers' settings are the defaults, explained in docs/settings.md. Here are the recipes of the
-# papers by name: rows of the leaderboard, and what they differ in from their objective's defaults.
+# The papers' settings are the defaults, explained in docs/settings.md. This file names the papers' recipes
+# (the leaderboard's rows) and lists where they differ from their objective's defaults.
 training:
   # MotionFit's Table 5 quotes a supervised R(2+1)D-18: trained as torchvision's, 45 epochs of 5 clips a video at a rate
   # of 0.01 for 24 clips.
@@ -10,7 +10,7 @@ training:
 pretraining:
   vcop: {objective: clip_order}
   video_ir: {objective: instance_recognition}
-  video_ir_warmup: # local aggregation starts from it; its bank is one pass over the videos
+  video_ir_warmup: # local aggregation starts from it; its memory bank is filled in one pass
     objective: instance_recognition
     schedule: {length: 40, drops: []}
   video_la: {objective: local_aggregation, init_from: video_ir_warmup}

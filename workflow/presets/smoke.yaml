@@ -1,5 +1,5 @@
-# Seconds per job, and per video where rows need trajectories: these are tracked at the videos' own
-# size. Proves that the pieces fit; rows made with it say status smoke.
+# Smoke test: seconds per job, or per video for trajectories, which are tracked at full size.
+# Table rows made with this preset have the status smoke.
 base: demo
 compare: [motionfit, mers, appearance, mars, random, motion_histogram]
 frames: {size: [32, 40]}
@@ -15,7 +15,7 @@ pretraining:
     options: {num_neighbours: 8, kmeans: {num_clusters: 3, num_clusterings: 2, num_iterations: 5}}
   video_la_idt_fixed: *aggregation
   video_la_idt: *aggregation
-  mosi: # its jitter is tried frame by frame, as in the paper
+  mosi: # colour jitter per frame, as in the paper
     batch_size: 2
     options: {motion: {source_px: 38, reference_frames: 4, jitter_per_frame: true}}
   vcop_labels: {options: &clusters {kmeans: {num_clusters: 4, num_iterations: 5}}}

@@ -54,7 +54,7 @@ rows:
   - {name: vcop_test_logits, method: vcop, protocol: vcop_finetuning_code, note: "VCOP's code: mean of the logits"}
   - {name: retrieval_of_clips, method: motionfit, protocol: motionfit_retrieval, measures: [recall_1], note: "MotionFit's text: clips look for clips"}
   - {name: retrieval_of_videos, method: motionfit, protocol: vcop_retrieval_code, measures: [recall_1], note: "VCOP's code: means of ten clips"}
-  # Time is pooled in twos: the demo's network has one step of it left of fewer frames.
+  # Temporal pooling halves the length: with fewer frames, the demo's network has only one time step left.
   - {name: retrieval_selavi, method: motionfit, protocol: selavi_retrieval_code, measures: [recall_1], changes: {evaluation.clips.num_frames: {times: 1, at_least: 16}}, note: "SeLaVi's code, quoted in the same table: pooled over time too, Euclidean"}
   - {name: retrieval_coclr, method: motionfit, protocol: coclr_retrieval_code, measures: [recall_1], note: "CoCLR's code, quoted in the same table: averages, centred"}
   - {name: few_shot_random, method: video_la, protocol: idt_few_shot, note: random videos of every class}

@@ -17,5 +17,5 @@ rows:
     columns:
       ucf101: {top1: [x-axis points (num videos); only 235k values are printed in text/tables, UCF101 split1 acc @235000]}
       hmdb51: {top1: [x-axis points (num videos); only 235k values are printed in text/tables, HMDB51 split1 acc @235000]}
-  # The authors left out joint tuning with so many videos (README of their code).
+  # The authors left out joint tuning at this source size (README of their code).
   - {name: with_kinetics600, method: video_la_idt_fixed, source: [kinetics600]}

@@ -1,4 +1,4 @@
-# Pretraining and fine-tuning see as many frames (section 4.6).
+# Pretraining and fine-tuning use the same number of frames (section 4.6).
 title: longer clips (Video LA + IDT, Table 3)
 base: idt_table5
 printed: Table 3

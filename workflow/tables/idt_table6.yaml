@@ -1,4 +1,4 @@
-# K in shares of the preset's, which is the paper's 6000.
+# K as a fraction of the preset's, which is the paper's 6000.
 title: number of clusters K and of clusterings m (Video LA + IDT, Table 6)
 base: idt_table5
 printed: Table 6

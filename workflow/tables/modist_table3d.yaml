@@ -1,4 +1,4 @@
-# In shares of the preset's schedule, which is the paper's 600 epochs.
+# Lengths are fractions of the preset's schedule, which is the paper's 600 epochs.
 title: length of pretraining (MoDist, Table 3d)
 base: modist_table3a
 printed: Table 3d

@@ -6,7 +6,7 @@ printed: Table 4
 presets: {paper: modist}
 protocol: modist_ssv2_full
 changes: # without the warm-up of 0.19 epochs; decay as in SlowFast
-  # Of supervised pretraining: 8 x 8, as the recipes'; the protocol has clips of its own.
+  # Supervised pretraining uses 8 x 8 clips like the other recipes; the protocol has clips of its own.
   clips.num_frames: {from: 16, to: 8}
   clips.stride: {from: 1, to: 8}
   evaluation.finetuning: {from: {clips_per_video: 3, batch_size: 8}, to: {clips_per_video: 1, batch_size: 16}}

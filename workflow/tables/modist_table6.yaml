@@ -5,7 +5,7 @@ presets: {paper: modist}
 protocol: modist_low_shot
 setups: [modist_training, modist_finetuning]
 changes:
-  # Of supervised pretraining: 8 x 8, as the recipes'; the protocol's clips are 32 x 8.
+  # Supervised pretraining uses 8 x 8 clips like the other recipes; the protocol's clips are 32 x 8.
   clips.num_frames: {from: 16, to: 8}
   clips.stride: {from: 1, to: 8}
 figure:

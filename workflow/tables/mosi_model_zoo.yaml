@@ -1,4 +1,4 @@
-# What the official code's model zoo gives for its own weights, beside our training by its recipes: rates and batches are
+# Scores from the official model zoo, beside our runs of its recipes: learning rates and batch sizes are
 # those of configs/projects/mosi.
 title: the official model zoo's accuracies (MoSI)
 base: mosi_table1

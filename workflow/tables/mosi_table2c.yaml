@@ -1,4 +1,4 @@
-# Of pretraining alone; the step per frame stays (options.motion.reference_frames).
+# Varies pretraining only; the displacement per frame is constant (options.motion.reference_frames).
 title: frames per clip, pretext and fine-tuning accuracy (MoSI, Table 2c, HMDB51)
 base: mosi_table2a
 printed: Table 2c

@@ -1,4 +1,4 @@
-# Of pretraining alone; the step per frame stays (options.motion.reference_frames).
+# Varies pretraining only; the displacement per frame is constant (options.motion.reference_frames).
 title: frames per clip, pretext and fine-tuning accuracy (MoSI, Table 2d, UCF101)
 base: mosi_table2c
 printed: Table 2d

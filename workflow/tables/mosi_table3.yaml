@@ -1,4 +1,4 @@
-# n random videos of every class, drawn three times.
+# n random videos of every class, sampled three times.
 title: few labels per class (MoSI, Table 3)
 base: mosi_table1
 printed: Table 3

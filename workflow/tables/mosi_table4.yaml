@@ -1,4 +1,4 @@
-# Pictures are stored at the 320 px to which section 3.3 resizes them.
+# Images are stored at the 320 px to which section 3.3 resizes them.
 title: pretraining on single images (MoSI, Table 4)
 base: mosi_table2a
 printed: Table 4

@@ -1,7 +1,7 @@
-# Each paper's main claim as a comparison that a computer without a GPU can make: does the nearest training video of a
-# test video have its class? Nothing is fine-tuned, so no row depends on how well that was tuned.
+# Each paper's main claim as a CPU-sized experiment, scored by nearest-neighbour retrieval (R@1).
+# Nothing is fine-tuned, so no row depends on fine-tuning hyperparameters.
 title: the papers' main claims, by the nearest video
-# On the demo's own clips the looks say nothing about the motion, and two of the methods stay at chance.
+# In the dataset demo, appearance is independent of motion, and two of the methods stay at chance.
 targets: {demo_3seeds: demo_claims}
 protocol: vcop_retrieval_code
 measures: [recall_1, gain]

@@ -1,4 +1,4 @@
-# The network that later makes pseudo-labels, trained on the target's labels and tested by itself.
+# The teacher network, trained on the target's labels and evaluated directly.
 title: RGB or flow for pseudo-labels, clip length and clips per video (MotionFit, Table 1)
 paper: MotionFit
 printed: Table 1

@@ -1,4 +1,4 @@
-# K in shares of the preset's, which is the paper's 1000.
+# K as a fraction of the preset's, which is the paper's 1000.
 title: number of pseudo-labels (MotionFit, Table 3)
 paper: MotionFit
 printed: Table 3

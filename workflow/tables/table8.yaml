@@ -1,10 +1,10 @@
-# The teacher knows the same share of the labels as fine-tuning; the source is the training set.
+# The teacher is trained on the same fraction of the labels as fine-tuning; the source is the training set.
 title: few labels (MotionFit, Table 8)
 paper: MotionFit
 printed: Table 8
 protocol: motionfit_semi_supervised
 source: [target]
-changes: # the shares are of all training videos, and no other label is looked at
+changes: # fractions of all training videos; no other label is used
   validation.fraction: {from: 0.1, to: 0.0}
   training.motion_teacher.checkpoint: {from: best, to: last}
   backbones.motion: {from: r2plus1d-18, to: r3d-18}

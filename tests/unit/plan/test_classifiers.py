@@ -1,4 +1,3 @@
-import json
 from pathlib import Path
 
 import pytest
@@ -7,44 +6,26 @@ from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import read_config
 from pipelines.plan.classifiers import classify_videos, describe_motion, matches
 from pipelines.plan.runs import compared
+from pipelines.plan.tables import build_table
 from pipelines.plan.web_pages import build_page
-from pipelines.video.probed_files import write_problems
 
 SHARD = "labelled", "demo_smoke", "0000-of-0002"
 
 
-@pytest.mark.parametrize(
-    ("stored", "expected"),
-    [(None, (60, True)), ({"motion_height": 60}, (60, False)), ({"ids": []}, (120, False))],
-)
-def test_all_motion_of_a_project_is_described_alike(make_plan, stored, expected):
-    plan = make_plan()
-    if stored is not None:
-        done = Path("results/descriptors/unlabelled/pool/skipped/shard-0000-of-0001.parquet")
-        done.parent.mkdir(parents=True)
-        write_problems(done, [], {"config": json.dumps(stored)})
+@pytest.mark.parametrize(("is_legacy", "expected"), [(False, (60, True)), (True, (120, False))])
+def test_motion_features_follow_the_configuration(make_plan, is_legacy, expected):
+    plan = make_plan(legacy_motion=is_legacy)
 
     settings = describe_motion(plan, *SHARD).settings
-    assert (settings["motion_height"], settings["moving_part"]) == expected
-
-
-@pytest.mark.parametrize(("height", "is_compared_once"), [(60, True), (120, False)])
-def test_a_project_of_the_first_release_compares_motion_as_before(
-    make_plan, height, is_compared_once
-):
-    plan = make_plan()
-    done = Path("results/descriptors/unlabelled/pool/skipped/shard-0000-of-0001.parquet")
-    done.parent.mkdir(parents=True)
-    write_problems(done, [], {"config": json.dumps({"motion_height": height})})
-
     address = classify_videos(plan, "smoke", "motion_similarity", "split1", 0, "test")
 
-    assert bool(matches(plan, address)) == is_compared_once
+    assert (settings["motion_height"], settings["moving_part"]) == expected
+    assert bool(matches(plan, address)) != is_legacy
 
 
-def first_methods(make_plan, encoder):
+def first_methods(make_plan, encoder, **config):
     smoke = {"compare": ["motion_and_looks", "motion_histogram"], "looks": encoder}
-    plan = make_plan(presets={"smoke": smoke})
+    plan = make_plan(presets={"smoke": smoke}, **config)
     methods = [str(row["method"]) for row in compared(plan, "smoke")]
     return methods, build_page(plan, "smoke").settings["without_looks"]
 
@@ -58,24 +39,29 @@ def test_a_mistyped_folder_of_the_encoder_is_refused(make_plan):
         read_config("my_dino")
 
 
-def test_without_the_encoder_motion_decides_alone_and_the_page_says_so(make_plan):
-    # The first encoder was downloaded before, and the second can't be had.
-    assert first_methods(make_plan, "facebook/dinov2-small") == (
-        ["motion_and_looks", "motion_histogram"],
-        "",
-    )
-    methods, reason = first_methods(make_plan, "facebook/dinov2-base")
+def test_the_method_does_not_depend_on_whether_the_encoder_can_be_downloaded(make_plan):
+    # Only the first encoder is cached, and tests run offline.
+    for encoder in ("facebook/dinov2-small", "facebook/dinov2-base"):
+        assert first_methods(make_plan, encoder) == (["motion_and_looks", "motion_histogram"], "")
+
+
+def test_without_an_encoder_the_method_uses_motion_only_and_the_report_says_so(make_plan):
+    methods, reason = first_methods(make_plan, "")
+
     assert methods == ["motion_similarity", "motion_histogram"]
-    assert "facebook/dinov2-base" in reason
+    assert "presets.smoke.looks" in reason
+
+
+def test_a_dry_run_lists_rows_of_an_uncached_encoder_as_missing(make_plan):
+    plan = make_plan(targets={"smoke": {"encoder": "facebook/vjepa2-vitl-fpc64-256"}})
+
+    rows = build_table(plan, "smoke", "encoders").settings["rows"]
+
+    assert any("facebook/vjepa2" in row["unavailable"] for row in rows)
 
 
 def test_a_project_of_the_first_release_keeps_its_method(make_plan):
-    done = Path("results/descriptors/unlabelled/pool/skipped/shard-0000-of-0001.parquet")
-    make_plan()
-    done.parent.mkdir(parents=True)
-    write_problems(done, [], {"config": json.dumps({"ids": []})})
-
-    assert first_methods(make_plan, "facebook/dinov2-small") == (
+    assert first_methods(make_plan, "facebook/dinov2-small", legacy_motion=True) == (
         ["motion_similarity", "motion_histogram"],
         "",
     )

@@ -20,7 +20,7 @@ UNKNOWN = [
     (evaluation.finetune, RUN | {"method": "nope"}, ["smoke", "'nope'", "random, "]),
     (evaluation.finetune, RUN | {"split": "split7"}, ["'split7'", "split1"]),
     (evaluation.finetune, DETECTION, ["action_smoke", "detections.parquet"]),
-    (evaluation.detect_actions, RUN, ["demo_smoke has no boxes"]),
+    (evaluation.detect_actions, RUN, ["boxes"]),
     (evaluation.detect_actions, DETECTION | {"method": "mars"}, ["'mars'"]),
     (video.decode_frames, {"preset": "smok"}, ["presets", "'smok'", "smoke"]),
     (video.probe_videos, {"dataset": "nope", "shard": ""}, ["datasets", "'nope'", "demo_smoke"]),

@@ -98,7 +98,7 @@ def test_another_process_reads_a_stage_and_those_before_it_from_their_folders(ma
 
     assert stored[address].digest().startswith(address)
     assert stored[stored[address].made_from["frames"]].settings["frames"]["size"] == [32, 40]
-    with pytest.raises(ConfigError, match="address"):
+    with pytest.raises(ConfigError, match="0" * 12):
         stored["0" * 12]
 
 

@@ -134,7 +134,7 @@ NAMES = {"table": ["table1", "mosi_table2"], "page": ["table5", "table1"], "role
             "results/training/teacher/demo/a.sed0/model.pt",
             "no 'a.sed0' in results/training/teacher/demo; choices: {labels}.seed{seed}",
         ),
-        ("/results/mine_table5.csv", "files are named from the working folder on"),
+        ("/results/mine_table5.csv", "relative"),
         ("results/figures/demo/a/b/c.gif", "called results/figures/{dataset}/{video}.png"),
     ],
 )

@@ -10,7 +10,7 @@ from pipelines.runner.terminal import (
     HEAVY_START_SECONDS,
     START_SECONDS,
     Terminal,
-    last_words,
+    failure_summary,
     reason_in,
     seconds_left,
 )
@@ -136,7 +136,7 @@ REFUSAL = f"12:00:00 ERROR DatasetError: {REASON}"
         ),
         (
             "",
-            "it was probably killed for lack of memory or time, before it has logged anything",
+            "it was probably killed for lack of memory or time, before it logged anything",
         ),
         ("x" * 4000, "x" * 2000 + " ..."),
         (None, "no log was written"),
@@ -157,7 +157,7 @@ def test_jobs_that_fail_alike_share_their_reason(tmp_path):
         log.write_text(f"12:00:00 ERROR DatasetError: {text}\n")
         jobs.append(("build_manifest", {"dataset": name}, [str(log)]))
 
-    message = last_words(jobs)
+    message = failure_summary(jobs)
 
     assert message.startswith("3 jobs failed:")
     assert message.count("no video") == message.count("no disk") == 1

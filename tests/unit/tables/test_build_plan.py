@@ -73,8 +73,8 @@ def test_videos_are_those_of_the_roles_or_all():
     videos = [video(0), video(1, "test"), video(2, "unlabelled")]
     part = Videos("mine", "split1", ("train", "unlabelled"), 57)
 
-    assert replace(part, percent=100).chosen({"mine": videos}) == [videos[0], videos[2]]
-    assert ALL.chosen({"mine": videos}) == videos
+    assert replace(part, percent=100).select({"mine": videos}) == [videos[0], videos[2]]
+    assert ALL.select({"mine": videos}) == videos
     assert part.named() == "mine.split1@57%"
 
 
@@ -86,7 +86,7 @@ def test_clips_side_by_side_are_those_of_a_literal_loop(num_frames):
         [video(0, num_frames=num_frames)]
     )
 
-    assert found.num_kept == max(1, len(starts))
+    assert found.num_stored == max(1, len(starts))
 
 
 def test_hours_and_disk_are_amounts_times_what_was_measured():
@@ -109,7 +109,7 @@ def test_hours_and_disk_are_amounts_times_what_was_measured():
     assert math.isnan(other["cpu_hours"])
     assert total["jobs"] == 9
     assert total["cpu_hours"] == pytest.approx(decoded["cpu_hours"] + tuned["cpu_hours"], rel=1e-2)
-    assert "nothing of index_frames" in total["remark"]
+    assert "index_frames" in total["remark"]
 
 
 def test_a_teacher_looks_at_every_clip_too():

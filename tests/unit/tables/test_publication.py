@@ -28,7 +28,7 @@ def test_the_three_files_of_the_leaderboard_tell_the_same(build, runs):
     assert page.startswith("# mine: every method on one backbone, one protocol")
     assert "| mosi " in page
     assert "+25.00" in page
-    assert "2 test videos (counted per split) are in the source" in page
+    assert "2 test videos" in page
     behind = read_table(out / "runs.parquet", RUNS_SCHEMA, "")
     assert behind["method"].tolist() == ["random", "mosi"]
     assert read_stamp(out / "runs.parquet")["module"] == "pipelines.tables.build_leaderboard"
@@ -197,4 +197,4 @@ def test_labels_from_elsewhere_are_told(runs):
 
     assert remark("motionfit", found) == ""
     assert remark("mers", found) == "teacher labels demo.split1 for all splits"
-    assert "proves the plumbing" in remark("mers", config_of(is_smoke=True))
+    assert "smoke" in remark("mers", config_of(is_smoke=True))

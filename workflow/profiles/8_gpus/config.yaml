@@ -1,5 +1,5 @@
 # snakemake --workflow-profile workflow/profiles/8_gpus results/ucf101_mosi_table1.csv
-# Beside settings of your own, name these as well: --configfile workflow/profiles/8_gpus/settings.yaml mine.yaml
+# With your own settings, pass both files: --configfile workflow/profiles/8_gpus/settings.yaml mine.yaml
 configfile: settings.yaml
 resources: {gpu: 8}
 cores: all

@@ -3,5 +3,5 @@
 compute: {num_processes: 8, num_workers: 8}
 set: training.common.precision=bfloat16
 presets:
-  # A step has as many videos as by default, ten at a time on each GPU.
+  # The default effective batch size, with ten videos per GPU and forward pass.
   paper: {pretraining: {mosi: {batch_size: 80, grad_accum_steps: 2}}}

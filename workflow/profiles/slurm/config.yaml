@@ -1,10 +1,10 @@
 # snakemake --workflow-profile workflow/profiles/slurm results/ucf101_table5.csv
-# All that is a cluster's own stands here: copy the folder, change partitions, account and limits.
-# What a job needs (threads, mem_mb, runtime, gpu) stands in the rules. See docs/cluster.md.
+# All cluster-specific settings are here: copy the folder and edit partitions, account and limits.
+# Job resources (threads, mem_mb, runtime, gpu) are in the rules. See docs/cluster.md.
 executor: slurm
 jobs: 200
-# A retried job gets its memory and time once more; never as a rule's directive, which the
-# snakemake inside the job would obey as well.
+# Memory grows with each retry. Don't use the rule directive `retries`: the Snakemake process
+# inside the job would apply it too.
 retries: 2
 rerun-incomplete: true
 keep-going: true
@@ -12,10 +12,10 @@ rerun-triggers: [mtime, params, input, software-env]
 show-failed-logs: true
 max-checksum-file-size: 10MB
 latency-wait: 60
-# If the cluster wants an account, add `slurm_account: mylab` below.
+# If the cluster requires an account, add `slurm_account: mylab` below.
 default-resources:
   slurm_partition: cpu
-# These are all rules with a `gpu` in rules/.
+# All rules with a `gpu` resource.
 set-resources:
   extract_edges: {slurm_partition: gpu}
   extract_features: {slurm_partition: gpu}
@@ -33,7 +33,7 @@ set-resources:
   predict_videos: {slurm_partition: gpu}
 # slurm-array-jobs is off: with it a job that is ready before all others of its rule is never
 # submitted, and the run waits forever (snakemake-executor-plugin-slurm issue 473, seen with 2.8).
-# squeue asks slurmctld itself; sacct, where there is no accounting database, never answers.
+# squeue queries slurmctld directly; sacct hangs without an accounting database.
 slurm-status-command: squeue
 slurm-jobname-prefix: motion
 # Slurm keeps its logs of failed jobs here; the commands' logs are below logs/.

@@ -1,5 +1,4 @@
-# Published transformers are trained on with small steps, smaller ones in their first blocks, and few
-# clips at a time. Not tuned: no published weights were at hand.
+# Published transformers are fine-tuned with a low learning rate, layer-wise decay and small batches. Not tuned.
 evaluation.finetuning.trainable: all
 evaluation.finetuning.optimizer: &steps
   {name: adamw, learning_rate: 0.0001, weight_decay: 0.05, decay_norm_and_bias: false, layer_decay: 0.75}

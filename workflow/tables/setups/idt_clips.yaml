@@ -20,8 +20,8 @@ pretraining.video_ir_warmup.validation.fraction: *all
 pretraining.video_la.validation.fraction: *all
 pretraining.video_la_idt_fixed.validation.fraction: *all
 pretraining.video_la_idt.validation.fraction: *all
-# Pretraining jitters colours as the code that the printed numbers come from; the paper does not say so. Of banks of
-# the paper's size alone: the demo's 500 steps learn nothing with it.
+# Colour jitter in pretraining follows the official code; the paper does not mention it. It applies only with the
+# paper's memory bank size: the demo's 500 steps learn nothing with it.
 pretraining.video_ir.options: &recognition
   from: {num_negatives: 4096}
   to: &jitter {colour: {brightness: 0.4, contrast: 0.4, saturation: 0.4, hue: 0.4, probability: 1.0, grey_probability: 0.2, grey_first: true}}

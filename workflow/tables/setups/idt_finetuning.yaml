@@ -1,5 +1,5 @@
-# Fine-tuning of Video LA + IDT, section 4.2; momentum, decay, length, the last checkpoint and the loss as what must
-# stop improving are the code's, [S], which has 30 epochs on HMDB51.
+# Fine-tuning of Video LA + IDT, section 4.2; momentum, weight decay, length, use of the last checkpoint and the loss as
+# plateau criterion follow the code [S], which trains 30 epochs on HMDB51.
 evaluation.finetuning: {from: {clips_per_video: 3, batch_size: 8}, to: {clips_per_video: 1, batch_size: 128, checkpoint: last, validation_score: loss}}
 evaluation.finetuning.optimizer:
   from: {name: sgd, learning_rate: 0.001, momentum: 0.9, weight_decay: 0.0005}

@@ -1,3 +1,3 @@
-# All videos and labels, and mirrored clips; checkpoints are the last.
+# All videos and labels, horizontal flips, and the last checkpoint.
 clips.horizontal_flip: {from: false, to: true}
 validation.fraction: {from: 0.1, to: 0.0}

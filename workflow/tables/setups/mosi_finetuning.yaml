@@ -1,6 +1,6 @@
-# MoSI's network and fine-tuning, section 4 and the supplement: all labels train. Dropout, and clips of every 4th frame of
-# 30 a second, as the code. A step is 8 batches of 128, as one of the paper on 8 GPUs. Crops are squares of 168 to 224 px of a
-# shorter side of 224, resized to 112 px; tests see all of it [S]: the cropping of the released code has changed since.
+# MoSI's network and fine-tuning (section 4 and supplement), on all labels. Dropout and the stride of 4 frames at 30 fps
+# follow the code. A step accumulates 8 batches of 128, like the paper's on 8 GPUs. Training crops are 168 to 224 px of a
+# shorter side of 224, resized to 112 px; test crops span that side [S]: the released code's cropping has changed since.
 backbones.appearance: {from: r2plus1d-18, to: r2d3d-18}
 validation.fraction: {from: 0.1, to: 0.0}
 evaluation.clips.horizontal_flip: {from: false, to: true}

@@ -1,0 +1,129 @@
+"""Every change that this project makes to Snakemake's modules and objects, each with its reason.
+
+None of this is public API, hence the upper pin on Snakemake in pyproject.toml. Check each function
+before raising it. `tests/architecture/test_rules.py` fails on a patch in any other file.
+"""
+
+import io
+import logging
+import os
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import cache, partial
+from pathlib import Path
+from typing import Any
+
+import psutil
+import yaml
+from snakemake import benchmark
+from snakemake.common import configfile
+from snakemake.logging import logger
+
+from pipelines.io import shared_imports
+from pipelines.io.atomic import decoded
+
+Snakemake = Any
+
+
+def wrap_execute(workflow: Snakemake, wrapper: Callable[[Callable[[], None]], None]) -> None:
+    """Route `workflow.execute` through `wrapper`, which receives the original call.
+
+    Snakemake has no hook before planning, for a dry run, or for a run with nothing to do. We need
+    one to clear stale locks, migrate old results, explain misspelt targets and print the forecast.
+    """
+    execute = workflow.execute
+    workflow.execute = lambda *args, **kwargs: wrapper(partial(execute, *args, **kwargs))
+
+
+def decode_config_files() -> None:
+    """Let Snakemake read configuration files that are UTF-16, or empty apart from comments.
+
+    Windows tools save UTF-16, and Snakemake's reader ends in a traceback on either. It reads
+    --configfile before the Snakefile, so this helps such files only under `motion`.
+    """
+
+    def open_decoded(path: str | Path, encoding: str) -> io.StringIO:
+        text, _ = decoded(Path(path), Path(path).read_bytes())
+        with suppress(yaml.YAMLError):  # JSON may have tabs, which YAML forbids.
+            if yaml.compose(text, Loader=yaml.CSafeLoader) is None:
+                text = "{}"
+        return io.StringIO(text)
+
+    configfile.open = open_decoded
+
+
+@cache
+def correct_benchmarks() -> None:
+    """Record the exact CPU time of shell jobs on Linux, and NA where Snakemake can't see the job.
+
+    Snakemake samples the process tree, after the first seconds only twice a minute, and so misses
+    the end of each job. A job that runs in the import server is not in that tree at all.
+    """
+    sampled = benchmark.benchmarked
+
+    @contextmanager
+    def measured(pid: int | None = None, record: Snakemake = None) -> Iterator[Snakemake]:
+        if pid and shared_imports.ADDRESS in os.environ:
+            start, record.process_gone = time.monotonic(), True  # Suppresses a warning about NA.
+            yield record
+            record.running_time = time.monotonic() - start
+            return
+        cpu_seconds = None
+        with sampled(pid, record) as record:
+            if pid and sys.platform == "linux":
+                with suppress(OSError, psutil.Error):
+                    # Until Snakemake reaps it, the shell has the times of all its children.
+                    os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+                    cpu_seconds = sum(psutil.Process(pid).cpu_times()[:4])
+            yield record
+        if cpu_seconds is not None:
+            record.cpu_time, record.cpu_usage = cpu_seconds, 100 * cpu_seconds
+
+    benchmark.benchmarked = measured
+
+
+def add_directives(rule: Snakemake, log: str, benchmark_path: str, conda: str) -> None:
+    """Set a rule's `log`, `benchmark` and `conda`; Snakemake has no defaults for directives."""
+    rule.log_modifier = rule.benchmark_modifier = rule.output_modifier
+    rule.conda_env = conda
+    rule.set_log(log)
+    rule.benchmark = benchmark_path
+
+
+def set_docstring(rule: Snakemake, text: str) -> None:
+    """Describe a generated rule for --list-target-rules; a rule's docstring must be a literal."""
+    rule.docstring = text
+
+
+def pass_config_to_jobs(workflow: Snakemake, snapshot: Path) -> None:
+    """Make cluster jobs read a snapshot; they would reread files edited while they were queued."""
+    workflow.config_settings.configfiles = [snapshot]
+
+
+def replace_log_handler(default: logging.Handler, replacement: logging.Handler) -> None:
+    """Replace Snakemake's console output; a logger plugin would have to be a separate package."""
+    replacement.filters = default.filters
+    logger.removeHandler(default)
+    logger.addHandler(replacement)
+
+
+def hide_log_messages(is_hidden: Callable[[str], object]) -> None:
+    """Drop some of Snakemake's messages; --quiet would also drop the list of jobs."""
+    logger.addFilter(lambda record: not is_hidden(str(record.msg)))
+
+
+def forget_failed_jobs(workflow: Snakemake) -> None:
+    """Delete the metadata of failed jobs; with it, Snakemake would not see their inputs as new."""
+    for job in workflow.dag.needrun_jobs():
+        for path in job.output:
+            if not Path(path).exists():
+                workflow.persistence.cleanup_metadata(path)
+
+
+def record_finished_jobs(workflow: Snakemake) -> None:
+    """Write metadata for migrated outputs; without it, Snakemake can't compare checksums."""
+    for job in workflow.dag.jobs:
+        if not workflow.persistence.has_metadata(job) and all(map(os.path.exists, job.output)):
+            workflow.async_run(workflow.persistence.finished(job))

@@ -1,0 +1,56 @@
+"""What CHANGELOG.md tells users to do has the promised effect."""
+
+import pandas as pd
+
+from tests.workflow.test_recordings import write_recording
+
+CLIPS = ("hug/a", "hug/b", "hug/c", "kick/d", "kick/e", "kick/f")
+
+
+def train(work, *options):
+    answer = work.execute(["pipelines.cli.main", "train", *options])
+    assert answer.returncode == 0, answer.stdout
+
+
+def times(work, *paths):
+    return [(work.folder / path).stat().st_mtime_ns for path in paths]
+
+
+def test_force_trains_a_finished_event_detector_again(workspace):
+    work = workspace()
+    for name in "ab":
+        write_recording(work.folder / f"cage/{name}.avi", 5, 10)
+    (work.folder / "cage/events.csv").write_text(
+        "video,start,end,label\na.avi,5,10,run\nb.avi,5,10,run\n"
+    )
+    train(work, "cage")
+    (encoder,) = work.folder.glob("results/looks/*/encoder.safetensors")
+    files = "results/events/cage/model.safetensors", encoder
+    before = times(work, *files)
+
+    train(work, "cage", "--force")
+
+    after = times(work, *files)
+    assert after[0] > before[0]
+    assert after[1] == before[1]
+    benchmark = pd.read_csv(work.folder / "benchmarks/events/learn_events/cage.tsv", sep="\t")
+    assert benchmark["s"][0] > 0
+
+
+def test_a_deleted_annotation_table_is_written_again_from_the_folders(workspace, make_video):
+    work = workspace(datasets={"mine": {"root": "clips"}})
+    for seed, name in enumerate(CLIPS):
+        make_video(work.folder / f"clips/{name}.avi", num_frames=8, seed=seed)
+    manifest, table = "results/data/mine/manifest.parquet", work.folder / "clips/annotations.csv"
+    work.make(manifest)
+    written = table.read_text()
+    table.write_text("".join(written.splitlines(keepends=True)[:-1]))
+    work.make(manifest)
+    assert len(pd.read_parquet(work.folder / manifest)) == len(CLIPS) - 1
+
+    table.unlink()
+    work.plan(manifest)
+    assert not table.exists()
+    work.make(manifest)
+
+    assert len(pd.read_parquet(work.folder / manifest)) == len(CLIPS)

@@ -40,21 +40,21 @@ def one_spelling(names: Iterable[str]) -> dict[str, str]:
     {'Wave': 'wave', 'wave': 'wave', 'WAVE': 'wave', 'point': 'point'}
     """
     counts = Counter(names)
-    usual: dict[str, str] = {}
+    canonical: dict[str, str] = {}
     for name in sorted(counts, key=lambda name: (counts[name], -len(name), name)):
-        usual[class_key(name)] = name
-    return {name: usual[class_key(name)] for name in counts}
+        canonical[class_key(name)] = name
+    return {name: canonical[class_key(name)] for name in counts}
 
 
 def joined_names(spellings: Mapping[str, str]) -> list[str]:
     """Describe the spelling variants that `one_spelling` has merged."""
     variants = defaultdict(list)
-    for name, usual in spellings.items():
-        if name != usual:
-            variants[usual].append(name)
+    for name, canonical in spellings.items():
+        if name != canonical:
+            variants[canonical].append(name)
     return [
-        f"{listed(sorted(names))} and {usual} are treated as the same name, {usual}"
-        for usual, names in sorted(variants.items())
+        f"{listed(sorted(names))} and {canonical} are treated as the same name, {canonical}"
+        for canonical, names in sorted(variants.items())
     ]
 
 
@@ -154,15 +154,15 @@ class AnnotationTable:
         clip_rows: Rows = {}
         roles = {split: self.roles(split) for split in self.splits}
         for row in self.rows:
-            meant = row.values | {"label": self.classes.get(row.values["label"], "")}
-            if "group" in meant:
-                meant["group"] = self.groups.get(meant["group"], "")
-            meant |= {split: meanings[row.values[split]] for split, meanings in roles.items()}
-            if clip_rows.setdefault(row.clip, meant)["label"] != meant["label"]:
+            normalised = row.values | {"label": self.classes.get(row.values["label"], "")}
+            if "group" in normalised:
+                normalised["group"] = self.groups.get(normalised["group"], "")
+            normalised |= {split: meanings[row.values[split]] for split, meanings in roles.items()}
+            if clip_rows.setdefault(row.clip, normalised)["label"] != normalised["label"]:
                 raise DatasetError(
-                    f"{self.path} line {row.line}: {row.clip} has class {meant['label']!r} here "
-                    f"and {clip_rows[row.clip]['label']!r} above. If it is a clip, keep only one "
-                    "of the rows. If it is a recording with both events, give their times in "
+                    f"{self.path} line {row.line}: {row.clip} has class {normalised['label']!r} "
+                    f"here and {clip_rows[row.clip]['label']!r} above. If it is a clip, keep only "
+                    "one of the rows. If it is a recording with both events, give their times in "
                     "seconds in the columns `start` and `end`"
                 )
         return clip_rows
@@ -192,8 +192,8 @@ def read_annotations(
     table = read_table(path, NEEDED, column_names)
     names = video_files.NamedFiles()
     # A generated table has exact paths, so a missing clip was deleted, not renamed.
-    is_drawn = path.with_name(DRAWN_RECORD.format(path.name)).exists()
-    may_be_renamed = not (folders or is_drawn or path.match(DRAWN_RECORD.format("*")))
+    is_generated = path.with_name(DRAWN_RECORD.format(path.name)).exists()
+    may_be_renamed = not (folders or is_generated or path.match(DRAWN_RECORD.format("*")))
     folders = folders or [root, path.parent, Path()]
 
     def find(row: CsvRow) -> tuple[str, bool, str]:

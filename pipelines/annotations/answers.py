@@ -63,12 +63,12 @@ def _read(path: Path) -> Table:
 
 
 def _answer(path: Path, row: CsvRow) -> Answer:
-    place, values = f"{path} line {row.line}", row.values
+    location, values = f"{path} line {row.line}", row.values
     if values["answer"].casefold() not in _MEANINGS or not values["label"]:
         raise DatasetError(
-            f"{place}: expected a label and the answer yes or no, found {values['label']!r} and "
+            f"{location}: expected a label and the answer yes or no, found {values['label']!r} and "
             f"{values['answer']!r}"
         )
-    start, end = (parse_seconds(values[name], place) for name in ("start", "end"))
-    event = checked(Event(start, end, values["label"], values.get("subject", "")), place)
+    start, end = (parse_seconds(values[name], location) for name in ("start", "end"))
+    event = checked(Event(start, end, values["label"], values.get("subject", "")), location)
     return Answer(event, _MEANINGS[values["answer"].casefold()])

@@ -26,7 +26,7 @@ from pipelines.annotations.observation import (
     CodingScheme,
     Observation,
 )
-from pipelines.annotations.timed_events import Event, Mark, PlacedVideo, within_videos
+from pipelines.annotations.timed_events import Event, EventRecord, PlacedVideo, within_videos
 from pipelines.io.errors import DatasetError, listed
 
 # Tolerance for BORIS's rounding of video durations and frame times.
@@ -45,7 +45,7 @@ class ModifiedEvent(NamedTuple):
     modifiers: str
 
 
-class Moment(NamedTuple):
+class LogEntry(NamedTuple):
     """One entry of BORIS's event list: a point event, or the start or stop of a state."""
 
     time: float  # on the observation's clock
@@ -61,7 +61,7 @@ class Moment(NamedTuple):
 class Session(NamedTuple):
     """A BORIS observation: a sequence of videos and their events."""
 
-    place: str  # for messages
+    location: str  # for messages
     name: str
     videos: Sequence[PlacedVideo]
     events: Sequence[ModifiedEvent]  # on the observation's clock
@@ -86,14 +86,14 @@ def read_project(path: Path) -> Annotations:
     sessions, problems = [], []
     states = scheme.behaviours - scheme.points
     for name, observation in by_name.items():
-        place = f"{path}, observation {name}"
+        location = f"{path}, observation {name}"
         try:
             if observation["type"] == "MEDIA":
-                sessions.append(_read_session(place, name, observation, states))
+                sessions.append(_read_session(location, name, observation, states))
         except DatasetError as error:
             problems.append(str(error))
         except _MALFORMED as error:
-            problems.append(str(_not_boris_7(place, error)))
+            problems.append(str(_not_boris_7(location, error)))
     remarks = without_videos(path, not_of_videos)
     labels = {event.label for session in sessions for event, _ in session.events}
     repeated = {
@@ -109,7 +109,7 @@ def read_project(path: Path) -> Annotations:
         )
     if project.get("project_description") != _BY_MODEL:
         scheme = scheme._replace(unused=scheme.behaviours - labels)
-    return in_their_videos(sessions, scheme, problems, remarks)
+    return to_annotations(sessions, scheme, problems, remarks)
 
 
 def _declared_scheme(project: Mapping[str, Any]) -> CodingScheme:
@@ -136,7 +136,7 @@ def without_videos(path: Path, names: Sequence[str]) -> list[str]:
     return [remark] if names else []
 
 
-def in_their_videos(
+def to_annotations(
     sessions: Sequence[Session],
     scheme: CodingScheme,
     problems: Sequence[str],
@@ -153,32 +153,34 @@ def in_their_videos(
         behaviours=scheme.behaviours | {event.label for event in events},
         subjects=scheme.subjects | subjects if any(subjects) else frozenset(),
     )
-    marks: list[Mark] = []
+    records: list[EventRecord] = []
     coded: list[Coded] = []
     problems, remarks = [*problems], [*remarks]
-    for place, name, videos, session_events, observed, remedy in sessions:
+    for location, name, videos, session_events, observed, remedy in sessions:
         spans = {part.video: [(part.start, part.end)] for part in observed}
         outside, num_clipped = [], 0
         for event, modifiers in session_events:
             parts = [
-                Mark(video, event._replace(start=start, end=end), "", False, name, modifiers)
+                EventRecord(video, event._replace(start=start, end=end), "", False, name, modifiers)
                 for video, start, end in within_videos(event.start, event.end, videos)
             ]
-            marks += [mark for mark in parts if mark.video in spans]
+            records += [record for record in parts if record.video in spans]
             num_clipped += any(
-                within([mark.event], spans.get(mark.video, ()), is_closed=True) != [mark.event]
-                for mark in parts
+                within([record.event], spans.get(record.video, ()), is_closed=True)
+                != [record.event]
+                for record in parts
             )
             outside += [] if parts else [event]
         if outside:
             problems.append(
-                f"{place}: expected events between {videos[0].begin:g} and {videos[-1].end:g} s, "
-                f"the time range of its videos, found {outside[0].label} at {outside[0].start:g} "
-                f"s. {len(outside)} of {len(session_events)} events are left out; {remedy}"
+                f"{location}: expected events between {videos[0].begin:g} and {videos[-1].end:g} "
+                f"s, the time range of its videos, found {outside[0].label} at "
+                f"{outside[0].start:g} s. {len(outside)} of {len(session_events)} events are left "
+                f"out; {remedy}"
             )
         if num_clipped:
             remarks.append(
-                f"{place}: {num_clipped} of {len(session_events)} events extend outside the "
+                f"{location}: {num_clipped} of {len(session_events)} events extend outside the "
                 "observation's time interval and are clipped to it"
             )
         if not outside or len(outside) < len(session_events):
@@ -188,9 +190,9 @@ def in_their_videos(
                 )
                 for part in observed
             ]
-    if problems and not marks and not coded:
+    if problems and not records and not coded:
         raise DatasetError(problems[0])
-    return Annotations(marks, coded, [*problems, *remarks])
+    return Annotations(records, coded, [*problems, *remarks])
 
 
 def modifiers_of(cells: Iterable[str]) -> str:
@@ -212,7 +214,7 @@ def listed_subjects(variables: Mapping[str, object]) -> tuple[str, ...]:
     return tuple("" if name == NO_SUBJECT else name for name in names if name)
 
 
-def in_a_row(
+def end_to_end(
     videos: Sequence[str], lengths: Sequence[float], begin: float = 0.0
 ) -> list[PlacedVideo]:
     """Lay videos end to end on the timeline, stopping at the first of unknown length (0)."""
@@ -231,32 +233,32 @@ def shifted(video: PlacedVideo, seconds: float) -> PlacedVideo:
 
 
 def paired(
-    starts: Iterable[Moment], stops: Iterable[Moment]
-) -> tuple[list[ModifiedEvent], list[Moment]]:
+    starts: Iterable[LogEntry], stops: Iterable[LogEntry]
+) -> tuple[list[ModifiedEvent], list[LogEntry]]:
     """Pair starts with stops; return the state events and the unpaired entries."""
-    by_state: defaultdict[tuple[str, ...], tuple[list[Moment], list[Moment]]]
+    by_state: defaultdict[tuple[str, ...], tuple[list[LogEntry], list[LogEntry]]]
     by_state = defaultdict(lambda: ([], []))
-    for is_stop, moments in enumerate((starts, stops)):
-        for moment in moments:
-            by_state[moment[1:]][is_stop].append(moment)
-    events, alone = [], []
+    for is_stop, entries in enumerate((starts, stops)):
+        for entry in entries:
+            by_state[entry[1:]][is_stop].append(entry)
+    events, unpaired = [], []
     for first, last in by_state.values():
         waiting = deque(sorted(last))
-        ends = [moment.time for moment in sorted(first)[1:]]
+        ends = [entry.time for entry in sorted(first)[1:]]
         for start, following in zip(sorted(first), [*ends, float("inf")], strict=True):
             while waiting and waiting[0].time < start.time:
-                alone.append(waiting.popleft())
+                unpaired.append(waiting.popleft())
             if waiting and waiting[0].time <= following:
                 stop = waiting.popleft()
                 events.append(start.until(stop.time))
             else:
-                alone.append(start)
-        alone += waiting
-    return events, alone
+                unpaired.append(start)
+        unpaired += waiting
+    return events, unpaired
 
 
 def _read_session(
-    place: str, name: str, observation: Mapping[str, Any], states: frozenset[str]
+    location: str, name: str, observation: Mapping[str, Any], states: frozenset[str]
 ) -> Session:
     info = observation.get("media_info") or {}
     has_video = info.get("hasVideo", {})
@@ -269,10 +271,10 @@ def _read_session(
     player = players[0] if players else "1"
     names = observation["file"][player]
     lengths = info.get("length", {})
-    played = in_a_row(names, [float(lengths.get(name) or 0) for name in names])
+    played = end_to_end(names, [float(lengths.get(name) or 0) for name in names])
     if not names or len(played) < len(names):
         raise DatasetError(
-            f"{place}: expected videos and their durations, found no duration for "
+            f"{location}: expected videos and their durations, found no duration for "
             f"{listed(names) or 'any video'}; in BORIS, edit the observation and save the project"
         )
     offset = float(observation.get("time offset") or 0)
@@ -287,8 +289,8 @@ def _read_session(
         ]
         # BORIS up to 9.0 added the durations of the preceding videos to the date.
         placements = dated, [*map(shifted, videos, dates)]
-        fits = partial(_num_at_their_frames, observation["events"], info.get("fps", {}))
-        videos = _told_apart(place, max(placements, key=fits))
+        fits = partial(_num_matching_frames, observation["events"], info.get("fps", {}))
+        videos = _sorted_by_date(location, max(placements, key=fits))
 
     start, end = observation.get("observation time interval") or (0, 0)
     subjects = listed_subjects(observation.get("independent_variables") or {})
@@ -301,13 +303,13 @@ def _read_session(
             coded.append(Coded(file, first, until, subjects=subjects, seconds=seconds))
     if not coded:
         raise DatasetError(
-            f"{place}: expected a time interval within its videos, found one from {start:g} s; in "
-            "BORIS, edit the observation. The interval does not include the time offset"
+            f"{location}: expected a time interval within its videos, found one from {start:g} s; "
+            "in BORIS, edit the observation. The interval does not include the time offset"
         )
-    return Session(place, name, videos, _events(place, observation["events"], states), coded)
+    return Session(location, name, videos, _events(location, observation["events"], states), coded)
 
 
-def _num_at_their_frames(
+def _num_matching_frames(
     events: Iterable[Sequence[Any]], rates: Mapping[str, float], videos: Sequence[PlacedVideo]
 ) -> int:
     """Count the events whose time agrees with their frame index to within a second."""
@@ -320,47 +322,47 @@ def _num_at_their_frames(
     )
 
 
-def _told_apart(place: str, videos: Iterable[PlacedVideo]) -> list[PlacedVideo]:
+def _sorted_by_date(location: str, videos: Iterable[PlacedVideo]) -> list[PlacedVideo]:
     """Sort videos by creation date; raise if two of them overlap."""
     in_order = sorted(videos, key=lambda video: video.begin)
     for video, following in pairwise(in_order):
         if video.end - following.begin > 2 * SLACK_SECONDS:
             raise DatasetError(
-                f"{place}: expected creation dates at which the videos don't overlap, found that "
-                f"{video.video} overlaps {following.video}"
+                f"{location}: expected creation dates at which the videos don't overlap, found "
+                f"that {video.video} overlaps {following.video}"
             )
     return in_order
 
 
 def _events(
-    place: str, rows: Iterable[Sequence[Any]], states: frozenset[str]
+    location: str, rows: Iterable[Sequence[Any]], states: frozenset[str]
 ) -> list[ModifiedEvent]:
     """Convert BORIS's event list, in which the entries of a state alternate start and stop."""
-    starts: list[Moment] = []
-    stops: list[Moment] = []
+    starts: list[LogEntry] = []
+    stops: list[LogEntry] = []
     points: list[ModifiedEvent] = []
     is_open: defaultdict[tuple[str, ...], bool] = defaultdict(bool)
     for time, *texts in sorted(rows, key=lambda row: float(row[0])):
-        moment = Moment(float(time), *texts[:3])
-        if moment.label not in states:
-            points.append(moment.until(moment.time))
+        entry = LogEntry(float(time), *texts[:3])
+        if entry.label not in states:
+            points.append(entry.until(entry.time))
             continue
-        (stops if is_open[moment[1:]] else starts).append(moment)
-        is_open[moment[1:]] ^= True
-    events, alone = paired(starts, stops)
-    if alone:
-        who = f" of {alone[0].subject}" if alone[0].subject else ""
+        (stops if is_open[entry[1:]] else starts).append(entry)
+        is_open[entry[1:]] ^= True
+    events, unpaired = paired(starts, stops)
+    if unpaired:
+        who = f" of {unpaired[0].subject}" if unpaired[0].subject else ""
         raise DatasetError(
-            f"{place}: {alone[0].label}{who} starts at {alone[0].time:g} s and never stops; in "
-            "BORIS, Observations > Fix unpaired state events, and save the project"
+            f"{location}: {unpaired[0].label}{who} starts at {unpaired[0].time:g} s and never "
+            "stops; in BORIS, Observations > Fix unpaired state events, and save the project"
         )
     return points + events
 
 
-def _not_boris_7(place: str, error: Exception) -> DatasetError:
+def _not_boris_7(location: str, error: Exception) -> DatasetError:
     return DatasetError(
-        f"{place}: expected a project of BORIS 7 or later, found {error!r}; open it in BORIS and "
-        "save it again"
+        f"{location}: expected a project of BORIS 7 or later, found {error!r}; open it in BORIS "
+        "and save it again"
     )
 
 
@@ -438,7 +440,7 @@ def _observation(
         name or NO_SUBJECT for name in observation.subjects
     )
     variables = {SUBJECTS_VARIABLE: subjects.getvalue()} if any(observation.subjects) else {}
-    moments = [
+    entries = [
         # BORIS takes its frame index from mpv, which estimates it from the rate.
         [round(time, 3), event.subject, event.label, "", comment, round(time * fps)]
         for event in observation.events
@@ -452,7 +454,7 @@ def _observation(
         "date": date,
         "description": "",
         "time offset": 0.0,
-        "events": sorted(moments, key=lambda moment: (moment[0], moment[2])),
+        "events": sorted(entries, key=lambda entry: (entry[0], entry[2])),
         "observation time interval": [0, 0],
         "independent_variables": variables,
         "visualize_spectrogram": False,

@@ -22,14 +22,14 @@ from pipelines.annotations.boris import (
     NO_SUBJECT,
     OFFSET_REMEDY,
     SLACK_SECONDS,
+    LogEntry,
     ModifiedEvent,
-    Moment,
     Session,
-    in_a_row,
-    in_their_videos,
+    end_to_end,
     listed_subjects,
     paired,
     shifted,
+    to_annotations,
     without_videos,
 )
 from pipelines.annotations.observation import Annotations, Coded, CodingScheme
@@ -64,24 +64,24 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
     sessions, problems, not_of_videos = [], [], []
     for (row_name, *_), rows in by_observation.items():
         name = row_name or "".join(above["Observation id"])
-        place = f"{path}, observation {name}"
+        location = f"{path}, observation {name}"
         try:
-            videos, remedy = _videos(path, place, rows, above)
-            events, alone = _events(rows) if videos else ([], [])
+            videos, remedy = _videos(path, location, rows, above)
+            events, unpaired = _events(rows) if videos else ([], [])
         except DatasetError as error:
             problems.append(str(error))
             continue
-        if alone:
+        if unpaired:
             # An export may cover only part of an observation.
             problems.append(
-                f"{place}: {len(alone)} states have no start or no stop here, and are left out; "
-                f"the first is {alone[0].label} at {alone[0].time:g} s"
+                f"{location}: {len(unpaired)} states have no start or no stop here, and are left "
+                f"out; the first is {unpaired[0].label} at {unpaired[0].time:g} s"
             )
         if not videos:
             not_of_videos.append(name)
             continue
-        lengths = _lengths(rows[0], place)
-        about = Coded("", has_gaps=bool(alone or remedy), subjects=listed_subjects(rows[0]))
+        lengths = _lengths(rows[0], location)
+        about = Coded("", has_gaps=bool(unpaired or remedy), subjects=listed_subjects(rows[0]))
         coded = [
             about._replace(video=video, seconds=seconds)
             for (video, *_), seconds in zip(
@@ -89,7 +89,7 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
             )
         ]
         if events:
-            sessions.append(Session(place, name, videos, events, coded, remedy or OFFSET_REMEDY))
+            sessions.append(Session(location, name, videos, events, coded, remedy or OFFSET_REMEDY))
     remarks = without_videos(path, not_of_videos)
     has_offsets = _OFFSET in above or _OFFSET in table.columns
     if sessions and not has_offsets and not any(_frame(row.values) for row in table.rows):
@@ -97,30 +97,30 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
             f"{path}: this version of BORIS does not export time offsets; if an observation has "
             "one, use the project file instead of the table"
         )
-    return in_their_videos(sessions, CodingScheme(), problems, remarks)
+    return to_annotations(sessions, CodingScheme(), problems, remarks)
 
 
-def _events(rows: Rows) -> tuple[list[ModifiedEvent], list[Moment]]:
+def _events(rows: Rows) -> tuple[list[ModifiedEvent], list[LogEntry]]:
     """Return the events on the observation's clock, and the unpaired starts and stops."""
     events = []
-    moments: dict[str, list[Moment]] = {"START": [], "STOP": []}
+    entries: dict[str, list[LogEntry]] = {"START": [], "STOP": []}
     for row in rows:
         subject = "" if row["Subject"] == NO_SUBJECT else row["Subject"]
         modifiers = "|".join(row[name] for name in row if name.startswith("Modifier"))
-        moment = Moment(_time(row), subject, row["Behavior"], modifiers)
+        entry = LogEntry(_time(row), subject, row["Behavior"], modifiers)
         if AGGREGATED[2] in row:
-            events.append(moment.until(_seconds(row[AGGREGATED[3]], row["place"])))
+            events.append(entry.until(_seconds(row[AGGREGATED[3]], row["place"])))
             checked(events[-1].event, row["place"])
         elif (status := _status(row)) == "POINT":
-            events.append(moment.until(moment.time))
+            events.append(entry.until(entry.time))
         else:
-            moments[status].append(moment)
-    states, alone = paired(moments["START"], moments["STOP"])
-    return events + states, alone
+            entries[status].append(entry)
+    states, unpaired = paired(entries["START"], entries["STOP"])
+    return events + states, unpaired
 
 
-def _lengths(row: Mapping[str, str], place: str) -> list[float]:
-    return [_seconds(text, place) for text in _first_player(row.get("Media duration (s)", ""))]
+def _lengths(row: Mapping[str, str], location: str) -> list[float]:
+    return [_seconds(text, location) for text in _first_player(row.get("Media duration (s)", ""))]
 
 
 def _status(row: Mapping[str, str]) -> str:
@@ -134,7 +134,7 @@ def _status(row: Mapping[str, str]) -> str:
 
 
 def _videos(
-    path: Path, place: str, rows: Rows, above: Mapping[str, Sequence[str]]
+    path: Path, location: str, rows: Rows, above: Mapping[str, Sequence[str]]
 ) -> tuple[list[PlacedVideo], str]:
     """Return an observation's videos (none if live), and advice if some can't be placed."""
     first = rows[0]
@@ -143,12 +143,12 @@ def _videos(
     names = [name for name in names if name not in _NO_VIDEO]
     if not names or first.get("Observation type", "").startswith(("Live", "From")):
         return [], ""
-    lengths = _lengths(first, place)
+    lengths = _lengths(first, location)
     if len(lengths) != len(names):
         # The last video's duration is not needed.
         lengths = [*(_length_of(path, name) for name in names[:-1]), 0.0]
     offset = first.get(_OFFSET) or "".join(above.get(_OFFSET, ()))
-    videos = in_a_row(names, lengths, _seconds(offset or "0", place))
+    videos = end_to_end(names, lengths, _seconds(offset or "0", location))
     if len(videos) < len(names):
         last = videos[-1].video
         # The video lasts at least until its last event.
@@ -164,7 +164,7 @@ def _videos(
         if max(map(abs, shifts)) > SLACK_SECONDS:
             if len(videos) > 1 and not is_outside:
                 raise DatasetError(
-                    f"{place}: expected the time offset, which this version of BORIS does not "
+                    f"{location}: expected the time offset, which this version of BORIS does not "
                     "export; use the project file instead of the table"
                 )
             videos = [*map(shifted, videos, shifts)]
@@ -221,6 +221,6 @@ def _time(row: Mapping[str, str]) -> float:
     return _seconds(row.get("Time") or row[AGGREGATED[2]], row["place"])
 
 
-def _seconds(text: str, place: str) -> float:
+def _seconds(text: str, location: str) -> float:
     """Parse a time on BORIS's clock, which may be negative."""
-    return -parse_seconds(text[1:], place) if text[:1] == "-" else parse_seconds(text, place)
+    return -parse_seconds(text[1:], location) if text[:1] == "-" else parse_seconds(text, location)

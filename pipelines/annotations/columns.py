@@ -112,7 +112,7 @@ class Title(NamedTuple):
     kinds: frozenset[str]  # keys of `_WORDS`
     rest: frozenset[str]  # words that are not in `_WORDS`
 
-    def says_only(self, *kinds: str) -> bool:
+    def has_only(self, *kinds: str) -> bool:
         return not self.rest and self.kinds <= {*kinds}
 
     @property
@@ -123,7 +123,7 @@ class Title(NamedTuple):
     @property
     def role(self) -> str:
         """The column's content: a value of `_ROLES`, "time", "recording", or "" for the rest."""
-        says_time = "time" in self.kinds or bool(self.unit)
+        has_time_word = "time" in self.kinds or bool(self.unit)
         core = self.kinds - {"time", *_UNITS, "event", "label", *_NAMING}
         if self.rest:
             return ""
@@ -131,7 +131,7 @@ class Title(NamedTuple):
             return "time" if self.kinds & {"time", "frame"} else ""
         if core & {"recording", "source"} and core <= {"recording", "source", "video", "file"}:
             return "recording" if core != {"source"} else ""
-        if core & {"first", "last"} and not says_time:
+        if core & {"first", "last"} and not has_time_word:
             return ""
         return _ROLES.get(next(iter(core)), "") if len(core) == 1 else ""
 
@@ -247,15 +247,15 @@ def _name_best(
 
 
 def _video_rank(column: Title) -> int | None:
-    if column.kinds & {"video", "file"} and column.says_only("video", "file", *_NAMING):
+    if column.kinds & {"video", "file"} and column.has_only("video", "file", *_NAMING):
         return len(column.kinds & {"id", "number"})
     return 3 if column.role == "recording" else None
 
 
 def _label_rank(column: Title) -> int | None:
-    if "label" in column.kinds and column.says_only("label", "video", *_NAMING):
+    if "label" in column.kinds and column.has_only("label", "video", *_NAMING):
         return len(column.kinds & {"id", "number", "video"})
-    return 4 if "event" in column.kinds and column.says_only("event", *_NAMING) else None
+    return 4 if "event" in column.kinds and column.has_only("event", *_NAMING) else None
 
 
 def _time_rank(role: str, column: Title) -> int | None:
@@ -263,5 +263,5 @@ def _time_rank(role: str, column: Title) -> int | None:
 
 
 def _subject_rank(column: Title) -> int | None:
-    is_id = "id" in column.kinds and column.says_only("id")
+    is_id = "id" in column.kinds and column.has_only("id")
     return 0 if column.role == "subject" else 1 if is_id else None

@@ -15,7 +15,13 @@ from pathlib import Path
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.observation import Annotations, Coded, CodingScheme, Observation
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.timed_events import Event, Mark, PlacedVideo, checked, within_videos
+from pipelines.annotations.timed_events import (
+    Event,
+    EventRecord,
+    PlacedVideo,
+    checked,
+    within_videos,
+)
 from pipelines.io.errors import DatasetError
 
 _SCHEMA = "http://www.mpi.nl/tools/elan/EAFv3.0.xsd"
@@ -39,17 +45,17 @@ def read_annotation_file(path: Path) -> Annotations:
     if document.tag != "ANNOTATION_DOCUMENT":
         raise DatasetError(f"{path}: expected a file of ELAN, found XML of {document.tag}")
     media = document.findall("HEADER/MEDIA_DESCRIPTOR")
-    film = min(media, key=_is_no_film, default=ElementTree.Element("MEDIA_DESCRIPTOR"))
+    linked = min(media, key=_media_rank, default=ElementTree.Element("MEDIA_DESCRIPTOR"))
     # Without linked media, assume that the file is named after its video.
-    address = film.get("RELATIVE_MEDIA_URL") or film.get("MEDIA_URL") or recording_name(path)
-    video = re.sub(r"^file:/*(?=/|[A-Za-z]:)", "", address)
+    url = linked.get("RELATIVE_MEDIA_URL") or linked.get("MEDIA_URL") or recording_name(path)
+    video = re.sub(r"^file:/*(?=/|[A-Za-z]:)", "", url)
     try:
         # Video time is annotation time plus TIME_ORIGIN.
-        placed = [PlacedVideo(video, -int(film.get("TIME_ORIGIN") or 0) / 1000)]
+        placed = [PlacedVideo(video, -int(linked.get("TIME_ORIGIN") or 0) / 1000)]
         spans = _spans(document)
     except ValueError as error:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
-    marks, remarks = [], []
+    records, remarks = [], []
     tier_types: dict[str, str] = {}  # for tiers named after their class
     participants = []
     for tier in document.iterfind("TIER"):
@@ -69,7 +75,9 @@ def read_annotation_file(path: Path) -> Annotations:
                 end = start
             checked(Event(start, end, label), str(path))
             parts = within_videos(start, end, placed) if label else []
-            marks += [Mark(video, Event(first, last, label, subject)) for _, first, last in parts]
+            records += [
+                EventRecord(video, Event(first, last, label, subject)) for _, first, last in parts
+            ]
             # Empty reference annotations are normal, so they don't cause a warning.
             num_left_out += not parts and annotation.tag == _WITH_TIMES
         if num_left_out:
@@ -78,10 +86,10 @@ def read_annotation_file(path: Path) -> Annotations:
                 "within the video, and are left out"
             )
     points = [label for label, tier_type in tier_types.items() if tier_type == _POINT_TIER]
-    events = (mark.event for mark in marks)
+    events = (record.event for record in records)
     scheme = CodingScheme.closed(tier_types, points, events) if tier_types else CodingScheme()
     coded = Coded(video, scheme=scheme, subjects=tuple(dict.fromkeys(filter(None, participants))))
-    return Annotations(marks, [coded], remarks)
+    return Annotations(records, [coded], remarks)
 
 
 def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.Element, str]]:
@@ -93,7 +101,7 @@ def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.
         yield annotation, text or (name if is_class and annotation.tag == _WITH_TIMES else "")
 
 
-def _is_no_film(media: ElementTree.Element) -> int:
+def _media_rank(media: ElementTree.Element) -> int:
     """Rank a linked file: 0 for video, 1 for unknown, 2 for audio and images."""
     kind = (media.get("MIME_TYPE") or "").partition("/")[0]
     return {"video": 0, "audio": 2, "image": 2}.get(kind, 1)
@@ -116,8 +124,8 @@ def _spans(document: ElementTree.Element) -> dict[str, Span]:
         slots = [(one.get("TIME_SLOT_REF1", ""), one.get("TIME_SLOT_REF2", "")) for one in aligned]
         for chain in _chains(slots, [start for start, _ in slots if start in times], times):
             if len(chain) > 2 and chain[-1] in times:
-                shares = _shares((times[chain[0]], times[chain[-1]]), len(chain) - 1)
-                times |= {slot: start for slot, (start, _) in zip(chain, shares, strict=False)}
+                pieces = _equal_parts((times[chain[0]], times[chain[-1]]), len(chain) - 1)
+                times |= {slot: start for slot, (start, _) in zip(chain, pieces, strict=False)}
         for one, (start, end) in zip(aligned, slots, strict=True):
             if start in times and end in times:
                 spans[one.get("ANNOTATION_ID", "")] = times[start], times[end]
@@ -127,7 +135,7 @@ def _spans(document: ElementTree.Element) -> dict[str, Span]:
         first_parts = [name for previous, name in links if previous not in parts]
         for names in _chains(links, first_parts):
             if span := spans.get(parts[names[0]].get("ANNOTATION_REF", "")):
-                spans |= zip(names, _shares(span, len(names)), strict=True)
+                spans |= zip(names, _equal_parts(span, len(names)), strict=True)
     return spans
 
 
@@ -155,7 +163,7 @@ def _chains(
         yield chain
 
 
-def _shares(span: Span, num: int) -> list[Span]:
+def _equal_parts(span: Span, num: int) -> list[Span]:
     start, end = span
     borders = [start + (end - start) * number / num for number in range(num + 1)]
     return [*pairwise(borders)]

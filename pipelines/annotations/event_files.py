@@ -13,10 +13,10 @@ from pathlib import Path
 
 from pipelines.annotations import boris, boris_tables, elan, feral, label_studio, recording_table
 from pipelines.annotations.columns import EVENT_COLUMNS, event_columns
-from pipelines.annotations.event_table import end_column, on_merged, read_event_table, table_marks
+from pipelines.annotations.event_table import end_column, on_merged, read_event_table, table_records
 from pipelines.annotations.observation import Annotations, Coded
 from pipelines.annotations.observed_file import observed_path, with_observed
-from pipelines.annotations.timed_events import NOTHING, Mark
+from pipelines.annotations.timed_events import NOTHING, EventRecord
 from pipelines.io.atomic import decoded
 from pipelines.io.csv_rows import TABLE_ENDINGS, Table, has_columns, read_table
 from pipelines.io.errors import DatasetError, PipelineError, listed
@@ -54,7 +54,7 @@ def read_annotations(path: Path, frame_rate: float) -> Annotations:
     if ending_of(path) == ".json":
         return label_studio.read_export(path, frame_rate)
     # Raises an error that names the missing columns.
-    return _of_table(table_marks(path, read_event_table(path)))
+    return _of_table(table_records(path, read_event_table(path)))
 
 
 def ending_of(path: Path) -> str:
@@ -108,28 +108,28 @@ def _table_reader(path: Path) -> Reader | None:
         # Timeline labels are JSON lists; the class of a whole video is plain text.
         if any(text[:1] == "[" for row in table.rows for text in row.values.values()):
             return lambda frame_rate: label_studio.read_export(path, frame_rate, table)
-    for needed, names, marks_of in (
-        (EVENT_COLUMNS, event_columns, table_marks),
-        (recording_table.COLUMNS, recording_table.columns_of, recording_table.titled_marks),
+    for needed, names, records_of in (
+        (EVENT_COLUMNS, event_columns, table_records),
+        (recording_table.COLUMNS, recording_table.columns_of, recording_table.named_table_records),
     ):
         if has_columns(beginning, needed, names):
             table = read_event_table(path, needed, names)
             has_times = any(row.values["start"] and end_column(row.values) for row in table.rows)
             if has_times or _is_detected(path, table):
-                return partial(_read_titled, marks_of, path, table)
+                return partial(_read_titled, records_of, path, table)
             return None
     if recording_table.has_times_alone(beginning):
         text, _ = decoded(path, path.read_bytes(), DatasetError)
-        return lambda _: _of_table(recording_table.untitled_marks(path, text))
+        return lambda _: _of_table(recording_table.headerless_records(path, text))
     return None
 
 
 def _read_titled(
-    marks_of: Callable[[Path, Table], list[Mark]], path: Path, table: Table, _: float
+    records_of: Callable[[Path, Table], list[EventRecord]], path: Path, table: Table, _: float
 ) -> Annotations:
     notes = [next(filter(None, values.values())) for values in table.form.below]
     remarks = [f"{path}: the notes below the table are ignored: {listed(notes, 3)}"]
-    annotations = _of_table(marks_of(path, table), remarks * bool(notes) + on_merged(path, table))
+    annotations = _of_table(records_of(path, table), remarks * bool(notes) + on_merged(path, table))
     return with_observed(path, annotations) if _is_detected(path, table) else annotations
 
 
@@ -138,11 +138,11 @@ def _is_detected(path: Path, table: Table) -> bool:
     return "probability" in table.columns and observed_path(path).is_file()
 
 
-def _of_table(marks: list[Mark], remarks: Sequence[str] = ()) -> Annotations:
+def _of_table(records: list[EventRecord], remarks: Sequence[str] = ()) -> Annotations:
     """Declare a table's recordings as observed; background rows name the observed subjects."""
-    watched: dict[str, set[str]] = {mark.video: set() for mark in marks}
-    for video, event, *_ in marks:
+    watched: dict[str, set[str]] = {record.video: set() for record in records}
+    for video, event, *_ in records:
         if event.label.casefold() == NOTHING and event.subject:
             watched[video].add(event.subject)
     coded = [Coded(video, subjects=tuple(sorted(names))) for video, names in watched.items()]
-    return Annotations(marks, coded, remarks)
+    return Annotations(records, coded, remarks)

@@ -11,7 +11,7 @@ from pipelines.annotations.time_cells import time_reader, without_days
 from pipelines.annotations.timed_events import (
     NOTHING,
     Event,
-    Mark,
+    EventRecord,
     checked,
 )
 from pipelines.io.csv_rows import CsvRow, Names, Table, read_table
@@ -116,43 +116,43 @@ def counts_frames(path: Path, table: Table) -> bool:
     return "frames" in units.values()
 
 
-def table_marks(path: Path, table: Table) -> list[Mark]:
+def table_records(path: Path, table: Table) -> list[EventRecord]:
     """Convert the rows from `read_event_table` to events."""
     in_frames = counts_frames(path, table)
     seconds = time_reader(path, table.rows, time_units(table))
-    marks = []
+    records = []
     for row in table.rows:
-        place, values = f"{path} line {row.line}", row.values
-        _check_is_whole(values, place)
+        location, values = f"{path} line {row.line}", row.values
+        _check_is_whole(values, location)
         # A background row without times covers the whole recording.
         start, end = 0.0, float("inf")
         if column := end_column(values):
             start = seconds(row, "start")
             end = seconds(row, column) + (start if column == "duration" else 0)
-        event = checked(Event(start, end, values["label"], values.get("subject", "")), place)
-        marks.append(Mark(values["video"], event, values.get("group", ""), in_frames))
-    return marks
+        event = checked(Event(start, end, values["label"], values.get("subject", "")), location)
+        records.append(EventRecord(values["video"], event, values.get("group", ""), in_frames))
+    return records
 
 
-def _check_is_whole(values: Values, place: str) -> None:
+def _check_is_whole(values: Values, location: str) -> None:
     """Raise a DatasetError if a required cell is empty."""
     label, has_start, end = values["label"], _has_time(values, "start"), end_column(values)
     if not values["video"] or is_missing(label):
         column = "label" if values["video"] else "video"
         raise DatasetError(
-            f"{place}: expected a {column}, found {values[column] or 'an empty cell'}. Set it "
+            f"{location}: expected a {column}, found {values[column] or 'an empty cell'}. Set it "
             "in every row: spreadsheets export only the first of merged cells"
         )
     if label.casefold() in UNCLEAR:
         raise DatasetError(
-            f"{place}: found the label {label}. If it means a missing value, delete the row; if "
+            f"{location}: found the label {label}. If it means a missing value, delete the row; if "
             "it is a class, rename it, for example to no_action"
         )
     if has_start and not end:
         raise DatasetError(
-            f"{place}: expected an end, found only the start {values['start']}; for a point "
+            f"{location}: expected an end, found only the start {values['start']}; for a point "
             "event, set the end equal to the start"
         )
     if not has_start and (end or label.casefold() != NOTHING):
         times_given = f"only the {end} {values[end]}" if end else "no times"
-        raise DatasetError(f"{place}: expected the start of {label}, found {times_given}")
+        raise DatasetError(f"{location}: expected the start of {label}, found {times_given}")

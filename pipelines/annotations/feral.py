@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from pipelines.annotations.observation import Annotations, Coded, CodingScheme
-from pipelines.annotations.timed_events import BACKGROUND, Event, Mark
+from pipelines.annotations.timed_events import BACKGROUND, Event, EventRecord
 from pipelines.io.errors import DatasetError
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def read_labels(path: Path) -> Annotations:
         labelled = {video for name in _LABELLED for video in splits.get(name, ())}
         classes = (name for name in names.values() if name.casefold() not in BACKGROUND)
         scheme = CodingScheme(frozenset(classes), is_closed=True)
-        marks, coded = [], []
+        records, coded = [], []
         for video, frames in whole["labels"].items():
             if whole["is_multilabel"]:
                 tracks = [
@@ -51,10 +51,10 @@ def read_labels(path: Path) -> Annotations:
             # BORIS also exports all-zero labels for videos that were never annotated.
             if events or video in labelled:
                 coded.append(Coded(video, is_complete=True, scheme=scheme, num_frames=len(frames)))
-            marks += [Mark(video, event, counts_frames=True) for event in events]
+            records += [EventRecord(video, event, counts_frames=True) for event in events]
     except (ValueError, KeyError, TypeError, AttributeError, IndexError) as error:
         raise DatasetError(f"{path}: expected labels for FERAL, found {error!r}") from error
-    return Annotations(marks, coded)
+    return Annotations(records, coded)
 
 
 def _runs(track: Iterable[str]) -> Iterable[Event]:

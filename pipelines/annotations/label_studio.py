@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pipelines.annotations.observation import Annotations, Coded
-from pipelines.annotations.timed_events import Event, Mark, checked
+from pipelines.annotations.timed_events import Event, EventRecord, checked
 from pipelines.io.csv_rows import CsvRow, Table
 from pipelines.io.errors import DatasetError
 from pipelines.video.video_files import VIDEOS
@@ -22,7 +22,7 @@ CSV_COLUMNS = ("annotation_id", "annotator")
 _UPLOADED = re.compile(r".*/data/upload/(?:\d+/)?[0-9a-f]+-(?=[^/]+$)")
 # Metadata fields that flat exports mix with the task's data.
 _ABOUT_ANNOTATION = frozenset({*CSV_COLUMNS, "created_at", "updated_at", "lead_time", "history"})
-_FILM = re.compile(
+_VIDEO_NAME = re.compile(
     rf"({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})($|[?#&])", re.IGNORECASE
 )
 # Common names of the data field that `frameRate="$fps"` in a <Video> tag refers to.
@@ -36,7 +36,7 @@ def has_events(path: Path) -> bool:
         return True
     if b'"labels"' in content and b'"annotation' in content:
         with suppress(DatasetError):
-            return bool(read_export(path, 1).marks)
+            return bool(read_export(path, 1).records)
     return False
 
 
@@ -45,7 +45,7 @@ def read_export(path: Path, frame_rate: float, table: Table | None = None) -> An
 
     `frame_rate` is that of the project's <Video> tag, used for tasks that don't specify one.
     """
-    marks, coded = [], []
+    records, coded = [], []
     try:
         tasks = json.loads(path.read_bytes()) if table is None else [*map(_parsed, table.rows)]
         # If a video has several annotations, the last one wins.
@@ -57,15 +57,15 @@ def read_export(path: Path, frame_rate: float, table: Table | None = None) -> An
             for annotation, regions in _regions(task).items():
                 coded.append(Coded(video, observation=annotation, replaces_earlier=True))
                 events = (event for region in regions for event in _events(region, rate))
-                marks += [
-                    Mark(video, checked(event, f"{path}, {video}"), observation=annotation)
+                records += [
+                    EventRecord(video, checked(event, f"{path}, {video}"), observation=annotation)
                     for event in events
                 ]
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise DatasetError(
             f"{path}: expected events that Label Studio has exported, found {error!r}"
         ) from error
-    return Annotations(marks, coded)
+    return Annotations(records, coded)
 
 
 def _parsed(row: CsvRow) -> dict[str, Any]:
@@ -129,8 +129,8 @@ def _video(data: Mapping[str, Any]) -> str:
         for name, value in data.items()
         if isinstance(value, str) and name not in _ABOUT_ANNOTATION
     }
-    films = [text for text in texts.values() if _FILM.search(text)]
+    video_names = [text for text in texts.values() if _VIDEO_NAME.search(text)]
     # A URL need not contain the file extension.
-    addresses = [text for text in texts.values() if "/" in text]
-    candidates = [*filter(None, [texts.get("video")]), *films, *addresses]
+    urls = [text for text in texts.values() if "/" in text]
+    candidates = [*filter(None, [texts.get("video")]), *video_names, *urls]
     return _UPLOADED.sub("", candidates[0]) if candidates else ""

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key, one_spelling
 from pipelines.annotations.intervals import ALWAYS, Span, merged, shared, within
-from pipelines.annotations.timed_events import NOTHING, Event, Mark
+from pipelines.annotations.timed_events import NOTHING, Event, EventRecord
 
 # Joins a behaviour and its modifiers, as in groom|self. BORIS allows it in neither.
 MODIFIER_SEPARATOR = "|"
@@ -110,10 +110,10 @@ class Observation(NamedTuple):
 class Coded(NamedTuple):
     """A file's record that an interval of a video was observed, with or without events."""
 
-    video: str  # as in `Mark`
+    video: str  # as in `EventRecord`
     start: float = 0.0
     end: float = math.inf  # inf: to the end of the video
-    observation: str = ""  # as in `Mark`
+    observation: str = ""  # as in `EventRecord`
     is_complete: bool = False  # fully annotated, regardless of the settings
     has_gaps: bool = False  # whether some of its events could not be read
     replaces_earlier: bool = False  # whether the format has one valid observation per video
@@ -127,13 +127,13 @@ class Coded(NamedTuple):
 class Annotations(NamedTuple):
     """The records of an annotation file."""
 
-    marks: list[Mark]
+    records: list[EventRecord]
     coded: list[Coded]
     remarks: Sequence[str] = ()  # warnings about what was skipped or guessed
 
     @property
     def videos(self) -> set[str]:
-        return {mark.video for mark in self.marks} | {part.video for part in self.coded}
+        return {record.video for record in self.records} | {part.video for part in self.coded}
 
     def observations(
         self, paths: Mapping[str, str], splits_modifiers: bool = False
@@ -142,28 +142,32 @@ class Annotations(NamedTuple):
 
         `paths` maps video names in the file to paths; other videos are dropped.
         """
-        records: defaultdict[tuple[str, str], tuple[list[Coded], list[Mark]]]
-        records = defaultdict(lambda: ([], []))
+        grouped: defaultdict[tuple[str, str], tuple[list[Coded], list[EventRecord]]]
+        grouped = defaultdict(lambda: ([], []))
         for part in self.coded:
             if part.video in paths:
-                records[paths[part.video], part.observation][0].append(part)
-        for mark in self.marks:
-            if mark.video in paths:
-                records[paths[mark.video], mark.observation][1].append(mark)
+                grouped[paths[part.video], part.observation][0].append(part)
+        for record in self.records:
+            if record.video in paths:
+                grouped[paths[record.video], record.observation][1].append(record)
         return [
-            _observation(video, name, coded or [Coded(video)], marks, splits_modifiers)
-            for (video, name), (coded, marks) in records.items()
+            _observation(video, name, coded or [Coded(video)], records, splits_modifiers)
+            for (video, name), (coded, records) in grouped.items()
         ]
 
 
 def _observation(
-    video: str, name: str, coded: Sequence[Coded], marks: Sequence[Mark], splits_modifiers: bool
+    video: str,
+    name: str,
+    coded: Sequence[Coded],
+    records: Sequence[EventRecord],
+    splits_modifiers: bool,
 ) -> Observation:
     events = [
-        mark.event._replace(label=f"{mark.event.label}{MODIFIER_SEPARATOR}{mark.modifiers}")
-        if splits_modifiers and mark.modifiers
-        else mark.event
-        for mark in marks
+        record.event._replace(label=f"{record.event.label}{MODIFIER_SEPARATOR}{record.modifiers}")
+        if splits_modifiers and record.modifiers
+        else record.event
+        for record in records
     ]
     first = coded[0]
     observation = Observation(
@@ -172,8 +176,8 @@ def _observation(
         scheme=first.scheme,
         seconds=first.seconds,
         name=name,
-        group=next((mark.group for mark in reversed(marks) if mark.group), ""),
-        counts_frames=any(mark.counts_frames for mark in marks),
+        group=next((record.group for record in reversed(records) if record.group), ""),
+        counts_frames=any(record.counts_frames for record in records),
         num_frames=first.num_frames,
         is_complete=first.is_complete,
         has_gaps=any(part.has_gaps for part in coded),

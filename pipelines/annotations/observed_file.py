@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 
 from pipelines.annotations.observation import Annotations, Coded, CodingScheme, Observation
-from pipelines.annotations.timed_events import Event, Mark
+from pipelines.annotations.timed_events import Event, EventRecord
 from pipelines.io.atomic import short_name, write_text
 from pipelines.io.errors import listed
 
@@ -63,21 +63,23 @@ def with_observed(path: Path, annotations: Annotations) -> Annotations:
         content = msgspec.convert(json.loads(observed_path(path).read_bytes()), _Observed)
     except ValueError as error:
         return unused(error)
-    recordings, marks = content.recordings, annotations.marks
+    recordings, records = content.recordings, annotations.records
     if content.sha256:
         if content.sha256 != _digest(path):
             return unused(f"{path.name} was edited")
-        marks = [Mark(video, event) for video in recordings for event in recordings[video].events]
+        records = [
+            EventRecord(video, event) for video in recordings for event in recordings[video].events
+        ]
     elif unknown := sorted(annotations.videos - recordings.keys()):
         return unused(f"it does not list {listed(unknown, 3)}")
-    events = (mark.event for mark in marks)
+    events = (record.event for record in records)
     scheme = CodingScheme.closed([*content.states, *content.points], content.points, events)
     about = Coded("", is_complete=any(one.is_complete for one in annotations.coded), scheme=scheme)
     coded = [
         about._replace(video=video, subjects=recording.subjects, seconds=recording.seconds)
         for video, recording in recordings.items()
     ]
-    return Annotations(marks, coded, annotations.remarks)
+    return Annotations(records, coded, annotations.remarks)
 
 
 def _digest(path: Path) -> str:

@@ -42,7 +42,7 @@ _BY_CONTENT = {
     ".xml": {r"<annotations>\s*<version>|<track\b": Unread("CVAT", _AS_TABLE)},
 }
 # A video file name in a table.
-_FILM = rf"(?i)\w({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})\b"
+_VIDEO_NAME = rf"(?i)\w({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})\b"
 _BUDGET = re.compile(r"video\W+subject\W+label\W+bin\W")
 # `motion find` writes its confidence in a CSV column, or in comments for BORIS and ELAN.
 _BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability|[">]\d+ % sure["<]')
@@ -60,7 +60,7 @@ def why_not_read(path: Path) -> Unread | None:
         return _BY_ENDING[ending]
     if has_answers(path):
         return Unread("answers to `motion ask`", f"only {ANSWERS} is read, and only for training")
-    patterns = {_FILM: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
+    patterns = {_VIDEO_NAME: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
     text = beginning_of(path) if patterns else ""
     if _BUDGET.match(text):
         return None

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from pipelines.annotations.columns import event_columns
-from pipelines.annotations.event_table import table_marks
-from pipelines.annotations.timed_events import Event, Mark, checked, parse_seconds
+from pipelines.annotations.event_table import table_records
+from pipelines.annotations.timed_events import Event, EventRecord, checked, parse_seconds
 from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, CsvRow, Table
 from pipelines.io.errors import DatasetError
 
@@ -40,10 +40,10 @@ def columns_of(header: Sequence[str]) -> list[str]:
     return event_columns(["video", *header])[1:]
 
 
-def titled_marks(path: Path, table: Table) -> list[Mark]:
+def named_table_records(path: Path, table: Table) -> list[EventRecord]:
     """Return the events of a table whose header was read with `columns_of`."""
     name = {"video": recording_name(path)}
-    return table_marks(
+    return table_records(
         path, table._replace(rows=[CsvRow(line, name | values) for line, values in table.rows])
     )
 
@@ -58,22 +58,24 @@ def has_times_alone(beginning: str) -> bool:
     return any(re.search(r"[^\W\d]", label) for label in labels)
 
 
-def untitled_marks(path: Path, text: str) -> list[Mark]:
+def headerless_records(path: Path, text: str) -> list[EventRecord]:
     """Return the events of a headerless table."""
-    return [Mark(recording_name(path), event) for event in _events(str(path), text.splitlines())]
+    return [
+        EventRecord(recording_name(path), event) for event in _events(str(path), text.splitlines())
+    ]
 
 
 def _events(path: str, lines: Sequence[str]) -> Iterator[Event]:
     """Parse headerless rows; a missing start or end defaults to that of the recording."""
-    separator = next((mark for mark in SEPARATORS if mark in "".join(lines[:1])), ",")
+    separator = next((record for record in SEPARATORS if record in "".join(lines[:1])), ",")
     for number, cells in enumerate(csv.reader(lines, delimiter=separator), 1):
         # Audacity writes a label's frequency range on the next line.
         if not any(cells) or cells[0] == "\\":
             continue
-        place = f"{path} line {number}"
+        location = f"{path} line {number}"
         if len(cells) != len(("start", "end", "label")) or not any(cells[:2]):
-            raise DatasetError(f"{place}: expected start, end and label, found {cells}")
-        start, end = (parse_seconds(text, place) if text else None for text in cells[:2])
+            raise DatasetError(f"{location}: expected start, end and label, found {cells}")
+        start, end = (parse_seconds(text, location) if text else None for text in cells[:2])
         if cells[2].strip():
             event = Event(start or 0.0, float("inf") if end is None else end, cells[2].strip())
-            yield checked(event, place)
+            yield checked(event, location)

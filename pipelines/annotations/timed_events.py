@@ -41,7 +41,7 @@ class Event(NamedTuple):
     subject: str = ""  # the animal or person that performs it
 
 
-class Mark(NamedTuple):
+class EventRecord(NamedTuple):
     """An event with its recording, as named in an annotation file."""
 
     video: str
@@ -84,13 +84,13 @@ def within_videos(
     for video, begin, over in videos:
         first, last = max(start, begin), min(end, over)
         # Programs round to milliseconds, so an event may appear to cross a file boundary.
-        is_moment_within = start == end and round(start - begin, 6) >= 0 > round(start - over, 6)
-        if round(last - first, 3) > 0 or is_moment_within:
+        is_point_within = start == end and round(start - begin, 6) >= 0 > round(start - over, 6)
+        if round(last - first, 3) > 0 or is_point_within:
             parts.append((video, round(first - begin, 6), abs(round(last - begin, 6))))
     return parts
 
 
-def parse_seconds(text: str, place: str) -> float:
+def parse_seconds(text: str, location: str) -> float:
     """Parse a time such as 62.5, 62,5 s, 1:02.5, 0:01:02,5, 1 min 2.5 s or 62500 ms to seconds.
 
     >>> parse_seconds("1:02.5", "line 2"), parse_seconds("12:00:05 AM", "line 2")
@@ -100,8 +100,8 @@ def parse_seconds(text: str, place: str) -> float:
     if number := _EXPONENT.fullmatch(text):
         if number["sign"] == "E" and int(number["exponent"]) > len(number["digits"] or ""):
             raise DatasetError(
-                f"{place}: found {text}, a time that a spreadsheet has rounded; format the column "
-                "as 0.000 and save the table again"
+                f"{location}: found {text}, a time that a spreadsheet has rounded; format the "
+                "column as 0.000 and save the table again"
             )
         return float(text.replace(",", "."))
     clock = _12_HOURS.fullmatch(text)
@@ -113,7 +113,7 @@ def parse_seconds(text: str, place: str) -> float:
         counts_frames = re.fullmatch(r"\d+:\d+:\d+[:;]\d+", text)
         hint = ". The last field counts frames: write decimal seconds instead" * bool(counts_frames)
         raise DatasetError(
-            f"{place}: expected a time in seconds, such as 62.5, or 1:02.5, found {text!r}{hint}"
+            f"{location}: expected a time in seconds, such as 62.5, or 1:02.5, found {text!r}{hint}"
         )
     parts = ((part or "0").replace(",", ".") for part in match.groupdict().values())
     factors = (SECONDS_IN[unit] for unit in match.groupdict())
@@ -129,10 +129,11 @@ def seconds_text(seconds: float) -> str:
     return f"{seconds:.3f}".rstrip("0").rstrip(".")
 
 
-def checked(event: Event, place: str) -> Event:
+def checked(event: Event, location: str) -> Event:
     """Return the event; raise if it ends before it starts."""
     if event.end < event.start:
         raise DatasetError(
-            f"{place}: {event.label} ends at {event.end:g} s, before it starts at {event.start:g} s"
+            f"{location}: {event.label} ends at {event.end:g} s, before it starts at "
+            f"{event.start:g} s"
         )
     return event

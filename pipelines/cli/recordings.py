@@ -144,7 +144,7 @@ def _find(args: argparse.Namespace) -> None:
     """Detect events with an event detector, or with a clip classifier in a sliding window."""
     from pipelines.annotations.timed_events import NOTHING
     from pipelines.events import find_events
-    from pipelines.events.finder import Found
+    from pipelines.events.detector import DetectedEvent
     from pipelines.inference.event_member import Events
     from pipelines.inference.model import usable
     from pipelines.inference.model_folder import load_model
@@ -155,8 +155,8 @@ def _find(args: argparse.Namespace) -> None:
     member = next((member for member in model.members if isinstance(member, Events)), None)
     searcher, identity = None, {"model": model.config.weights_sha256}
     if member:
-        finder = member.finder.with_sensitivity(args.sensitivity)
-        searcher = find_events.Searcher(finder, member.encoder, member.cutting, args.videos)
+        detector = member.detector.with_sensitivity(args.sensitivity)
+        searcher = find_events.Searcher(detector, member.encoder, member.cutting, args.videos)
         files = searcher.tracks.values()
         identity["search"] = str([args.sensitivity, *(path.stat().st_mtime_ns for path in files)])
     elif args.sensitivity != 1:
@@ -167,9 +167,11 @@ def _find(args: argparse.Namespace) -> None:
             f"positives. Add clips of the class {NOTHING}, or train on annotated recordings"
         )
 
-    def classify_segments(video: str) -> Iterator[Found]:
+    def classify_segments(video: str) -> Iterator[DetectedEvent]:
         for part in map(usable, model.results([video], find_events.PART_SECONDS)):
-            yield Found(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
+            yield DetectedEvent(
+                part.start or 0.0, part.end or 0.0, part.predicted, part.probability
+            )
 
     classes = [name for name in model.classes if name != NOTHING]
     searched = find_events.find_events(
@@ -180,8 +182,8 @@ def _find(args: argparse.Namespace) -> None:
 
 
 def _budget(args: argparse.Namespace) -> None:
+    from pipelines.events.detector import DetectedEvent
     from pipelines.events.find_events import Searched
-    from pipelines.events.finder import Found
     from pipelines.events.observations import Selection, budget_classes, read_observations
 
     out = args.out or _budget_beside(args.events if args.events.name else args.events.resolve())
@@ -195,7 +197,7 @@ def _budget(args: argparse.Namespace) -> None:
             observations[0].seconds,
             observations[0].fps,
             [
-                Found(e.start, e.end, e.label, 1.0, e.subject)
+                DetectedEvent(e.start, e.end, e.label, 1.0, e.subject)
                 for one in observations
                 for e in one.events
             ],

@@ -12,15 +12,15 @@ from pipelines.annotations.intervals import Span
 from pipelines.annotations.observation import Observation, observed_time
 from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
 from pipelines.data.own.annotation_files import Source
-from pipelines.events import measures
+from pipelines.events import metrics
 from pipelines.events.observations import (
     EVERYTHING,
     Selection,
     find_videos,
     on_timeline,
-    read_film,
     read_sources,
-    stated_film,
+    read_video_info,
+    stated_video_info,
     with_one_spelling,
 )
 from pipelines.io.errors import ConfigError, DatasetError, listed
@@ -57,13 +57,13 @@ class Compared(NamedTuple):
 def compare(pairs: Sequence[Pair]) -> list[Compared]:
     """Return a row per class, and a last row with an empty label for all classes together."""
     classes = sorted({event.label for pair in pairs for event in (*pair.first, *pair.second)})
-    tallies = [measures.tally(*pair[:2], classes, pair.observed) for pair in pairs]
-    total = measures.Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
+    tallies = [metrics.tally(*pair[:2], classes, pair.observed) for pair in pairs]
+    total = metrics.Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
     times = sum(map(confusion, pairs), Confusion())
     rows = []
     for label in (*classes, ""):
-        places = [place for place, name in enumerate(classes) if label in ("", name)]
-        sums = [float(part[places].sum()) for part in total[:6]]
+        indices = [index for index, name in enumerate(classes) if label in ("", name)]
+        sums = [float(part[indices].sum()) for part in total[:6]]
         first_time, second_time, same_time, first, second, matched = sums
         label_times = times
         if any(label in pair.narrower for pair in pairs):
@@ -139,8 +139,8 @@ def read_pairs(
         _check_are_two(both[0], both[1], names[0])
         video = of_first.get(names[0]) or of_second.get(names[1])
         observations = (*both[0].observations, *both[1].observations)
-        film = read_film(video) if video else stated_film(names[0], observations)
-        sides = [on_timeline(source, film) for source in both]
+        info = read_video_info(video) if video else stated_video_info(names[0], observations)
+        sides = [on_timeline(source, info) for source in both]
         common_time = intervals.shared(*(observed_time(side, None, None) for side in sides))
         if common_time and common_time[-1][1] == math.inf:
             without_length.append(names[0])

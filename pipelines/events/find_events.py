@@ -17,8 +17,8 @@ from pipelines.annotations.observation import CodingScheme, Observation
 from pipelines.annotations.observed_file import write_observed
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.classifiers.calibration import stated_percent
-from pipelines.events.close_look import look_closely
-from pipelines.events.finder import EventFinder, Found, Search
+from pipelines.events.detector import DetectedEvent, EventDetector, StreamingDetector
+from pipelines.events.event_volumes import event_volume
 from pipelines.events.time_budget import Budget, time_budget
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.step_features import read_step_features
@@ -29,25 +29,25 @@ from pipelines.io.progress import Progress
 from pipelines.io.threads import num_processors
 from pipelines.io.unfinished import Unfinished
 from pipelines.models.dinov2 import Dinov2
-from pipelines.tracks.crops import Cut, Cutting, by_subject, read_cuts, required_tracks
+from pipelines.tracks.crops import CropMode, TrackCrop, by_subject, read_crops, required_tracks
 from pipelines.video.container import VideoContainer
 from pipelines.video.frame_times import frame_times
 
 COLUMNS = ("video", "start", "end", "label", "probability", "subject")
 # A clip classifier scores windows of this length; one is an event above this probability.
-PART_SECONDS, LEAST_PROBABILITY = 0.5, 0.7
+PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
 
 log = logging.getLogger(__name__)
 
 # Classifies the consecutive windows of a recording with a clip classifier.
-Judge = Callable[[str], Iterable[Found]]
+WindowClassifier = Callable[[str], Iterable[DetectedEvent]]
 
 
 class Searched(NamedTuple):
     video: str
     seconds: float
     fps: float
-    events: Sequence[Found]
+    events: Sequence[DetectedEvent]
     subjects: tuple[str, ...] = ("",)  # the tracked animals; "" for the whole frame
     # Set if the events were read from a file; None if a model searched the whole video.
     observations: Sequence[Observation] | None = None
@@ -60,7 +60,7 @@ class Searched(NamedTuple):
         return Observation(self.video, events, whole, scheme, (*subjects,), self.seconds, self.fps)
 
 
-def _as_stored(event: Found) -> Event:
+def _as_stored(event: DetectedEvent) -> Event:
     return event.event._replace(start=round(event.start, 3), end=round(event.end, 3))
 
 
@@ -69,38 +69,38 @@ class Searcher:
 
     def __init__(
         self,
-        finder: EventFinder,
+        detector: EventDetector,
         encoder: ImageEncoder | None,
-        cutting: Cutting,
+        crop_mode: CropMode,
         videos: Sequence[str],
     ) -> None:
-        self._finder, self._cutting = finder, cutting
-        self.point_classes = finder.point_classes
+        self._detector, self._crop_mode = detector, crop_mode
+        self.point_classes = detector.point_classes
         self._encoder = Dinov2(encoder.weights, encoder.num_heads) if encoder else None
-        self.tracks = required_tracks([*map(Path, videos)], cutting)
+        self.tracks = required_tracks([*map(Path, videos)], crop_mode)
 
-    def cuts(self, video: Path) -> list[Cut]:
-        return read_cuts(self.tracks[video], video, self._cutting) if self.tracks else []
+    def crops(self, video: Path) -> list[TrackCrop]:
+        return read_crops(self.tracks[video], video, self._crop_mode) if self.tracks else []
 
     def events(
-        self, video: Path, cuts: Sequence[Cut], reached: Callable[[float], None]
-    ) -> Iterator[Found]:
+        self, video: Path, crops: Sequence[TrackCrop], reached: Callable[[float], None]
+    ) -> Iterator[DetectedEvent]:
         """Yield the events of each crop, or of the whole frame, as soon as they end."""
         searches = {
-            subject: Search(self._finder, partial(look_closely, video, cut=cut))
-            for subject, cut in by_subject(cuts).items()
+            subject: StreamingDetector(self._detector, partial(event_volume, video, crop=crop))
+            for subject, crop in by_subject(crops).items()
         }
-        blocks = read_step_features(video, cuts, self._encoder, num_processors(), reached)
+        blocks = read_step_features(video, crops, self._encoder, num_processors(), reached)
         for block, following in pairwise(chain(blocks, [None])):
-            for (subject, search), summary in zip(searches.items(), block, strict=True):  # type: ignore[arg-type]
-                for event in search.add(summary, is_last=following is None):
+            for (subject, search), step_features in zip(searches.items(), block, strict=True):  # type: ignore[arg-type]
+                for event in search.add(step_features, is_last=following is None):
                     yield event._replace(subject=subject)
 
 
 def find_events(
     videos: Sequence[str],
     out: Path | None,
-    searcher: Searcher | Judge,
+    searcher: Searcher | WindowClassifier,
     classes: Sequence[str],
     **about: object,
 ) -> list[Searched]:
@@ -130,48 +130,48 @@ def find_events(
     return searched
 
 
-def _search(searcher: Searcher | Judge, video: str, is_printing: bool) -> Searched:
+def _search(searcher: Searcher | WindowClassifier, video: str, is_printing: bool) -> Searched:
     path, events = Path(video), []
     with contextlib.closing(VideoContainer(path)) as file:
         seconds, fps = file.seconds, file.fps
-    cuts = searcher.cuts(path) if isinstance(searcher, Searcher) else []
+    crops = searcher.crops(path) if isinstance(searcher, Searcher) else []
     # If events are printed, the progress bar is shown only on a terminal, not in a file or pipe.
     is_shown = not is_printing or (sys.stdout.isatty() and sys.stderr.isatty())
     with Progress(path.name, round(seconds), "seconds", is_shown=is_shown) as bar:
         if isinstance(searcher, Searcher):
-            stream = searcher.events(path, cuts, bar.reach)
+            stream = searcher.events(path, crops, bar.reach)
         else:
             stream = joined_parts(searcher(video), bar.reach)
         for event in stream:
             events.append(event)
             if is_printing:
-                sure = stated_percent(event.probability)
-                place = f"{event.start:8.1f} {event.end:8.1f}  {sure:3} %"
+                confidence = stated_percent(event.probability)
+                timing = f"{event.start:8.1f} {event.end:8.1f}  {confidence:3} %"
                 what = ": ".join(filter(None, [event.subject, event.label]))
-                sys.stdout.write(f"{video}  {place}  {what}\n")
+                sys.stdout.write(f"{video}  {timing}  {what}\n")
                 sys.stdout.flush()
     if is_printing and not events:
         sys.stderr.write(f"{video}: no events found\n")
-    subjects = tuple(by_subject(cuts))
-    return Searched(video, seconds, fps, sorted(events) if cuts else events, subjects)
+    subjects = tuple(by_subject(crops))
+    return Searched(video, seconds, fps, sorted(events) if crops else events, subjects)
 
 
 def joined_parts(
-    parts: Iterable[Found], reached: Callable[[float], None] = lambda seconds: None
-) -> Iterator[Found]:
+    parts: Iterable[DetectedEvent], reached: Callable[[float], None] = lambda seconds: None
+) -> Iterator[DetectedEvent]:
     """Merge consecutive confident windows of the same class into events."""
-    last: Found | None = None
+    last: DetectedEvent | None = None
     for part in parts:
         reached(part.end)
-        is_sure = part.probability >= LEAST_PROBABILITY and part.label != NOTHING
-        if last and is_sure and last.label == part.label:
+        is_confident = part.probability >= MIN_PROBABILITY and part.label != NOTHING
+        if last and is_confident and last.label == part.label:
             share = (part.end - part.start) / (part.end - last.start)
             probability = (1 - share) * last.probability + share * part.probability
-            last = Found(last.start, part.end, last.label, probability)
+            last = DetectedEvent(last.start, part.end, last.label, probability)
             continue
         if last:
             yield last
-        last = part if is_sure else None
+        last = part if is_confident else None
     if last:
         yield last
 

@@ -11,11 +11,11 @@ import safetensors.numpy
 from pipelines.annotations.intervals import ALWAYS, Span, merged, within
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.recordings import Recording, check_testable
-from pipelines.events.close_look import with_looks
-from pipelines.events.finder import ENCODER, USUAL_SURENESS, EventFinder, Found
-from pipelines.events.learning import Marked, fit_sureness, held_out_folds, learn
-from pipelines.events.marked_recordings import cutting_of, read_marked_recordings
-from pipelines.events.measures import Tally, agreement, by_group, tally
+from pipelines.events.annotated_recordings import crop_mode_of, read_annotated_recordings
+from pipelines.events.detector import DEFAULT_CALIBRATION, ENCODER, DetectedEvent, EventDetector
+from pipelines.events.event_volumes import with_event_volumes
+from pipelines.events.fit_detector import AnnotatedRecording, fit_calibration, held_out_folds, learn
+from pipelines.events.metrics import Tally, agreement, by_group, tally
 from pipelines.features.appearance import read_encoder
 from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.features.step_cache import StepFeatureCache
@@ -26,7 +26,7 @@ from pipelines.io.progress import Progress
 from pipelines.video.probed_files import read_list, read_probed
 
 # Maximum number of cross-validation folds.
-MAX_TESTS = 10
+MAX_FOLDS = 10
 
 
 class Tested(NamedTuple):
@@ -34,11 +34,11 @@ class Tested(NamedTuple):
     seconds: float  # duration
     group: str  # recordings of one group are in the same fold
     true: Sequence[Event]  # the annotations
-    marked: Sequence[Span]  # fully annotated intervals
-    found: Sequence[Found]  # by a model that was not trained on this recording
+    annotated: Sequence[Span]  # fully annotated intervals
+    found: Sequence[DetectedEvent]  # by a model that was not trained on this recording
     subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
 
-    def by_subject(self) -> Iterator[tuple[str, list[Event], list[Found]]]:
+    def by_subject(self) -> Iterator[tuple[str, list[Event], list[DetectedEvent]]]:
         """Yield each subject with its annotated and its detected events."""
         for subject in self.subjects:
             true = [event for event in self.true if subject in ("", event.subject)]
@@ -47,7 +47,7 @@ class Tested(NamedTuple):
     @property
     def judged(self) -> Sequence[Span]:
         """The evaluated intervals: the fully annotated ones, or else the whole recording."""
-        return self.marked or [(0.0, self.seconds)]
+        return self.annotated or [(0.0, self.seconds)]
 
 
 def classes_of(tested: Sequence[Tested]) -> list[str]:
@@ -90,7 +90,7 @@ def write_tested(path: Path, recordings: Iterable[Tested], stamp: Mapping[str, s
     for one in recordings:
         who = one.path, one.group
         rows += [_Row(*who, "recording", 0.0, one.seconds, "", name, 1.0) for name in one.subjects]
-        rows += [_Row(*who, "marked", *span, "", "", 1.0) for span in one.marked]
+        rows += [_Row(*who, "marked", *span, "", "", 1.0) for span in one.annotated]
         rows += [_Row._make([*who, "true", *event, 1.0]) for event in one.true]
         rows += [
             _Row._make([*who, "found", *event.event, event.probability]) for event in one.found
@@ -104,17 +104,18 @@ def read_tested(path: Path) -> list[Tested]:
         by_recording[row.path].append(row)
     tested = []
     for name, rows in by_recording.items():
-        wholes, marked, true, detected = (
+        wholes, annotated, true, detected = (
             [row for row in rows if row.kind == kind]
             for kind in ("recording", "marked", "true", "found")
         )
         true_events = [Event(row.start, row.end, row.label, row.subject) for row in true]
-        spans = [(row.start, row.end) for row in marked]
-        found_events = [
-            Found(row.start, row.end, row.label, row.probability, row.subject) for row in detected
+        spans = [(row.start, row.end) for row in annotated]
+        detected_events = [
+            DetectedEvent(row.start, row.end, row.label, row.probability, row.subject)
+            for row in detected
         ]
         seconds, group, subjects = wholes[0].end, wholes[0].group, [row.subject for row in wholes]
-        tested.append(Tested(name, seconds, group, true_events, spans, found_events, subjects))
+        tested.append(Tested(name, seconds, group, true_events, spans, detected_events, subjects))
     return tested
 
 
@@ -140,13 +141,15 @@ def main(args: LearnEvents) -> None:
     listed = read_list(args.recordings, Recording)
     recordings = [one for one in listed if one.has_annotations and one.path in files]
     durations = {path: file.duration_seconds for path, file in files.items()}
-    read = read_marked_recordings(
+    read = read_annotated_recordings(
         args.root, recordings, durations, StepFeatureCache(encoder, args.threads)
     )
     # Check again, since unreadable recordings were skipped.
     check_testable(recording for recording, _ in read)
-    marked = with_looks([one for _, cuts in read for one in cuts.values()], args.seed, args.threads)
-    finder, detected = learn_and_test(marked, args.seed)
+    annotated = with_event_volumes(
+        [one for _, crops in read for one in crops.values()], args.seed, args.threads
+    )
+    detector, detected = learn_and_test(annotated, args.seed)
     tested = [*_tested(read, iter(detected))]
     counts = Counter(event.label for one in tested for event in one.true)
     log.info("%s", ", ".join(f"{name} {count}" for name, count in counts.most_common()))
@@ -155,12 +158,12 @@ def main(args: LearnEvents) -> None:
         "false positives cover %.1f %% of the background time",
         *(measured.value for measured in agreement(tallies_of(tested))),
     )
-    arrays = finder.arrays()
+    arrays = detector.arrays()
     about = {
-        "classes": msgspec.json.encode(finder.classes).decode(),
-        "cutting": cutting_of(read[0][0]),
+        "classes": msgspec.json.encode(detector.classes).decode(),
+        "cutting": crop_mode_of(read[0][0]),
     }
-    if encoder and finder.sees_looks:
+    if encoder and detector.uses_appearance:
         arrays |= {f"{ENCODER}{name}": array for name, array in encoder.weights.items()}
         about |= {
             "encoder": encoder.name,
@@ -173,52 +176,57 @@ def main(args: LearnEvents) -> None:
 
 
 def _tested(
-    read: Iterable[tuple[Recording, Mapping[str, Marked]]], detected: Iterator[Sequence[Found]]
+    read: Iterable[tuple[Recording, Mapping[str, AnnotatedRecording]]],
+    detected: Iterator[Sequence[DetectedEvent]],
 ) -> Iterator[Tested]:
     """Yield the recordings that can be evaluated; `detected` has one entry per crop, in order."""
     for recording, by_subject in read:
-        found_by_subject = {name: next(detected) for name in by_subject}
-        watched = {name: cut for name, cut in by_subject.items() if not cut.is_sampled}
+        detected_by_subject = {name: next(detected) for name in by_subject}
+        watched = {name: crop for name, crop in by_subject.items() if not crop.is_sampled}
         if watched:
-            true = [event for cut in watched.values() for event in cut.events]
+            true = [event for crop in watched.values() for event in crop.events]
             # Detections outside the observed time can't be evaluated.
             events = [
                 event._replace(start=part.start, end=part.end, subject=name)
-                for name, cut in watched.items()
-                for event in found_by_subject[name]
-                for part in within([event.event], cut.observed or [ALWAYS])
+                for name, crop in watched.items()
+                for event in detected_by_subject[name]
+                for part in within([event.event], crop.observed or [ALWAYS])
             ]
             first, *_ = watched.values()
-            seconds = len(first.summary) * STEP_SECONDS
-            marked = first.marked
+            seconds = len(first.step_features) * STEP_SECONDS
+            annotated = first.annotated
             if recording.observed is not None:
-                marked = merged(span for cut in watched.values() for span in cut.marked)
-            yield Tested(recording.path, seconds, first.group, true, marked, events, [*watched])
+                annotated = merged(span for crop in watched.values() for span in crop.annotated)
+            yield Tested(recording.path, seconds, first.group, true, annotated, events, [*watched])
 
 
-def learn_and_test(marked: Sequence[Marked], seed: int) -> tuple[EventFinder, list[list[Found]]]:
+def learn_and_test(
+    annotated: Sequence[AnnotatedRecording], seed: int
+) -> tuple[EventDetector, list[list[DetectedEvent]]]:
     """Return a detector trained on all recordings, and their out-of-fold detections.
 
     The folds respect groups, see `held_out_folds`. The out-of-fold detections calibrate the
     detector.
     """
-    folds = held_out_folds(marked, MAX_TESTS)
-    detected: list[list[Found]] = [[] for _ in marked]
+    folds = held_out_folds(annotated, MAX_FOLDS)
+    detected: list[list[DetectedEvent]] = [[] for _ in annotated]
     with Progress("learn events", len(folds) + 1, "models") as progress:
         for held in folds:
-            training = [one for place, one in enumerate(marked) if place not in held]
+            training = [one for index, one in enumerate(annotated) if index not in held]
             # Without training events there are no detections.
             if any(one.events for one in training):
-                finder = learn(training, seed)
-                for place in (place for place in held if not marked[place].is_sampled):
-                    detected[place] = finder.find(marked[place].summary, marked[place].look)
+                detector = learn(training, seed)
+                for index in (index for index in held if not annotated[index].is_sampled):
+                    detected[index] = detector.find(
+                        annotated[index].step_features, annotated[index].volume_of
+                    )
             progress.advance()
-        finder = learn(marked, seed)
+        detector = learn(annotated, seed)
         progress.advance()
-    sure = finder.sureness = fit_sureness(marked, detected)
-    return finder, [
+    calibration = detector.calibration = fit_calibration(annotated, detected)
+    return detector, [
         [
-            event._replace(probability=sure(USUAL_SURENESS.score(event.probability)))
+            event._replace(probability=calibration(DEFAULT_CALIBRATION.score(event.probability)))
             for event in events
         ]
         for events in detected

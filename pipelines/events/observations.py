@@ -34,7 +34,7 @@ from pipelines.video.video_names import VideoNames, is_rounded
 log = logging.getLogger(__name__)
 
 
-class Film(NamedTuple):
+class VideoInfo(NamedTuple):
     path: Path
     seconds: float
     fps: float
@@ -129,8 +129,8 @@ def _read_file(path: Path, frame_rate: float, selection: Selection) -> list[Obse
     annotations = read_annotations(path, frame_rate)
     for remark in annotations.remarks:
         log.warning("%s", remark)
-    marks = (mark for mark in annotations.marks if selection.includes(mark.observation))
-    modified = sorted({mark.event.label for mark in marks if mark.modifiers})
+    records = (record for record in annotations.records if selection.includes(record.observation))
+    modified = sorted({record.event.label for record in records if record.modifiers})
     if modified and not selection.splits_modifiers:
         log.warning(
             f"{path}: the modifiers of {listed(modified, 5)} are ignored. Add --modifiers to count "
@@ -169,9 +169,9 @@ def find_videos(
     by_name, name_of = {}, dict[Path, str]()
     for name, source in sources.items():
         folder = source.file.parent
-        places = [given.get(matched[name], matched[name])] if name in matched else []
-        places += [folder / name, Path(name), folder / Path(name).name]
-        if video := next(filter(Path.is_file, places), None):
+        candidates = [given.get(matched[name], matched[name])] if name in matched else []
+        candidates += [folder / name, Path(name), folder / Path(name).name]
+        if video := next(filter(Path.is_file, candidates), None):
             by_name[name] = video
             if (first := name_of.setdefault(video.resolve(), name)) != name:
                 raise DatasetError(
@@ -186,62 +186,62 @@ def find_videos(
     return by_name
 
 
-def read_film(video: Path) -> Film:
+def read_video_info(video: Path) -> VideoInfo:
     with closing(VideoContainer(video)) as file:
-        return Film(video, file.seconds, file.fps)
+        return VideoInfo(video, file.seconds, file.fps)
 
 
-def stated_film(name: str, observations: Iterable[Observation]) -> Film | None:
+def stated_video_info(name: str, observations: Iterable[Observation]) -> VideoInfo | None:
     """Return a stand-in for a missing video if the event file states its duration."""
     seconds = max(observation.seconds for observation in observations)
-    return Film(Path(name), seconds, 0.0) if seconds else None
+    return VideoInfo(Path(name), seconds, 0.0) if seconds else None
 
 
-def on_timeline(source: Source, film: Film | None) -> list[Observation]:
+def on_timeline(source: Source, info: VideoInfo | None) -> list[Observation]:
     """Convert observations to seconds, clip them to their video, and drop background rows."""
     observations = []
     for observation in source.observations:
-        if observation.counts_frames and not (film and film.fps):
+        if observation.counts_frames and not (info and info.fps):
             raise DatasetError(
                 f"{source.file} has frame numbers of {observation.video}, which was not found; add "
                 "--videos with its folder"
             )
         events = tuple(event for event in observation.events if event.label.casefold() != NOTHING)
-        if not film:
+        if not info:
             observations.append(observation._replace(events=events))
             continue
         counts_frames = observation.counts_frames
-        if counts_frames and _is_on_rate_grid(observation.num_frames, film, source.file):
+        if counts_frames and _is_on_rate_grid(observation.num_frames, info, source.file):
             events = tuple(
-                e._replace(start=e.start / film.fps, end=e.end / film.fps) for e in events
+                e._replace(start=e.start / info.fps, end=e.end / info.fps) for e in events
             )
             counts_frames = False
-        recording = Recording(str(film.path), "", events, (), counts_frames)
+        recording = Recording(str(info.path), "", events, (), counts_frames)
         # Times are rounded, so an event may start just after the end.
         timed = [
-            event._replace(start=min(event.start, film.seconds), end=min(event.end, film.seconds))
-            for event in in_seconds(recording, film.seconds, film.path).events
+            event._replace(start=min(event.start, info.seconds), end=min(event.end, info.seconds))
+            for event in in_seconds(recording, info.seconds, info.path).events
         ]
         observation = observation._replace(
-            video=str(film.path),
+            video=str(info.path),
             events=timed,
-            seconds=film.seconds,
-            fps=film.fps,
+            seconds=info.seconds,
+            fps=info.fps,
             counts_frames=False,
         )
-        observations.append(observation.clipped([(0.0, film.seconds)]))
+        observations.append(observation.clipped([(0.0, info.seconds)]))
     return observations
 
 
-def _is_on_rate_grid(num_labels: int, film: Film, file: Path) -> bool:
+def _is_on_rate_grid(num_labels: int, info: VideoInfo, file: Path) -> bool:
     """Return whether labels follow the nominal frame rate; warn unless there is one per frame."""
-    num_frames = frame_times(film.path).num_frames
+    num_frames = frame_times(info.path).num_frames
     if not num_labels or abs(num_labels - num_frames) <= 1:
         return False
-    is_on_grid = abs(num_labels - film.seconds * film.fps) < 2
-    reading = f"at {film.fps:g} per second" if is_on_grid else "as the labels of its first frames"
+    is_on_grid = abs(num_labels - info.seconds * info.fps) < 2
+    reading = f"at {info.fps:g} per second" if is_on_grid else "as the labels of its first frames"
     log.warning(
-        f"{file} has {num_labels} labels for the {num_frames} frames of {film.path}; they are "
+        f"{file} has {num_labels} labels for the {num_frames} frames of {info.path}; they are "
         f"read {reading}. Check that they were made for this exact file"
     )
     return is_on_grid
@@ -255,25 +255,25 @@ def read_observations(
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
     by_name = find_videos(path, sources, videos)
-    films = {
-        name: film
+    infos = {
+        name: info
         for name, source in sources.items()
         if (
-            film := read_film(by_name[name])
+            info := read_video_info(by_name[name])
             if name in by_name
-            else stated_film(name, source.observations)
+            else stated_video_info(name, source.observations)
         )
     }
-    if missing := [name for name in sources if name not in films]:
+    if missing := [name for name in sources if name not in infos]:
         hint = did_you_mean(Path(missing[0]).name, (Path(video).name for video in videos))
         problem = (
             f"{path}: a time budget needs the length of each video, and {listed(missing, 5)} "
             f"could not be found{hint}. Correct the names, or give all their folders after --videos"
         )
-        if not films:
+        if not infos:
             raise DatasetError(problem)
         log.warning("Left out: %s", problem)
-    if stated := [name for name in films if name not in by_name]:
+    if stated := [name for name in infos if name not in by_name]:
         log.warning(f"{listed(stated, 5)}: the video was not found; its length is from {path}")
     named = {video.resolve() for video in by_name.values()}
     if unnamed := [video for video in videos if Path(video).resolve() not in named]:
@@ -281,7 +281,7 @@ def read_observations(
             f"Left out, since {path} does not name them: {listed(unnamed, 5)}. If they have no "
             f"events, give each a row with label {NOTHING}"
         )
-    return _with_subjects([on_timeline(sources[name], film) for name, film in films.items()])
+    return _with_subjects([on_timeline(sources[name], info) for name, info in infos.items()])
 
 
 def _with_subjects(recordings: Sequence[Sequence[Observation]]) -> list[list[Observation]]:

@@ -14,14 +14,14 @@ import numpy as np
 from scipy.ndimage import uniform_filter1d
 
 from pipelines.annotations.timed_events import POINT_SECONDS, Event
-from pipelines.events.finder import EventFinder, peaks, weighted
+from pipelines.events.detector import EventDetector, peaks, weighted
 from pipelines.events.smoothing import steps_in
 from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import FloatArray
 
 # A candidate lasts as long as the class's median event, within these limits.
-LEAST_SECONDS, MOST_SECONDS = 1.0, 2.0
+MIN_SECONDS, MAX_SECONDS = 1.0, 2.0
 # Number of candidates retained over all recordings: enough for hours of answering.
 MAX_CANDIDATES = 5000
 # Ridge penalty of the regression that propagates answers to similar candidates.
@@ -33,35 +33,40 @@ class Question(NamedTuple):
     event: Event
 
 
-def question_seconds(marked: Iterable[Event]) -> float:
+def question_seconds(events: Iterable[Event]) -> float:
     """Return the candidate duration for a class, given its events; 0 for point events."""
-    usual = median([event.end - event.start for event in marked] or [MOST_SECONDS])
-    return usual and min(max(usual, LEAST_SECONDS), MOST_SECONDS)
+    usual = median([event.end - event.start for event in events] or [MAX_SECONDS])
+    return usual and min(max(usual, MIN_SECONDS), MAX_SECONDS)
 
 
 class Questions:
     """The ranked candidates of one class. Each answer re-ranks similar candidates."""
 
-    def __init__(self, finder: EventFinder, label: str, seconds: float) -> None:
-        self._scorers, self._label, self._seconds = finder.scorers, label, seconds
-        self._finder, self._place = finder, finder.classes.index(label)
-        self._shares = [(scorer.finding + scorer.naming) / 2 for scorer in finder.scorers]
+    def __init__(self, detector: EventDetector, label: str, seconds: float) -> None:
+        self._scorers, self._label, self._seconds = detector.scorers, label, seconds
+        self._detector, self._class_index = detector, detector.classes.index(label)
+        self._weights = [
+            (scorer.detection_weight + scorer.classification_weight) / 2
+            for scorer in detector.scorers
+        ]
         self._candidates: list[Question] = []
         self._scores = np.zeros(0, np.float32)
         # The candidates' embeddings (C, A), per feature set.
-        self._places = [scorer.moments.space.axes[:0] for scorer in finder.scorers]
+        self._embeddings = [scorer.step_model.space.axes[:0] for scorer in detector.scorers]
         self.answers: dict[Question, bool | None] = {}  # None for "can't tell"
 
-    def add(self, video: str, subject: str, summary: FloatArray, settled: Sequence[Event]) -> None:
+    def add(
+        self, video: str, subject: str, step_features: FloatArray, settled: Sequence[Event]
+    ) -> None:
         """Add a recording's candidates, except those that overlap a `settled` event."""
-        steps = np.arange(len(summary))
-        by_view = self._finder.view_scores(summary, steps)[..., self._place]
+        steps = np.arange(len(step_features))
+        by_set = self._detector.scores_by_set(step_features, steps)[..., self._class_index]
         width = max(1, round(self._seconds / STEP_SECONDS))
-        scores = uniform_filter1d(weighted(by_view, self._shares), width, mode="constant")
+        scores = uniform_filter1d(weighted(by_set, self._weights), width, mode="constant")
         reach = max(self._seconds, POINT_SECONDS) / 2
         around = [(event.start - reach, event.end + reach) for event in settled]
-        scores[steps_in(around, len(steps)) | absent_steps(summary)] = -np.inf
-        best = _apart(scores, round(2 * reach / STEP_SECONDS))
+        scores[steps_in(around, len(steps)) | absent_steps(step_features)] = -np.inf
+        best = _top_peaks(scores, round(2 * reach / STEP_SECONDS))
         if not len(best):
             return
         starts = (best - width // 2 if self._seconds else best + 0.5) * STEP_SECONDS
@@ -74,34 +79,37 @@ class Questions:
             event = Event(round(max(0.0, start), 3), round(end, 3), self._label, subject)
             self._candidates.append(Question(video, event))
         self._scores = np.concatenate([self._scores, scores[best]])
-        for number, (view, moments, *_) in enumerate(self._scorers):
-            blocks = map(moments.space.place, view.of_moments(summary, best))
-            self._places[number] = np.concatenate([self._places[number], *blocks])
+        for number, (feature_set, step_model, *_) in enumerate(self._scorers):
+            blocks = map(step_model.space.project, feature_set.of_steps(step_features, best))
+            self._embeddings[number] = np.concatenate([self._embeddings[number], *blocks])
         is_answered = [question in self.answers for question in self._candidates]
         kept = np.argsort(-np.where(is_answered, np.inf, self._scores), kind="stable")
         kept = kept[: MAX_CANDIDATES + len(self.answers)]
-        self._candidates = [self._candidates[place] for place in kept]
-        self._scores, self._places = self._scores[kept], [places[kept] for places in self._places]
+        self._candidates = [self._candidates[index] for index in kept]
+        self._scores, self._embeddings = (
+            self._scores[kept],
+            [embeddings[kept] for embeddings in self._embeddings],
+        )
 
     def likeliest(self, num: int) -> list[Question]:
         """Return the top unanswered candidates, after kernel regression on the score errors."""
         answers = [self.answers.get(question) for question in self._candidates]
-        answered = [place for place, answer in enumerate(answers) if answer is not None]
+        answered = [index for index, answer in enumerate(answers) if answer is not None]
         scores = self._scores
         if answered:
-            by_view = [
-                scorer.moments.space.likeness(places, places[answered])
-                for scorer, places in zip(self._scorers, self._places, strict=True)
+            by_set = [
+                scorer.step_model.space.kernel(embeddings, embeddings[answered])
+                for scorer, embeddings in zip(self._scorers, self._embeddings, strict=True)
             ]
-            likeness = weighted(by_view, self._shares)
-            errors = np.array([answers[place] for place in answered]) - scores[answered]
-            square = likeness[answered] + ANSWER_NOISE * np.eye(len(answered))
-            scores = scores + likeness @ np.linalg.solve(square, errors)
-        ranked = (self._candidates[place] for place in np.argsort(-scores, kind="stable"))
+            kernel = weighted(by_set, self._weights)
+            errors = np.array([answers[index] for index in answered]) - scores[answered]
+            gram = kernel[answered] + ANSWER_NOISE * np.eye(len(answered))
+            scores = scores + kernel @ np.linalg.solve(gram, errors)
+        ranked = (self._candidates[index] for index in np.argsort(-scores, kind="stable"))
         return [question for question in ranked if question not in self.answers][:num]
 
 
-def _apart(scores: FloatArray, gap: int) -> np.ndarray:
+def _top_peaks(scores: FloatArray, gap: int) -> np.ndarray:
     """Return the steps of the highest peaks, in time order."""
     steps = peaks(scores, gap)
     steps = steps[np.isfinite(scores[steps])]

@@ -15,9 +15,9 @@ from numpy.typing import NDArray
 
 from pipelines.annotations import intervals
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events import measures
-from pipelines.events.best_path import Path, best_paths
-from pipelines.events.finder import Smoothing, peaks, with_any
+from pipelines.events import metrics
+from pipelines.events.detector import Smoothing, peaks, with_class_agnostic
+from pipelines.events.viterbi import Path, viterbi_paths
 from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.io.compiling import compiled
@@ -28,7 +28,7 @@ COSTS = (0.1, 0.2, 0.35, 0.6, 1.0, 1.7, 3.0, 5.0, 9.0, 15.0)
 # A prior against overfitting on few events. Moving the threshold by 0.1 from the default, or the
 # cost by a factor of 3, must gain `PRIOR_POINTS` / num_events**2: 25 points with two events, 1 with
 # ten.
-USUAL, PRIOR_POINTS = Smoothing(0.35, 0.6), 100.0
+DEFAULT, PRIOR_POINTS = Smoothing(0.35, 0.6), 100.0
 # Counts per setting: annotated, detected and correct steps; the same for events; background steps;
 # and background steps covered by a detection.
 NUM_COUNTS = 8
@@ -38,7 +38,7 @@ class Truth(NamedTuple):
     """The annotations of a held-out recording."""
 
     events: Sequence[Event]
-    marked: Sequence[intervals.Span]
+    annotated: Sequence[intervals.Span]
 
 
 def steps_in(spans: Iterable[intervals.Span | Event], num_steps: int) -> NDArray[np.bool_]:
@@ -51,22 +51,24 @@ def steps_in(spans: Iterable[intervals.Span | Event], num_steps: int) -> NDArray
 
 
 def count_agreement(
-    scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_names: bool
+    scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_class: bool
 ) -> DoubleArray:
     """Return the counts (G, 8) of each setting, for the scores (T, K) of one tier.
 
-    `gap` is as in `Smoothing`. With `ignores_names`, any class of the tier is correct; this is for
+    `gap` is as in `Smoothing`. With `ignores_class`, any class of the tier is correct; this is for
     events that are re-scored afterwards.
     """
-    true = intervals.within([event for event in truth.events if event.label in names], truth.marked)
+    true = intervals.within(
+        [event for event in truth.events if event.label in names], truth.annotated
+    )
     if gap:
-        return _count_moments(
-            with_any(scores), names, gap, Truth(true, truth.marked), ignores_names
+        return _count_points(
+            with_class_agnostic(scores), names, gap, Truth(true, truth.annotated), ignores_class
         )
     thresholds, costs = (values.ravel() for values in np.meshgrid(THRESHOLDS, COSTS))
-    paths = best_paths(with_any(scores), thresholds.astype("f4"), costs.astype("f4"))
-    is_judged = steps_in(truth.marked, len(scores))
-    paths[:, ~is_judged] = -1
+    paths = viterbi_paths(with_class_agnostic(scores), thresholds.astype("f4"), costs.astype("f4"))
+    is_evaluated = steps_in(truth.annotated, len(scores))
+    paths[:, ~is_evaluated] = -1
     true_path = np.full(len(scores), -1, np.int8)
     spans = np.zeros((len(true), 3), np.int64)
     for number, event in enumerate(sorted(true)):
@@ -76,9 +78,9 @@ def count_agreement(
     counts = np.zeros((len(paths), NUM_COUNTS))
     counts[:, 0], counts[:, 3] = (true_path >= 0).sum(), len(true)
     # Events of other tiers are not background.
-    is_nothing = is_judged & ~steps_in(with_length(truth.events), len(scores))
-    counts[:, 6] = is_nothing.sum()
-    _count_paths(paths, true_path, is_nothing, spans, ignores_names, counts)
+    is_background = is_evaluated & ~steps_in(with_length(truth.events), len(scores))
+    counts[:, 6] = is_background.sum()
+    _count_paths(paths, true_path, is_background, spans, ignores_class, counts)
     return counts
 
 
@@ -86,9 +88,9 @@ def count_agreement(
 def _count_paths(
     paths: Path,
     true_path: Path,
-    is_nothing: NDArray[np.bool_],
+    is_background: NDArray[np.bool_],
     spans: IntArray,  # first step, end and class of each true event, in order
-    ignores_names: bool,
+    ignores_class: bool,
     counts: DoubleArray,
 ) -> None:
     for setting in range(len(paths)):
@@ -100,9 +102,9 @@ def _count_paths(
                 continue
             counts[setting, 1] += 1
             counts[setting, 2] += true_path[step] == label or (
-                ignores_names & (true_path[step] >= 0)
+                ignores_class & (true_path[step] >= 0)
             )
-            counts[setting, 7] += is_nothing[step]
+            counts[setting, 7] += is_background[step]
             end = step + 1
             if end < len(path) and path[end] == label:
                 continue
@@ -110,24 +112,24 @@ def _count_paths(
             # An event with IoU >= 0.5 must contain this run's midpoint.
             while waiting < len(spans) and 2 * spans[waiting, 1] < first + end:
                 waiting += 1
-            if waiting < len(spans) and (ignores_names or spans[waiting, 2] == label):
+            if waiting < len(spans) and (ignores_class or spans[waiting, 2] == label):
                 true_first, true_end = spans[waiting, 0], spans[waiting, 1]
                 both = min(end, true_end) - max(first, true_first)
                 counts[setting, 5] += 2 * both >= max(end, true_end) - min(first, true_first)
             first = end
 
 
-def _count_moments(
-    scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_names: bool
+def _count_points(
+    scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_class: bool
 ) -> DoubleArray:
-    labels = [""] * len(names) if ignores_names else names
+    labels = [""] * len(names) if ignores_class else names
     true = [event._replace(label=labels[names.index(event.label)]) for event in truth.events]
     best, rows = scores.max(axis=1), []
     steps = peaks(best, gap)
     for threshold in THRESHOLDS:
         times = ((step, (step + 0.5) * STEP_SECONDS) for step in steps[best[steps] >= threshold])
         detected = [Event(time, time, labels[scores[step].argmax()]) for step, time in times]
-        tally = measures.tally(true, detected, sorted({*labels}), truth.marked)
+        tally = metrics.tally(true, detected, sorted({*labels}), truth.annotated)
         rows.append([np.sum(part) for part in tally])
     in_steps = np.array(rows) / np.where([1, 1, 1, 0, 0, 0, 1, 1], STEP_SECONDS, 1)
     return np.tile(in_steps, (len(COSTS), 1))
@@ -140,20 +142,20 @@ def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
     time, in percent.
     """
     if not counts:
-        return USUAL, 0.0
-    true, detected, right, true_events, found_events, right_events, nothing, named = np.sum(
+        return DEFAULT, 0.0
+    true, detected, right, true_events, detected_events, right_events, nothing, named = np.sum(
         counts, axis=0
     ).T
     f1 = right / np.maximum(true + detected, 1) + right_events / np.maximum(
-        true_events + found_events, 1
+        true_events + detected_events, 1
     )
     qualities = 100 * (f1 - named / np.maximum(nothing, 1))
     # Average over neighbouring settings, since a single one may be best by chance.
     table = np.pad(qualities.reshape(len(COSTS), len(THRESHOLDS)), 1, "edge")
     around = sliding_window_view(table, (3, 3)).mean(axis=(2, 3))
     thresholds, costs = np.meshgrid(THRESHOLDS, COSTS)
-    away = ((thresholds - USUAL.threshold) / 0.1) ** 2 + (
-        np.log(costs / USUAL.cost) / np.log(3)
+    away = ((thresholds - DEFAULT.threshold) / 0.1) ** 2 + (
+        np.log(costs / DEFAULT.cost) / np.log(3)
     ) ** 2
     best = np.argmax(around - PRIOR_POINTS * away / max(1, true_events[0]) ** 2)
     cost, threshold = np.unravel_index(int(best), around.shape)

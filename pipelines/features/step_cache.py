@@ -13,13 +13,13 @@ from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.features_store import cached_arrays
 from pipelines.io.provenance import sampled_digest
 from pipelines.models.dinov2 import Dinov2
-from pipelines.tracks.crops import Cut
+from pipelines.tracks.crops import TrackCrop
 
 # Increase the number when per-step features or the features for re-scoring change.
 CACHE = Path("scratch/events/summaries-1")
 
 
-def cache_folder(video: Path, crops: Sequence[Cut]) -> Path:
+def cache_folder(video: Path, crops: Sequence[TrackCrop]) -> Path:
     """Return the cache folder for a recording's content and crops."""
     digest = hashlib.sha256()
     for crop in crops:
@@ -39,7 +39,10 @@ class StepFeatureCache:
             ]
 
     def of(
-        self, video: Path, crops: Sequence[Cut] = (), reached: Callable[[float], object] = float
+        self,
+        video: Path,
+        crops: Sequence[TrackCrop] = (),
+        reached: Callable[[float], object] = float,
     ) -> FloatArray:
         """Return features (A, T, S) of each crop or of the full frame; see `read_step_features`."""
 

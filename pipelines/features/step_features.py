@@ -22,7 +22,7 @@ from pipelines.features.motion_windows import BLOCK_STEPS, STEADY_STEPS, STEP_SE
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.threads import in_chunks, in_order
 from pipelines.settings.values import MOTION_HEIGHT
-from pipelines.tracks.crops import Box, Cut
+from pipelines.tracks.crops import Box, TrackCrop
 from pipelines.video.decoding import FrameArray, VideoReader, grey, resized
 
 # Maps RGB images (N, height, width, 3) to patch features (N, H, W, D).
@@ -64,7 +64,7 @@ class _Step(NamedTuple):
 
 def read_step_features(
     path: Path,
-    crops: Sequence[Cut] = (),
+    crops: Sequence[TrackCrop] = (),
     encoder: Encoder | None = None,
     num_threads: int = 1,
     reached: Callable[[float], object] = float,
@@ -149,7 +149,7 @@ def _frames(
 
 
 def _describe(
-    frames: Sequence[_Frame], crops: Sequence[Cut], encoder: Encoder | None, fps: float
+    frames: Sequence[_Frame], crops: Sequence[TrackCrop], encoder: Encoder | None, fps: float
 ) -> list[_Step]:
     colour = next((frame.colour for frame in frames[1:] if frame.colour is not None), None)
     if not crops:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from numpy.typing import NDArray
 
 from pipelines.classifiers.feature_classifier import Score, unit
-from pipelines.events.finder import ENCODER, EventFinder
+from pipelines.events.detector import ENCODER, EventDetector
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.motion_volume import frame_size, open_motion
 from pipelines.features.motion_windows import STEP_SECONDS
@@ -17,7 +17,7 @@ from pipelines.features.step_features import step_motion
 from pipelines.inference.members import Member, check_same
 from pipelines.io.arrays import Arrays, below
 from pipelines.settings.values import MOTION_HEIGHT
-from pipelines.tracks.crops import Cutting
+from pipelines.tracks.crops import CropMode
 from pipelines.video.decoding import VideoReader
 
 
@@ -28,7 +28,7 @@ class EventsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=
     frame_size: tuple[int, int] = frame_size(MOTION_HEIGHT)
     step_seconds: float = STEP_SECONDS  # length of a time step
     weight: float = 1.0  # in the ensemble
-    cutting: Cutting = "whole"  # cropping mode; other values need tracks for each recording
+    cutting: CropMode = "whole"  # cropping mode; other values need tracks for each recording
     encoder: str = ""  # source of the appearance encoder's weights; empty for motion only
     num_heads: int = 0  # attention heads of that encoder
 
@@ -43,7 +43,7 @@ class Events(Member):
             replace(config, frame_size=defaults.frame_size, step_seconds=defaults.step_seconds),
         )
         # The last class is the background.
-        self.finder = EventFinder.restore(arrays, classes[:-1])
+        self.detector = EventDetector.restore(arrays, classes[:-1])
         self.cutting = config.cutting
         encoder = ImageEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
         self.encoder = encoder if config.encoder else None
@@ -52,5 +52,5 @@ class Events(Member):
         return open_motion(path, frame_size(MOTION_HEIGHT), part_seconds)
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
-        probabilities, embedding = self.finder.judge(step_motion(frames, fps))
+        probabilities, embedding = self.detector.classify_clip(step_motion(frames, fps))
         return Score(probabilities, unit(embedding))

@@ -9,10 +9,10 @@ import msgspec
 import safetensors.numpy
 
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.events.finder import EventFinder
+from pipelines.events.detector import EventDetector
+from pipelines.events.feature_sets import PLACES
 from pipelines.events.learn_events import Tested, read_tested, tallies_of
-from pipelines.events.measures import agreement
-from pipelines.events.views import PLACES
+from pipelines.events.metrics import agreement
 from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
 from pipelines.inference.model_folder import write_model
@@ -37,16 +37,20 @@ def main(args: ExportFinder) -> None:
     arrays = safetensors.numpy.load(args.finder.read_bytes())
     lengths = [event.end - event.start for one in tested for event in one.true]
     config = ModelConfig((*classes, NOTHING), max(1.0, median(lengths)), (member,))
-    facts = _facts(EventFinder.restore(arrays, classes), member, metadata.get("licence", ""))
+    facts = _facts(EventDetector.restore(arrays, classes), member, metadata.get("licence", ""))
     card = _card(args.model.name, tested, "".join(f"- {fact}\n" for fact in facts))
     write_model(args.model, config, {f"0.{name}": array for name, array in arrays.items()}, card)
 
 
-def _facts(finder: EventFinder, member: EventsConfig, licence: str) -> Iterator[str]:
+def _facts(finder: EventDetector, member: EventsConfig, licence: str) -> Iterator[str]:
     """Yield the model card's notes on using the detector with other recordings."""
-    shares = (f"{one.view.name} {100 * one.finding:.0f} %" for one in finder.scorers)
+    shares = (
+        f"{one.feature_set.name} {100 * one.detection_weight:.0f} %" for one in finder.scorers
+    )
     yield f"**Feature weights for detection:** {', '.join(shares)}."
-    uses_position = any(one.view is PLACES and one.finding for one in finder.scorers)
+    uses_position = any(
+        one.feature_set is PLACES and one.detection_weight for one in finder.scorers
+    )
     if uses_position and member.cutting == "whole":
         yield "**Expects** the camera positions of its training data: it uses image position."
     if member.cutting != "whole":
@@ -62,7 +66,7 @@ def _card(name: str, tested: Sequence[Tested], facts: str) -> str:
     minutes = sum(one.seconds for one in tested) / 60
     *_, (recall, low, high), precision, false_positive_time = agreement(tallies_of(tested))
     precision_note = ""
-    if any(one.marked for one in tested):
+    if any(one.annotated for one in tested):
         precision_note = f"""\
 Precision is {precision.value:.0f} %;
   {false_positive_time.value:.1f} % of the background time is assigned a class."""

@@ -253,9 +253,9 @@ class Motion(FeatureMember):
         if len(grey_frames) > 1:
             crop_volume = part_volume(grey_frames, part.fps, moving_part(np.sum(motion, axis=0)))
         else:
-            from pipelines.events.close_look import look_closely
+            from pipelines.events.event_volumes import event_volume
 
-            crop_volume = look_closely(part.path, part.window.shown_from, part.window.shown_to)
+            crop_volume = event_volume(part.path, part.window.shown_from, part.window.shown_to)
         return self.score_features(np.stack([whole, whole if crop_volume is None else crop_volume]))
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:

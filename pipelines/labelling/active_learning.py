@@ -41,23 +41,23 @@ def most_useful(
     """
     similarity = np.exp((embeddings @ embeddings.T - 1) / REACH)
     second, first = np.sort(probabilities, axis=1)[:, -2:].T
-    doubt = 1 - (first - second)
+    uncertainty = 1 - (first - second)
     covered = similarity[:, is_labelled].max(axis=1, initial=0)
     is_free = ~is_labelled
-    chosen: list[int] = []
+    selected: list[int] = []
     for _ in range(min(num, int(is_free.sum()))):
-        gain = doubt @ np.maximum(similarity - covered[:, None], 0)
+        gain = uncertainty @ np.maximum(similarity - covered[:, None], 0)
         best = int(np.where(is_free, gain, -1).argmax())
-        chosen.append(best)
+        selected.append(best)
         is_free[best] = False
         covered = np.maximum(covered, similarity[:, best])
-    return chosen
+    return selected
 
 
 METHOD = "motion_similarity"
 NUM_FOLDS = 4
 # A class is reported as worse if it loses at least this many correct predictions.
-FEWEST_LOST = 2
+MIN_LOST = 2
 
 
 class Described(NamedTuple):
@@ -116,10 +116,10 @@ def learn(clips: Mapping[int, Described], labels: Mapping[int, str]) -> Learned 
     scores = {clip: classifier.score(clips[clip].volume) for clip in unlabelled}
     groups = [clips[clip].group for clip in labelled]
     for train, test in held_out_folds([labels[clip] for clip in labelled], groups, NUM_FOLDS):
-        if len({labels[labelled[place]] for place in train}) < 2:
+        if len({labels[labelled[index]] for index in train}) < 2:
             continue
-        classifier = fitted([labelled[place] for place in train])
-        for clip in (labelled[place] for place in test):
+        classifier = fitted([labelled[index] for index in train])
+        for clip in (labelled[index] for index in test):
             scores[clip] = classifier.score(clips[clip].volume)
     answers = {}
     for clip, score in scores.items():
@@ -128,13 +128,13 @@ def learn(clips: Mapping[int, Described], labels: Mapping[int, str]) -> Learned 
     if not unlabelled:
         return Learned(answers, [])
     order = [*scores]
-    places = most_useful(
+    indices = most_useful(
         np.stack([scores[clip].embedding for clip in order]),
         np.stack([scores[clip].probabilities for clip in order]),
         np.array([bool(labels.get(clip)) for clip in order]),
         len(unlabelled),
     )
-    return Learned(answers, [order[place] for place in places])
+    return Learned(answers, [order[index] for index in indices])
 
 
 def change(
@@ -156,5 +156,5 @@ def change(
             for clip in both
             if before[clip].label != now[clip].label
         ],
-        [one for one in lost if one[1] - one[2] >= FEWEST_LOST],
+        [one for one in lost if one[1] - one[2] >= MIN_LOST],
     )

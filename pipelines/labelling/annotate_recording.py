@@ -14,9 +14,9 @@ from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.data.own.event_labels import change_event, read_events
 from pipelines.io.arrays import DoubleArray
 from pipelines.io.errors import DatasetError
-from pipelines.labelling.labelled_clips import RecordingParts
+from pipelines.labelling.labelled_clips import RecordingSource
 from pipelines.labelling.local_server import Handler, as_json, decoded
-from pipelines.labelling.sprite_sheets import NUM_COLUMNS, NUM_FRAMES, FilmSheets
+from pipelines.labelling.sprite_sheets import NUM_COLUMNS, NUM_FRAMES, SpriteSheets
 from pipelines.tracks.aligned_tracks import read_aligned_tracks
 from pipelines.tracks.track_files import find_track_files
 from pipelines.web_pages.clips import rendered
@@ -62,10 +62,10 @@ class _Animals:
         return tops.swapaxes(0, 1).round(3).tolist()
 
 
-def mark_answers(recording: RecordingParts, title: str) -> dict[str, Handler]:
+def annotation_handlers(recording: RecordingSource, title: str) -> dict[str, Handler]:
     """Return the request handlers of the annotation interface, see `local_server`."""
     path, table, seconds = recording.path, recording.table, recording.seconds
-    sheets, animals = FilmSheets(path), _Animals(path)
+    sheets, animals = SpriteSheets(path), _Animals(path)
     keys = ClassKeys(table, recording.usual)
     classes = {*recording.usual}
 
@@ -94,8 +94,10 @@ def mark_answers(recording: RecordingParts, title: str) -> dict[str, Handler]:
         return Response(sheets.sheet(doublings, number), mimetype="image/jpeg")
 
     def events() -> Response:
-        marks = [event._replace(end=min(event.end, seconds)) for event in read_events(table, path)]
-        return as_json({"events": sorted(marks), "keys": keys.by_class()})
+        clipped = [
+            event._replace(end=min(event.end, seconds)) for event in read_events(table, path)
+        ]
+        return as_json({"events": sorted(clipped), "keys": keys.by_class()})
 
     def change(sent: bytes) -> Response:
         changed = decoded(sent, ChangedEvent)

@@ -4,9 +4,9 @@ async function answered(path, sent) {
   try {
     const answer = await fetch(path, sent && {method: "POST", body: JSON.stringify(sent)});
     if (!answer.ok) throw new Error(new DOMParser().parseFromString(await answer.text(), "text/html").body.textContent);
-    const found = await answer.json();
+    const response = await answer.json();
     trouble.hidden = true;
-    return found;
+    return response;
   } catch (error) {
     trouble.textContent = error instanceof TypeError ? "The labelling server has stopped. Run the command again and open the new URL." : error.message;
     trouble.hidden = false;

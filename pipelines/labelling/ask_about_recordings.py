@@ -28,16 +28,16 @@ from pipelines.io.errors import ConfigError, PipelineError, did_you_mean, listed
 from pipelines.io.threads import num_processors
 from pipelines.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.settings.datasets import CsvOptions
-from pipelines.tracks.crops import Cut, by_subject, read_cuts, required_tracks
+from pipelines.tracks.crops import TrackCrop, by_subject, read_crops, required_tracks
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader
 from pipelines.video.film_strip import encode_strip, spread
 from pipelines.web_pages.clips import rendered
-from pipelines.web_pages.recording_timelines import LEAST_FILM_SECONDS, when
+from pipelines.web_pages.recording_timelines import MIN_PREVIEW_SECONDS, when
 
-FILM_SIZE = (360, 480)  # height, width in px
-FILM_FPS = 12.5
-MAX_FILMS = 50  # previews cached in memory
+PREVIEW_SIZE = (360, 480)  # height, width in px
+PREVIEW_FPS = 12.5
+MAX_PREVIEWS = 50  # previews cached in memory
 
 
 class Asking:
@@ -55,13 +55,13 @@ class Asking:
         self._tracks = required_tracks([root / one.path for one in ordered], model.cutting)
         self._recordings = [self._in_seconds(one) for one in ordered]
         marked = [event for one in self._recordings for event in one.events]
-        self.label = _asked_class(label, model.finder.classes, marked)
+        self.label = _asked_class(label, model.detector.classes, marked)
         self.seconds = question_seconds(event for event in marked if event.label == self.label)
-        self._questions = Questions(model.finder, self.label, self.seconds)
-        self._cuts: dict[tuple[str, str], Cut] = {}
+        self._questions = Questions(model.detector, self.label, self.seconds)
+        self._crops: dict[tuple[str, str], TrackCrop] = {}
         self._numbers: dict[Question, int] = {}  # ids of the questions sent to the browser
         self._num_read, self._lock = 0, threading.Lock()
-        self.film = lru_cache(MAX_FILMS)(self._film)
+        self.film = lru_cache(MAX_PREVIEWS)(self._film)
 
     def _in_seconds(self, recording: Recording) -> Recording:
         if not recording.counts_frames:
@@ -69,7 +69,7 @@ class Asking:
         video = self._root / recording.path
         return in_seconds(recording, video_seconds(video), video)
 
-    def look_through(self) -> None:
+    def scan(self) -> None:
         summaries = StepFeatureCache(self._model.encoder, num_processors())
         for recording in self._recordings:
             try:
@@ -80,10 +80,10 @@ class Asking:
 
     def _add(self, recording: Recording, summaries: StepFeatureCache) -> None:
         video = self._root / recording.path
-        cuts = read_cuts(self._tracks[video], video, self._model.cutting) if self._tracks else []
-        self._cuts |= {(recording.path, cut.subject): cut for cut in cuts}
+        crops = read_crops(self._tracks[video], video, self._model.cutting) if self._tracks else []
+        self._crops |= {(recording.path, crop.subject): crop for crop in crops}
         events = [*recording.events, *(answer.event for answer in recording.answers)]
-        for subject, summary in zip(by_subject(cuts), summaries.of(video, cuts), strict=True):
+        for subject, summary in zip(by_subject(crops), summaries.of(video, crops), strict=True):
             settled = [e for e in events if e.label == self.label and subject in ("", e.subject)]
             with self._lock:
                 self._questions.add(recording.path, subject, summary, settled)
@@ -122,19 +122,21 @@ class Asking:
     def _film(self, number: int) -> bytes:
         """Return the preview of a question's interval, cropped to the animal if it is tracked."""
         video, (start, end, _, subject) = self.question(number)
-        margin = max(0.0, LEAST_FILM_SECONDS - (end - start)) / 2
-        cut, frames = self._cuts.get((video, subject)), []
-        with VideoReader(self._root / video, min(FILM_SIZE), FILM_FPS, min_frames=1) as reader:
+        margin = max(0.0, MIN_PREVIEW_SECONDS - (end - start)) / 2
+        crop, frames = self._crops.get((video, subject)), []
+        with VideoReader(
+            self._root / video, min(PREVIEW_SIZE), PREVIEW_FPS, min_frames=1
+        ) as reader:
             if start > margin:
                 reader.skip_to(start - margin)
             for seconds, pixels in reader.timed():
                 if seconds >= start - margin:
-                    box = cut.box(int(cut.times.shown_at(seconds))) if cut else None
+                    box = crop.box(int(crop.times.shown_at(seconds))) if crop else None
                     frames.append(box.of(reader.colour(reader.stored_size())) if box else pixels)
                 if seconds >= end + margin:
                     break
         return (
-            encode_strip([frames[place] for place in spread(len(frames))], FILM_SIZE)
+            encode_strip([frames[index] for index in spread(len(frames))], PREVIEW_SIZE)
             if frames
             else b""
         )
@@ -161,14 +163,14 @@ class GivenAnswer(msgspec.Struct, forbid_unknown_fields=True):
     answer: Literal["yes", "no", "skip", "undo"]
 
 
-def ask_answers(asking: Asking) -> dict[str, Handler]:
+def ask_handlers(asking: Asking) -> dict[str, Handler]:
     """Return the request handlers of the `motion ask` interface, see `local_server`."""
 
     def page() -> Response:
         content = {
             "label": asking.label,
-            "seconds": max(asking.seconds, LEAST_FILM_SECONDS),
-            "shape": f"{FILM_SIZE[1]} / {FILM_SIZE[0]}",
+            "seconds": max(asking.seconds, MIN_PREVIEW_SECONDS),
+            "shape": f"{PREVIEW_SIZE[1]} / {PREVIEW_SIZE[0]}",
         }
         return Response(
             rendered(Path(__file__).with_name("ask_about_recordings.html"), content),
@@ -212,9 +214,9 @@ def ask_in_browser(model_path: Path, root: Path, label: str, table: str) -> NoRe
     """Serve the questions until Ctrl-C."""
     asking = prepare(model_path, root, label, table)
     serve(
-        ask_answers(asking),
+        ask_handlers(asking),
         f"Open this URL. It asks about {asking.label}; answers are saved in {asking.table} "
         "immediately. Ctrl-C quits.",
         f"To train on the answers: {shlex.join(['motion', 'train', str(root)])}",
-        asking.look_through,
+        asking.scan,
     )

@@ -15,7 +15,7 @@ from pipelines.web_pages.clips import Clips, DatasetConfig, rendered, run_again
 
 NUM_CLIPS = 20
 # Larger datasets are subsampled, since the similarity matrix is quadratic.
-MOST_COMPARED = 5000
+MAX_COMPARED = 5000
 SEED = 0
 
 
@@ -42,8 +42,8 @@ def main(args: ChooseClips) -> None:
     ]
     seen = pd.concat([pd.read_parquet(path) for path in paths]).drop_duplicates("video_id")
     seen = seen[seen["video_id"].isin(clips.videos)]
-    if len(seen) > MOST_COMPARED:
-        seen = seen.sample(MOST_COMPARED, random_state=SEED)
+    if len(seen) > MAX_COMPARED:
+        seen = seen.sample(MAX_COMPARED, random_state=SEED)
     # A source may contain a copy of a labelled file.
     checksums = {video.checksum for video in labelled}
     is_labelled = np.array([clips.videos[key].checksum in checksums for key in seen["video_id"]])
@@ -63,14 +63,14 @@ def main(args: ChooseClips) -> None:
     # The model was trained on these clips and is overconfident: soften with temperature 2.
     probabilities = np.sqrt(np.stack(seen["probabilities"].tolist()))
     probabilities /= probabilities.sum(axis=1, keepdims=True)
-    places = most_useful(
+    indices = most_useful(
         np.stack(seen["embedding"].tolist()),
         probabilities,
         is_labelled | seen["video_id"].isin(kept).to_numpy(),
         NUM_CLIPS,
     )
     guesses = seen.set_index("video_id")["predicted"]
-    keys = [*kept, *guesses.index[places]]
+    keys = [*kept, *guesses.index[indices]]
     files = [os.path.abspath(clips.path(key)) for key in keys]  # noqa: PTH100 - without ..
     rows = [
         # A clip with a typed label may be outside the subsample, and so have no prediction.
@@ -99,7 +99,7 @@ def main(args: ChooseClips) -> None:
     write_label_table(args.table, rows, taken)
     if missing := [os.path.relpath(file) for file in typed if file not in by_file]:
         log.warning("labels of clips that no longer exist: %s", listed(missing))
-    log.info("selected %d of %d unlabelled clips", len(places), (~is_labelled).sum())
+    log.info("selected %d of %d unlabelled clips", len(indices), (~is_labelled).sum())
 
 
 if __name__ == "__main__":

@@ -19,19 +19,19 @@ from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.io.errors import likely_typo
 from pipelines.labelling.active_learning import Answer, Described, Learned, change, learn
-from pipelines.labelling.annotate_recording import mark_answers
+from pipelines.labelling.annotate_recording import annotation_handlers
 from pipelines.labelling.labelled_clips import (
     ClipFolder,
-    RecordingParts,
+    RecordingSource,
     labelled_elsewhere,
 )
 from pipelines.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.video.film_strip import film_strip
 from pipelines.web_pages.clips import rendered
 
-FILM_SIZE = (324, 432)  # height and width of a preview in px
+PREVIEW_SIZE = (324, 432)  # height and width of a preview in px
 # Previews cached in memory, about 100 kB each.
-MAX_FILMS = 500
+MAX_PREVIEWS = 500
 # During feature extraction, retrain after this many clips.
 CLIPS_AT_ONCE = 20
 
@@ -48,14 +48,14 @@ class Labelling:
         # Each clip's prediction before this session's first label, or its first one since.
         self._first: Mapping[int, Answer] = {}
         # Shuffle: sorted by name, all clips of one class might come first.
-        mixed = np.random.default_rng(0).permutation(len(self.clips))
-        self._last = Learned({}, mixed.tolist())
+        shuffled = np.random.default_rng(0).permutation(len(self.clips))
+        self._last = Learned({}, shuffled.tolist())
         self._has_new = threading.Event()
         self._lock = threading.Lock()
-        self.film = lru_cache(MAX_FILMS)(self._film)
+        self.film = lru_cache(MAX_PREVIEWS)(self._film)
 
     def _film(self, number: int) -> bytes:
-        return film_strip(self.clips[number].path, FILM_SIZE)
+        return film_strip(self.clips[number].path, PREVIEW_SIZE)
 
     def give(self, number: int, label: str) -> None:
         """Save a label ("" removes it) and schedule retraining."""
@@ -141,11 +141,11 @@ class DifferentClasses(msgspec.Struct, forbid_unknown_fields=True):
     other: str
 
 
-def label_answers(labelling: Labelling, title: str) -> dict[str, Handler]:
+def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
     """Return the request handlers of the clip labelling interface, see `local_server`."""
 
     def page() -> Response:
-        height, width = FILM_SIZE
+        height, width = PREVIEW_SIZE
         content = {"title": title, "shape": f"{width} / {height}"}
         return Response(
             rendered(Path(__file__).with_name("label_clips.html"), content), mimetype="text/html"
@@ -198,7 +198,7 @@ def label_in_browser(path: Path, unlabelled: Path | None, table: str | None) -> 
     closing = f"To train a model on these labels: {shlex.join(train)}"
     if not path.is_dir():
         lines.append("Training needs at least two annotated recordings in this folder.")
-        serve(mark_answers(RecordingParts(path), title), "\n".join(lines), closing)
+        serve(annotation_handlers(RecordingSource(path), title), "\n".join(lines), closing)
     clips = ClipFolder(path, unlabelled, table or USUAL_TABLE)
     if unlabelled:
         lines.append(f"It shows the clips of {path} and {unlabelled}; labels go to {clips.table}.")
@@ -206,4 +206,4 @@ def label_in_browser(path: Path, unlabelled: Path | None, table: str | None) -> 
             merge = shlex.join(["motion", "label", str(other_table), "--into", str(path)])
             lines.append(f"{other_table} has other labels. To add them: {merge}")
     labelling = Labelling(clips)
-    serve(label_answers(labelling, title), "\n".join(lines), closing, labelling.start)
+    serve(label_handlers(labelling, title), "\n".join(lines), closing, labelling.start)

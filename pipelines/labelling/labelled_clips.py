@@ -116,7 +116,7 @@ def labelled_elsewhere(folder: Path) -> Path | None:
     return table if has_labels else None
 
 
-class RecordingParts:
+class RecordingSource:
     """A recording to annotate, and the annotation table beside it."""
 
     def __init__(self, path: Path) -> None:

@@ -42,26 +42,26 @@ class LocalRequest(Request):
     max_content_length = 10_000
 
 
-def local_server(answers: Mapping[str, Handler], word: str) -> BaseWSGIServer:
+def local_server(handlers: Mapping[str, Handler], token: str) -> BaseWSGIServer:
     """Create a server on a free port; call its `serve_forever` to run it.
 
-    `answers` maps routes such as "GET film/<int:number>" to handlers. POST handlers receive the
+    `handlers` maps routes such as "GET film/<int:number>" to handlers. POST handlers receive the
     body as `sent`.
     """
     logging.getLogger("werkzeug").setLevel(logging.WARNING)
-    rules = [(name, *name.split(" ")) for name in answers]
-    addresses = Map([Rule(f"/<word>/{path}", endpoint=n, methods=[how]) for n, how, path in rules])
+    rules = [(name, *name.split(" ")) for name in handlers]
+    routes = Map([Rule(f"/<token>/{path}", endpoint=n, methods=[how]) for n, how, path in rules])
 
     @LocalRequest.application
     def answer(request: Request) -> Response:
         # Accessing `host` validates it.
-        name, given = addresses.bind(request.host).match(request.path, request.method)
-        numbers = {key: value for key, value in given.items() if key != "word"}
-        if not hmac.compare_digest(given["word"].encode(), word.encode()):
+        name, given = routes.bind(request.host).match(request.path, request.method)
+        numbers = {key: value for key, value in given.items() if key != "token"}
+        if not hmac.compare_digest(given["token"].encode(), token.encode()):
             raise NotFound
         sent = {"sent": request.get_data()} if request.method == "POST" else {}
         try:
-            response = answers[name](**numbers, **sent)
+            response = handlers[name](**numbers, **sent)
         except PipelineError as error:
             raise Conflict(str(error)) from error
         response.headers.update(HEADERS)

@@ -23,7 +23,7 @@ QUALITY = 80
 MAX_SHEETS = 40
 
 
-class FilmSheets:
+class SpriteSheets:
     """Sprite sheets of `NUM_FRAMES` frames. Each doubling of speed doubles the frame spacing.
 
     Attributes:
@@ -39,12 +39,12 @@ class FilmSheets:
         self._next: TimedFrame | None = None
         self._now: FrameArray | None = None
         self._follows = (0, -1)  # (doublings, number) of the sheet that needs no seek
-        self._kept = lru_cache(MAX_SHEETS)(self._sheet)
+        self._cached = lru_cache(MAX_SHEETS)(self._sheet)
 
     def sheet(self, doublings: int, number: int) -> bytes:
         """Return sheet `number` as JPEG, for a playback speed of 2**doublings."""
         with self._lock:
-            return self._kept(doublings, number)
+            return self._cached(doublings, number)
 
     def times(self, doublings: int, number: int) -> DoubleArray:
         """Return the time of each cell in seconds: the centre of the interval that it covers."""
@@ -58,8 +58,8 @@ class FilmSheets:
         frames = [self._shown_at(time) for time in times.tolist()]
         self._follows = doublings, number + 1
         rows = [np.hstack(frames[i : i + NUM_COLUMNS]) for i in range(0, NUM_FRAMES, NUM_COLUMNS)]
-        picture = cv2.cvtColor(np.vstack(rows), cv2.COLOR_RGB2BGR)
-        return cv2.imencode(".jpg", picture, [cv2.IMWRITE_JPEG_QUALITY, QUALITY])[1].tobytes()
+        image = cv2.cvtColor(np.vstack(rows), cv2.COLOR_RGB2BGR)
+        return cv2.imencode(".jpg", image, [cv2.IMWRITE_JPEG_QUALITY, QUALITY])[1].tobytes()
 
     def _shown_at(self, seconds: float) -> FrameArray:
         """Return the frame displayed at a time; a truncated video repeats its last frame."""

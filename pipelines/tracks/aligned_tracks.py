@@ -21,7 +21,7 @@ from pipelines.video.frame_times import FrameTimes, frame_times
 from pipelines.video.video_names import VideoNames, names_of_video, videos_in
 
 # Body length assumed for single-point tracks, as a fraction of the frame height.
-USUAL_BODY = 0.08
+DEFAULT_BODY_LENGTH = 0.08
 # Gaps up to this length are interpolated linearly.
 MAX_GAP_SECONDS = 1.0
 # Tracks may be longer than their video by this fraction plus one second.
@@ -93,7 +93,7 @@ def body_length(boxes: FloatArray, frame_size: IntArray) -> float:
     """Return the 90th percentile of the longer side of the boxes, in px."""
     with warnings.catch_warnings(action="ignore", category=RuntimeWarning):
         side = np.nanquantile((boxes[..., 2:] - boxes[..., :2]).max(axis=-1), 0.9)
-    return float(side if side > 0 else USUAL_BODY * frame_size[1])
+    return float(side if side > 0 else DEFAULT_BODY_LENGTH * frame_size[1])
 
 
 def _in_pixels(tracks: Tracks, size: IntArray, path: Path, video: Path) -> FloatArray:

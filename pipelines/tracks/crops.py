@@ -20,13 +20,13 @@ from pipelines.video.frame_times import FrameTimes
 log = logging.getLogger(__name__)
 
 # A model's input: the whole frame, one crop per animal, or one crop around all animals.
-Cutting = Literal["whole", "each", "together"]
-Picture = TypeVar("Picture", bound=np.ndarray)
+CropMode = Literal["whole", "each", "together"]
+Image = TypeVar("Image", bound=np.ndarray)
 
 # Crop height in body lengths, and its minimum in px.
-BODY_LENGTHS, LEAST_PX = 3.0, 24
+BODY_LENGTHS, MIN_HEIGHT_PX = 3.0, 24
 # Warn if an animal is missing from the tracks for a larger fraction of the time.
-MOST_LOST = 0.2
+MAX_LOST = 0.2
 
 
 class Box(NamedTuple):
@@ -37,11 +37,11 @@ class Box(NamedTuple):
     width: int
     height: int
 
-    def of(self, picture: Picture) -> Picture:
-        return picture[self.top : self.top + self.height, self.left : self.left + self.width]  # type: ignore[return-value]
+    def of(self, image: Image) -> Image:
+        return image[self.top : self.top + self.height, self.left : self.left + self.width]  # type: ignore[return-value]
 
 
-class Cut(NamedTuple):
+class TrackCrop(NamedTuple):
     """A crop of fixed size whose position may change from frame to frame."""
 
     subject: str
@@ -68,14 +68,14 @@ class Cut(NamedTuple):
         return Box(*map(int, (*first, *(last - first + self.size))))
 
 
-def by_subject(cuts: Sequence[Cut]) -> Mapping[str, Cut | None]:
+def by_subject(crops: Sequence[TrackCrop]) -> Mapping[str, TrackCrop | None]:
     """Map subjects to crops; without crops, "" maps to None, the whole frame."""
-    return {cut.subject: cut for cut in cuts} if cuts else {"": None}
+    return {crop.subject: crop for crop in crops} if crops else {"": None}
 
 
-def required_tracks(videos: Sequence[Path], cutting: Cutting) -> dict[Path, Path]:
+def required_tracks(videos: Sequence[Path], crop_mode: CropMode) -> dict[Path, Path]:
     """Return each recording's track file if the model needs tracks; raise if one is missing."""
-    if cutting == "whole":
+    if crop_mode == "whole":
         return {}
     tracks = find_track_files(videos)
     if untracked := [video for video in videos if video not in tracks]:
@@ -89,47 +89,47 @@ def required_tracks(videos: Sequence[Path], cutting: Cutting) -> dict[Path, Path
     return tracks
 
 
-def read_cuts(
-    tracks_path: Path, video: Path, cutting: Cutting, subjects: Sequence[str] | None = None
-) -> list[Cut]:
+def read_crops(
+    tracks_path: Path, video: Path, crop_mode: CropMode, subjects: Sequence[str] | None = None
+) -> list[TrackCrop]:
     """Return one crop per animal (or only for `subjects`), or a single crop around all animals."""
     tracks = read_aligned_tracks(tracks_path, video)
     for remark in tracks.remarks:
         log.warning("%s", remark)
-    names, boxes, picture = tracks.subjects, tracks.boxes, tracks.frame_size
-    body = body_length(boxes, picture)
+    names, boxes, frame_size = tracks.subjects, tracks.boxes, tracks.frame_size
+    body = body_length(boxes, frame_size)
     height = BODY_LENGTHS * body
-    if cutting == "together" and len(names) == 1:
+    if crop_mode == "together" and len(names) == 1:
         names = ("",)
-    elif cutting == "together":
+    elif crop_mode == "together":
         corners = boxes.swapaxes(0, 1).reshape(boxes.shape[1], -1, 2)
         names, boxes = ("",), boxes_around(corners)[None]
-        height = max(height, body_length(boxes, picture) + body)
-    cuts = []
+        height = max(height, body_length(boxes, frame_size) + body)
+    crops = []
     for name, track in zip(names, boxes, strict=True):
         if subjects is not None and name not in subjects:
             continue
         if tracks.is_fixed:
-            first, last = track[0].reshape(2, 2).round().clip([0, 0], [picture - 2, picture])
+            first, last = track[0].reshape(2, 2).round().clip([0, 0], [frame_size - 2, frame_size])
             width, height = np.maximum(last - first, 2).astype(int).tolist()
-            cuts.append(Cut(name, first, (width, height), tracks.times))
+            crops.append(TrackCrop(name, first, (width, height), tracks.times))
             continue
-        size = np.minimum(np.round(max(height, LEAST_PX) * np.array([4 / 3, 1])), picture)
+        size = np.minimum(np.round(max(height, MIN_HEIGHT_PX) * np.array([4 / 3, 1])), frame_size)
         # Keep the crop inside the frame.
-        corners = ((track[:, :2] + track[:, 2:] - size) / 2).clip(0, picture - size)
-        cuts.append(
-            Cut(name, corners.astype(np.float32), (int(size[0]), int(size[1])), tracks.times)
+        corners = ((track[:, :2] + track[:, 2:] - size) / 2).clip(0, frame_size - size)
+        crops.append(
+            TrackCrop(name, corners.astype(np.float32), (int(size[0]), int(size[1])), tracks.times)
         )
-        _warn_if_lost(video, cuts[-1])
-    return cuts
+        _warn_if_lost(video, crops[-1])
+    return crops
 
 
-def _warn_if_lost(video: Path, cut: Cut) -> None:
+def _warn_if_lost(video: Path, crop: TrackCrop) -> None:
     """Warn if an animal is often missing from the tracks, since its events are missed then."""
-    durations = np.diff(cut.times.starts, append=cut.times.duration)[: len(cut.corners)]
-    lost = 1 - durations[~np.isnan(cut.corners[: len(durations), 0])].sum() / cut.times.duration
-    if lost > MOST_LOST:
+    durations = np.diff(crop.times.starts, append=crop.times.duration)[: len(crop.corners)]
+    lost = 1 - durations[~np.isnan(crop.corners[: len(durations), 0])].sum() / crop.times.duration
+    if lost > MAX_LOST:
         log.warning(
-            f"{video}: {cut.subject or 'the animal'} is missing from the tracks for "
+            f"{video}: {crop.subject or 'the animal'} is missing from the tracks for "
             f"{100 * lost:.0f} % of the time; its events can't be detected there"
         )

@@ -96,9 +96,9 @@ def by_frame(path: Path, subjects: Sequence[str], frames: ArrayLike, boxes: Floa
 
 def by_row(path: Path, subjects: Sequence[str], frames: ArrayLike, boxes: FloatArray) -> Tracks:
     """Build tracks from rows; boxes of one subject in one frame are merged."""
-    places = {name: place for place, name in enumerate(dict.fromkeys(subjects))}
-    tracks, numbers = _empty(path, [*places], frames)
-    cells = np.array([places[name] for name in subjects]), numbers
+    indices = {name: index for index, name in enumerate(dict.fromkeys(subjects))}
+    tracks, numbers = _empty(path, [*indices], frames)
+    cells = np.array([indices[name] for name in subjects]), numbers
     np.fmin.at(tracks.boxes[..., :2], cells, boxes[:, :2])
     np.fmax.at(tracks.boxes[..., 2:], cells, boxes[:, 2:])
     return tracks
@@ -139,16 +139,16 @@ def deeplabcut_boxes(
     Columns are (scorer, bodypart, coordinate), or (scorer, individual, bodypart, coordinate) in
     multi-animal projects. The individual `single` holds landmarks of the arena.
     """
-    places: dict[str, dict[str, dict[str, int]]] = {}
+    indices: dict[str, dict[str, dict[str, int]]] = {}
     # Users often drop the level of the scorer.
     has_individuals = len(columns[0]) > 3 or len({tuple(column[:-2]) for column in columns}) > 1
-    for place, (*owner, part, coordinate) in enumerate(columns):
+    for index, (*owner, part, coordinate) in enumerate(columns):
         subject = owner[-1] if has_individuals else ""
-        places.setdefault(subject, {}).setdefault(part, {})[coordinate] = place
-    if len(places) > 1:
-        places.pop("single", None)
+        indices.setdefault(subject, {}).setdefault(part, {})[coordinate] = index
+    if len(indices) > 1:
+        indices.pop("single", None)
     boxes = []
-    for named in places.values():
+    for named in indices.values():
         # Users add columns of their own, such as speeds.
         parts = {part: axes for part, axes in named.items() if "x" in axes}
         points = values[:, [[part["x"], part["y"]] for part in parts.values()]].astype(np.float32)
@@ -158,4 +158,4 @@ def deeplabcut_boxes(
             if "likelihood" in axes:
                 points[values[:, axes["likelihood"]] < MIN_LIKELIHOOD, number] = np.nan
         boxes.append(boxes_around(points))
-    return [*places], np.stack(boxes)
+    return [*indices], np.stack(boxes)

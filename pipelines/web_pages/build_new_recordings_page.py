@@ -11,7 +11,7 @@ from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts
 
 # Only this many recordings get an ethogram; all get a time budget.
 MAX_RECORDINGS = 40
-MAX_FILMS = 18
+MAX_PREVIEWS = 18
 
 
 def write_report(
@@ -19,7 +19,7 @@ def write_report(
 ) -> None:
     """Write the report; `source` is the file that the events were read from, if not predicted."""
     events = [(one.video, event) for one in searched for event in one.events if not source]
-    least_sure = sorted(events, key=lambda pair: pair[1].probability)[:MAX_FILMS]
+    least_confident = sorted(events, key=lambda pair: pair[1].probability)[:MAX_PREVIEWS]
     timelines = [_timeline(one, classes, source) for one in searched[:MAX_RECORDINGS]]
     content = {
         **shared_parts(timelines, classes),
@@ -38,7 +38,7 @@ def write_report(
                 event,
                 f"{event.label}, confidence {stated_percent(event.probability)} %",
             )
-            for video, event in least_sure
+            for video, event in least_confident
         ],
     }
     write_text(out, rendered("new_recordings.html", content))

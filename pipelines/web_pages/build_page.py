@@ -22,7 +22,7 @@ from pipelines.tables.publication import leak_notes
 from pipelines.video.probed_files import Problem, read_problems
 from pipelines.web_pages import findings
 from pipelines.web_pages.clips import Clips, DatasetConfig, make_again, rendered, run_again
-from pipelines.web_pages.last_time import Score, since_last_time
+from pipelines.web_pages.previous_score import Score, since_last_time
 
 NUM_EXAMPLES = 5
 NUM_MISTAKES = 10
@@ -36,7 +36,7 @@ FEW_CLIPS = 5
 # Prefix of the notes that go to the top of the report.
 WARNING = "WARNING: "
 # Maximum number of clips used for nearest neighbours and clustering.
-MOST_EMBEDDED = 5000
+MAX_EMBEDDED = 5000
 
 
 class BuildPage(Arguments):
@@ -75,7 +75,7 @@ def main(args: BuildPage) -> None:
             "chosen": chosen,
             **answer(args, methods, predictions, clips, warnings),
             "summary": findings.summary(classes),
-            "worst": classes[::-1][: findings.MOST_CLASSES],
+            "worst": classes[::-1][: findings.MAX_CLASSES],
             "num_classes": len(classes),
             **mistakes(predictions, clips),
             **alike(args, predictions, clips),
@@ -107,8 +107,8 @@ def answer(
 ) -> dict[str, object]:
     """Return the headline section: chance level, caveats and example clips."""
     (chosen,) = (row for row in methods if row.chosen)
-    chance = findings.guessing(predictions)
-    notes = [*(line.removeprefix(WARNING) for line in warnings), *findings.doubts(chosen, chance)]
+    chance = findings.majority_baseline(predictions)
+    notes = [*(line.removeprefix(WARNING) for line in warnings), *findings.caveats(chosen, chance)]
     if args.is_smoke:
         notes = [
             "This is a smoke test: the networks were trained for seconds, so the numbers are "
@@ -146,8 +146,8 @@ def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
     classes, rows = findings.confusion_rows(predictions)
     matrix = {"classes": classes, "rows": rows}
     return {
-        "matrix": matrix if len(classes) <= findings.MOST_CLASSES else None,
-        "wrong": shown(findings.surest(predictions, NUM_MISTAKES), clips),
+        "matrix": matrix if len(classes) <= findings.MAX_CLASSES else None,
+        "wrong": shown(findings.most_confident_errors(predictions, NUM_MISTAKES), clips),
     }
 
 
@@ -177,9 +177,9 @@ def alike(args: BuildPage, predictions: pd.DataFrame, clips: Clips) -> dict[str,
     embedded = embedded[~embedded["video_id"].isin(clips.repeated)].reset_index(drop=True)
     tested = predictions[predictions["video_id"].isin(embedded["video_id"])]
     asked = findings.examples(tested, NUM_QUERIES)["video_id"].tolist()
-    if len(embedded) > MOST_EMBEDDED:
+    if len(embedded) > MAX_EMBEDDED:
         is_asked = embedded["video_id"].isin(asked)
-        sample = embedded[~is_asked].sample(MOST_EMBEDDED - int(is_asked.sum()), random_state=0)
+        sample = embedded[~is_asked].sample(MAX_EMBEDDED - int(is_asked.sum()), random_state=0)
         embedded = pd.concat([embedded[is_asked], sample], ignore_index=True)
     labelled = {
         video.video_id for videos in clips.by_dataset.values() for video in videos if video.label

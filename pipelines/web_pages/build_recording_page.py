@@ -9,7 +9,7 @@ import numpy as np
 from pipelines.annotations import intervals
 from pipelines.annotations.event_files import ANSWERS
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events import measures
+from pipelines.events import metrics
 from pipelines.events.learn_events import Tested, classes_of, read_tested, tallies_of
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
@@ -35,12 +35,12 @@ def main(args: BuildRecordingPage) -> None:
     tested = read_tested(args.tested)
     classes = classes_of(tested)
     shown = tested[:: -(-len(tested) // MAX_RECORDINGS)]
-    agreement = measures.agreement(tallies_of(tested))
+    agreement = metrics.agreement(tallies_of(tested))
     content = {
         "target": args.target,
         "classes": classes,
-        "found": agreement,
-        "has_stretches": any(one.marked for one in tested),
+        "metrics": agreement,
+        "has_annotated_intervals": any(one.annotated for one in tested),
         "minutes": sum(one.seconds for one in tested) / 60,
         "num_recordings": len(tested),
         "num_events": sum(len(one.true) for one in tested),
@@ -56,26 +56,26 @@ def main(args: BuildRecordingPage) -> None:
 
 def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> list[str]:
     """Return caveats about the metrics; `settings` is the file that `motion train` writes."""
-    said = []
-    place = settings if settings.exists() else "the settings"
-    if not any(one.marked for one in tested):
-        said.append(
+    lines = []
+    where = settings if settings.exists() else "the settings"
+    if not any(one.annotated for one in tested):
+        lines.append(
             "No interval is fully annotated, so false positives can't be counted reliably: the "
             "metrics below treat all unannotated time as background. If every event is "
-            f"annotated, set fully_marked: true below root in {place}."
+            f"annotated, set fully_marked: true below root in {where}."
         )
-    elif not sum(tally.nothing_seconds for tally in tallies_of(tested)):
-        said.append(
+    elif not sum(tally.background_seconds for tally in tallies_of(tested)):
+        lines.append(
             "The recordings have no background time, so the false positive rate is undefined."
         )
     groups = {one.group for one in tested if one.true}
     if len(groups) == 1:
-        said.append(
+        lines.append(
             f"All annotated events belong to {groups.pop()}, so these metrics only apply to its "
             "recordings. To estimate them for other groups, annotate some of their recordings."
         )
     elif len({one.group for one in tested}) == len(tested):
-        said.append(
+        lines.append(
             "If the same person, animal or camera appears in several recordings, these metrics "
             "are optimistic for new ones. To cross-validate on unseen ones, name them in the "
             "group column of the event table."
@@ -83,11 +83,11 @@ def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> l
     counts = {name: sum(e.label == name for one in tested for e in one.true) for name in classes}
     few = [f"{name} ({count})" for name, count in counts.items() if count < FEW_EVENTS]
     if few:
-        said.append(
+        lines.append(
             f"These classes have few training events: {', '.join(few)}. Annotating more of them "
             "helps most."
         )
-    return said
+    return lines
 
 
 def on_answers(root: Path) -> list[str]:
@@ -103,18 +103,18 @@ def on_answers(root: Path) -> list[str]:
 def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, Any]]:
     """Return each class's annotated and detected time budget, within the evaluated intervals."""
     tallies, rows = tallies_of(tested), []
-    time_f1, event_f1 = measures.f1_by_class(tallies)
+    time_f1, event_f1 = metrics.f1_by_class(tallies)
     total = sum(intervals.seconds(one.judged) * len(one.subjects) for one in tested)
-    for place, name in enumerate(classes):
+    for index, name in enumerate(classes):
         row: dict[str, Any] = {"name": name}
-        for kind in ("true", "found"):
+        for kind in ("true", "detected"):
             events, time = (
-                sum(float(getattr(tally, f"{kind}_{what}")[place]) for tally in tallies)
+                sum(float(getattr(tally, f"{kind}_{what}")[index]) for tally in tallies)
                 for what in ("events", "seconds")
             )
             length, percent = time / max(events, 1), 100 * time / total
             row[kind] = {"events": int(events), "time": time, "percent": percent, "mean": length}
-        row["f1"] = [None if np.isnan(f1[place]) else f1[place] for f1 in (event_f1, time_f1)]
+        row["f1"] = [None if np.isnan(f1[index]) else f1[index] for f1 in (event_f1, time_f1)]
         rows.append(row)
     return rows
 
@@ -131,23 +131,27 @@ def timeline(root: Path, one: Tested) -> Timeline:
 
 def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
     """Return previews of a sample of false negatives and false positives."""
-    missed, invented = [], []
+    missed, false_positives = [], []
     for one in tested:
         for _, true, scored in one.by_subject():
             detected = [event.event for event in scored]
-            right = measures.matches(true, detected)
-            matched_true, matched_found = ({pair[side] for pair in right} for side in (0, 1))
-            for place, event in enumerate(true):
-                if place not in matched_true:
+            right = metrics.matches(true, detected)
+            matched_true, matched_detected = ({pair[side] for pair in right} for side in (0, 1))
+            for index, event in enumerate(true):
+                if index not in matched_true:
                     missed.append((one.path, event, _instead(event, detected)))
             busy = intervals.merged(with_length(true))
-            for place, event in enumerate(detected):
-                is_judged = intervals.within([event], one.marked)
-                if place not in matched_found and is_judged and not intervals.within([event], busy):
-                    invented.append((one.path, event, f"{event.label}, false positive"))
+            for index, event in enumerate(detected):
+                is_judged = intervals.within([event], one.annotated)
+                if (
+                    index not in matched_detected
+                    and is_judged
+                    and not intervals.within([event], busy)
+                ):
+                    false_positives.append((one.path, event, f"{event.label}, false positive"))
     shown = [
         mistake
-        for kind in (missed, invented)
+        for kind in (missed, false_positives)
         for mistake in kind[:: -(-2 * len(kind) // MAX_MISTAKES) or 1]
     ]
     return [film(root / path, path, event, caption) for path, event, caption in shown]

@@ -41,23 +41,23 @@ def motion_strips(path: Path, size: tuple[int, int]) -> dict[str, bytes]:
         np.asarray(method.calc(before, after, np.empty(0)), np.float32)
         for before, after in pairwise(greys)
     ]
-    moments = [max(1, place) for place in spread(len(frames))]
-    pictures = [frames[moment] for moment in moments]
-    fields = [steps[moment - 1].transpose(2, 0, 1) for moment in moments]
+    indices = [max(1, position) for position in spread(len(frames))]
+    images = [frames[index] for index in indices]
+    fields = [steps[index - 1].transpose(2, 0, 1) for index in indices]
     # Saturate at half the maximum speed, so that slow motion is visible too.
     limit = flow_limit(fields) / 2
     rows = {
-        "frames": pictures,
+        "frames": images,
         "flow": [flow_colours(field, limit * field.shape[2]) for field in fields],
         "tracks": [
-            draw_trails(picture, courses(steps[max(0, moment - TRACK_STEPS) : moment]))
-            for picture, moment in zip(pictures, moments, strict=True)
+            draw_trails(image, trails(steps[max(0, index - TRACK_STEPS) : index]))
+            for image, index in zip(images, indices, strict=True)
         ],
     }
     return {name: encode_strip(row, size) for name, row in rows.items()}
 
 
-def courses(steps: Sequence[FlowArray]) -> list[FlowArray]:
+def trails(steps: Sequence[FlowArray]) -> list[FlowArray]:
     """Advect a grid of points along flow fields (H, W, 2); return each point's (x, y) path."""
     height, width = steps[0].shape[:2]
     grid = np.mgrid[GRID_PX // 2 : width : GRID_PX, GRID_PX // 2 : height : GRID_PX]
@@ -153,9 +153,9 @@ def make_again(config_files: Sequence[str], *pages: str) -> str:
     return shlex.join(["motion", "make", *(f"results/{page}.html" for page in pages), *given])
 
 
-def encoded(picture: bytes) -> str:
+def encoded(image: bytes) -> str:
     """Encode an image as base64 for a data: URL."""
-    return base64.b64encode(picture).decode()
+    return base64.b64encode(image).decode()
 
 
 def rendered(template: str | Path, content: Mapping[str, object]) -> str:

@@ -17,9 +17,9 @@ from pipelines.tables.compare_methods import Compared
 # Warn if the confidence interval extends more percentage points than this to one side.
 VAGUE_POINTS = 10
 # With more classes, a list of the worst ones replaces the confusion matrix.
-MOST_CLASSES = 14
+MAX_CLASSES = 14
 # Losses in this many recordings, with no gains, are significant (sign test, 5 %).
-FEWEST_LOST = 6
+MIN_LOST = 6
 
 
 class ClassResult(NamedTuple):
@@ -47,7 +47,7 @@ def class_results(predictions: pd.DataFrame) -> list[ClassResult]:
     return sorted(rows, key=lambda row: (-row.right, row.name))
 
 
-def guessing(predictions: pd.DataFrame) -> float:
+def majority_baseline(predictions: pd.DataFrame) -> float:
     """Return the accuracy of the majority-class baseline, in percent."""
     labels = predictions.drop_duplicates("video_id")["label"]
     return 100 * float(labels.value_counts(normalize=True).iloc[0])
@@ -67,9 +67,9 @@ def confusion_rows(predictions: pd.DataFrame) -> tuple[list[str], list[tuple[str
     return classes, rows
 
 
-def surest(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
+def most_confident_errors(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
     """Return the most confident errors, one per clip."""
-    return _surest_first(predictions[predictions["label"] != predictions["predicted"]]).head(num)
+    return _by_confidence(predictions[predictions["label"] != predictions["predicted"]]).head(num)
 
 
 def examples(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
@@ -77,12 +77,12 @@ def examples(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
     is_right = (
         (predictions["label"] == predictions["predicted"]).groupby(predictions["video_id"]).all()
     )
-    ordered = _surest_first(predictions[predictions["video_id"].map(is_right)])
+    ordered = _by_confidence(predictions[predictions["video_id"].map(is_right)])
     turn = ordered.groupby("label").cumcount()
     return ordered.assign(turn=turn).sort_values("turn", kind="stable").head(num)
 
 
-def _surest_first(predictions: pd.DataFrame) -> pd.DataFrame:
+def _by_confidence(predictions: pd.DataFrame) -> pd.DataFrame:
     """Sort by descending confidence, added as column `sure`, and keep one row per clip."""
     ordered = predictions.assign(sure=predictions["probabilities"].map(max)).sort_values(
         ["sure", "video_id"], ascending=[False, True]
@@ -90,7 +90,7 @@ def _surest_first(predictions: pd.DataFrame) -> pd.DataFrame:
     return ordered.drop_duplicates("video_id")
 
 
-def doubts(chosen: Compared, chance: float) -> list[str]:
+def caveats(chosen: Compared, chance: float) -> list[str]:
     """Return warnings about a wide confidence interval or chance-level accuracy."""
     lines = []
     reach = max(chosen.top1 - chosen.low, chosen.high - chosen.top1)
@@ -123,11 +123,11 @@ def without_background(predictions: pd.DataFrame, classes: Sequence[str]) -> lis
 
     `classes` gives the order of the probabilities.
     """
-    places = [place for place, name in enumerate(classes) if name.casefold() not in BACKGROUND]
-    if not places:
+    indices = [index for index, name in enumerate(classes) if name.casefold() not in BACKGROUND]
+    if not indices:
         return predictions["predicted"].tolist()
-    best = np.stack(predictions["probabilities"].tolist())[:, places].argmax(axis=1)
-    return [classes[places[place]] for place in best]
+    best = np.stack(predictions["probabilities"].tolist())[:, indices].argmax(axis=1)
+    return [classes[indices[index]] for index in best]
 
 
 def lost_to_background(predictions: pd.DataFrame, recordings: Mapping[str, str]) -> list[str]:
@@ -141,7 +141,7 @@ def lost_to_background(predictions: pd.DataFrame, recordings: Mapping[str, str])
     )
     mostly = is_lost.groupby(predictions["video_id"]).mean() > 0.5
     lost = predictions.drop_duplicates("video_id").set_index("video_id").loc[mostly[mostly].index]
-    if len({recordings[clip] for clip in lost.index}) < FEWEST_LOST:
+    if len({recordings[clip] for clip in lost.index}) < MIN_LOST:
         return []
     names = [f"{name} {count}" for name, count in lost["label"].value_counts().items()]
     background = " and ".join(sorted({*predictions["predicted"][is_lost]}))
@@ -208,7 +208,7 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
 
     clusters, distances = grouped(np.stack(embedded["embedding"].tolist()), count, SEED)
     summaries = []
-    for number, places in enumerate(members(clusters, distances, num_shown)):
+    for number, indices in enumerate(members(clusters, distances, num_shown)):
         classes = embedded["predicted"][clusters == number].value_counts()
         size = int(classes.sum())
         summaries.append(
@@ -219,7 +219,7 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
                     (str(name) or "none of your classes", round(100 * count / size))
                     for name, count in classes.head(2).items()
                 ],
-                embedded["video_id"].iloc[places].tolist(),
+                embedded["video_id"].iloc[indices].tolist(),
             )
         )
     return summaries

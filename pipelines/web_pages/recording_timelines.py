@@ -9,15 +9,15 @@ from markupsafe import Markup
 
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.calibration import stated_percent
-from pipelines.events.finder import Found
+from pipelines.events.detector import DetectedEvent
 from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, still
 from pipelines.web_pages.clips import encoded, rendered
 
 STILL_SIZE = (135, 240)  # height, width in px
-FILM_SIZE = (144, 192)
+PREVIEW_SIZE = (144, 192)
 NUM_TICKS = 5
 # Minimum duration of a preview, so that point events are visible.
-LEAST_FILM_SECONDS = 1.0
+MIN_PREVIEW_SECONDS = 1.0
 
 
 class Timeline(NamedTuple):
@@ -26,7 +26,7 @@ class Timeline(NamedTuple):
     name: str
     video: Path
     seconds: float
-    lanes: Sequence[tuple[str, Sequence[Event | Found]]]
+    lanes: Sequence[tuple[str, Sequence[Event | DetectedEvent]]]
 
 
 def shared_parts(timelines: Sequence[Timeline], classes: Sequence[str]) -> Mapping[str, Markup]:
@@ -54,26 +54,30 @@ def _drawn(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:
     }
 
 
-def _bar(event: Event | Found, seconds: float, classes: Sequence[str]) -> dict[str, object]:
+def _bar(event: Event | DetectedEvent, seconds: float, classes: Sequence[str]) -> dict[str, object]:
     """Return an event's bar, positioned in percent of the recording."""
-    sure = f", confidence {stated_percent(event.probability)} %" if isinstance(event, Found) else ""
+    confidence = (
+        f", confidence {stated_percent(event.probability)} %"
+        if isinstance(event, DetectedEvent)
+        else ""
+    )
     return {
         "left": 100 * event.start / seconds,
         "width": max(0.2, 100 * (event.end - event.start) / seconds),
         "colour": classes.index(event.label),
-        "text": f"{event.label}, {when(event)}{sure}",
+        "text": f"{event.label}, {when(event)}{confidence}",
     }
 
 
-def film(video: Path, name: str, event: Event | Found, caption: str) -> dict[str, str]:
+def film(video: Path, name: str, event: Event | DetectedEvent, caption: str) -> dict[str, str]:
     """Return an animated preview of an event, with its caption and location."""
-    margin = max(0.0, LEAST_FILM_SECONDS - (event.end - event.start)) / 2
-    strip = film_strip(video, FILM_SIZE, max(0.0, event.start - margin), event.end + margin)
+    margin = max(0.0, MIN_PREVIEW_SECONDS - (event.end - event.start)) / 2
+    strip = film_strip(video, PREVIEW_SIZE, max(0.0, event.start - margin), event.end + margin)
     where = ", ".join(filter(None, [name, event.subject, when(event)]))
     return {"film": encoded(strip), "what": caption, "where": where}
 
 
-def when(event: Event | Found) -> str:
+def when(event: Event | DetectedEvent) -> str:
     return " to ".join(dict.fromkeys([clock(event.start), clock(event.end)]))
 
 

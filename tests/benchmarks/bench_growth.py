@@ -23,7 +23,7 @@ from pipelines.data.catalog import list_videos
 from pipelines.data.manifest import Video
 from pipelines.data.select_split import shard_files
 from pipelines.data.splits import draw_folds, hold_out
-from pipelines.events.best_path import SteadyPath
+from pipelines.events.viterbi import OnlineViterbi
 from pipelines.features.motion_volume import SHAPE, frame_size, motion_volume
 from pipelines.labelling.active_learning import most_useful
 from pipelines.settings.clustering import KmeansConfig
@@ -67,7 +67,7 @@ def events(num_steps):
     scores = np.random.default_rng(0).normal(size=(num_steps, 5)).astype(np.float32)
 
     def work():
-        path = SteadyPath(0.5, 2.0, 5)
+        path = OnlineViterbi(0.5, 2.0, 5)
         for start in range(0, num_steps, 100):
             path.add(scores[start : start + 100])
         path.finish()

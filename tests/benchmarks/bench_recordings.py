@@ -11,8 +11,8 @@ import av
 import cv2
 
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.events.finder import ENCODER
-from pipelines.events.learning import learn
+from pipelines.events.detector import ENCODER
+from pipelines.events.fit_detector import learn
 from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
 from pipelines.inference.model_folder import write_model
@@ -69,12 +69,12 @@ def write_long(path, source, minutes):
 @cache
 def model():
     """One that does all that takes time: it sees looks, and takes a closer look at each event."""
-    finder, encoder = learn(recordings(DRAWN / "dish")), fetched_encoder()
-    if not (finder.sees_looks and finder.names):
+    detector, encoder = learn(recordings(DRAWN / "dish")), fetched_encoder()
+    if not (detector.uses_appearance and detector.rescorer):
         raise RuntimeError("this model leaves something out, so its time would be too short")
-    arrays = finder.arrays() | {f"{ENCODER}{name}": one for name, one in encoder.weights.items()}
+    arrays = detector.arrays() | {f"{ENCODER}{name}": one for name, one in encoder.weights.items()}
     member = EventsConfig(encoder=encoder.name, num_heads=encoder.num_heads)
-    config = ModelConfig((*finder.classes, NOTHING), 1.0, (member,))
+    config = ModelConfig((*detector.classes, NOTHING), 1.0, (member,))
     write_model(Path("model"), config, {f"0.{name}": one for name, one in arrays.items()}, "")
     return "model"
 

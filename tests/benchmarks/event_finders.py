@@ -15,11 +15,11 @@ from pathlib import Path
 
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated_recordings
-from pipelines.events.close_look import with_looks
-from pipelines.events.learn_events import MAX_TESTS
-from pipelines.events.learning import Marked, held_out_folds, learn
-from pipelines.events.marked_recordings import read_marked_recordings
-from pipelines.events.measures import Agreement, agreement, by_group, tally
+from pipelines.events.annotated_recordings import read_annotated_recordings
+from pipelines.events.event_volumes import with_event_volumes
+from pipelines.events.fit_detector import AnnotatedRecording, held_out_folds, learn
+from pipelines.events.learn_events import MAX_FOLDS
+from pipelines.events.metrics import Agreement, agreement, by_group, tally
 from pipelines.features import fetch_encoder
 from pipelines.features.appearance import ImageEncoder, read_encoder
 from pipelines.features.step_cache import CACHE, StepFeatureCache
@@ -31,7 +31,7 @@ from tests.benchmarks.simple_finders import RIVALS
 
 ENCODER = "facebook/dinov2-small"
 # Learns from some recordings, and then finds the events of another.
-Method = Callable[[Sequence[Marked]], Callable[[Marked], Sequence[Event]]]
+Method = Callable[[Sequence[AnnotatedRecording]], Callable[[AnnotatedRecording], Sequence[Event]]]
 
 
 def fetched_encoder(name: str = ENCODER) -> ImageEncoder:
@@ -41,7 +41,7 @@ def fetched_encoder(name: str = ENCODER) -> ImageEncoder:
     return read_encoder(path)
 
 
-def read(root: Path, pattern: str, encoder: str = ENCODER) -> list[Marked]:
+def read(root: Path, pattern: str, encoder: str = ENCODER) -> list[AnnotatedRecording]:
     options = CsvOptions(
         root=str(root), annotations="events.csv", recording=pattern, fully_marked=True
     )
@@ -53,16 +53,24 @@ def read(root: Path, pattern: str, encoder: str = ENCODER) -> list[Marked]:
         with closing(VideoContainer(root / recording.path)) as video:
             durations[recording.path] = video.seconds
     summaries = StepFeatureCache(fetched_encoder(encoder) if encoder else None)
-    cuts = read_marked_recordings(root, recordings, durations, summaries)
-    return with_looks([one for _, by_subject in cuts for one in by_subject.values()], seed=0)
+    cuts = read_annotated_recordings(root, recordings, durations, summaries)
+    return with_event_volumes(
+        [one for _, by_subject in cuts for one in by_subject.values()], seed=0
+    )
 
 
 def finder_with(num_columns: int | None) -> Method:
     """The finder, given the first columns of summaries."""
 
-    def method(marked: Sequence[Marked]) -> Callable[[Marked], Sequence[Event]]:
-        finder = learn([one._replace(summary=one.summary[:, :num_columns]) for one in marked])
-        return lambda one: [found.event for found in finder.find(one.summary, one.look)]
+    def method(
+        marked: Sequence[AnnotatedRecording],
+    ) -> Callable[[AnnotatedRecording], Sequence[Event]]:
+        detector = learn(
+            [one._replace(step_features=one.step_features[:, :num_columns]) for one in marked]
+        )
+        return lambda one: [
+            found.event for found in detector.find(one.step_features, one.volume_of)
+        ]
 
     return method
 
@@ -75,13 +83,13 @@ METHODS = {
 }
 
 
-def cross_validated(method: Method, recordings: Sequence[Marked]) -> Agreement:
+def cross_validated(method: Method, recordings: Sequence[AnnotatedRecording]) -> Agreement:
     classes = sorted({event.label for one in recordings for event in one.events})
     tallies, groups = [], []
-    for held in held_out_folds(recordings, MAX_TESTS):
+    for held in held_out_folds(recordings, MAX_FOLDS):
         find = method([one for place, one in enumerate(recordings) if place not in held])
         for one in (recordings[place] for place in held):
-            tallies.append(tally(one.events, find(one), classes, one.marked))
+            tallies.append(tally(one.events, find(one), classes, one.annotated))
             groups.append(one.group)
     return agreement(by_group(tallies, groups))
 

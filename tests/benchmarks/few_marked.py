@@ -13,17 +13,19 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.finder import Found
+from pipelines.events.detector import DetectedEvent
+from pipelines.events.fit_detector import AnnotatedRecording
 from pipelines.events.learn_events import learn_and_test
-from pipelines.events.learning import Marked
-from pipelines.events.measures import Agreement, agreement, by_group, matches, tally
+from pipelines.events.metrics import Agreement, agreement, by_group, matches, tally
 from tests.benchmarks.event_finders import read
 
 
-def compared(recordings: Sequence[Marked], found: Sequence[Sequence[Found]]) -> Agreement:
+def compared(
+    recordings: Sequence[AnnotatedRecording], found: Sequence[Sequence[DetectedEvent]]
+) -> Agreement:
     classes = sorted({event.label for one in recordings for event in one.events})
     tallies = [
-        tally(one.events, [Event(*each[:3]) for each in own], classes, one.marked)
+        tally(one.events, [Event(*each[:3]) for each in own], classes, one.annotated)
         for one, own in zip(recordings, found, strict=True)
     ]
     return agreement(by_group(tallies, [one.group for one in recordings]))
@@ -38,8 +40,8 @@ def main(args: argparse.Namespace) -> None:
         chosen = {*rng.choice(groups, args.marked, replace=False).tolist()}
         marked = [one for one in recordings if one.group in chosen]
         others = [one for one in recordings if one.group not in chosen]
-        finder, tested = learn_and_test(marked, seed=0)
-        found = [finder.find(one.summary, one.look) for one in others]
+        detector, tested = learn_and_test(marked, seed=0)
+        found = [detector.find(one.step_features, one.volume_of) for one in others]
         promised, true = compared(marked, tested), compared(others, found)
         for name in ("events_found", "found_right"):
             expected, value = getattr(promised, name), getattr(true, name).value

@@ -19,10 +19,10 @@ import numpy as np
 
 from pipelines.annotations import intervals
 from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
-from pipelines.events import measures
-from pipelines.events.finder import EventFinder
-from pipelines.events.learning import Marked, held_out_folds, learn
-from pipelines.events.marked_recordings import with_confirmed
+from pipelines.events import metrics
+from pipelines.events.annotated_recordings import with_confirmed
+from pipelines.events.detector import EventDetector
+from pipelines.events.fit_detector import AnnotatedRecording, held_out_folds, learn
 from pipelines.events.questions import Questions, question_seconds
 from pipelines.features.motion_windows import STEP_SECONDS
 from tests.benchmarks.event_finders import ENCODER, read
@@ -32,14 +32,19 @@ KEY_SECONDS, STRETCH_SECONDS = 1.0, 10.0
 
 
 def answered(
-    finder: EventFinder, marked: Sequence[Marked], film: Sequence[Marked], seconds: float
-) -> list[Marked]:
+    detector: EventDetector,
+    marked: Sequence[AnnotatedRecording],
+    film: Sequence[AnnotatedRecording],
+    seconds: float,
+) -> list[AnnotatedRecording]:
     """All recordings after some seconds of answers."""
-    (label,), recordings = finder.classes, [*marked, *film]
+    (label,), recordings = detector.classes, [*marked, *film]
     length = question_seconds(event for one in marked for event in one.events)
-    questions = Questions(finder, label, length)
+    questions = Questions(detector, label, length)
     for number, one in enumerate(recordings):
-        questions.add(str(number), "", one.summary, one.events if number < len(marked) else ())
+        questions.add(
+            str(number), "", one.step_features, one.events if number < len(marked) else ()
+        )
     answers = defaultdict(list)
     for _ in range(int(seconds / (max(length, POINT_SECONDS) + KEY_SECONDS))):
         for question in questions.likeliest(1):
@@ -48,7 +53,7 @@ def answered(
             is_yes = 2 * intervals.seconds(intervals.shared([asked], true)) >= asked[1] - asked[0]
             questions.answers[question] = is_yes
             answers[int(question.video), is_yes].append(question.event)
-    unmarked = [one._replace(events=[], marked=[], is_sampled=True) for one in film]
+    unmarked = [one._replace(events=[], annotated=[], is_sampled=True) for one in film]
     return [
         one._replace(events=with_confirmed(one.events, answers[n, True]), denied=answers[n, False])
         for n, one in enumerate([*marked, *unmarked])
@@ -56,12 +61,12 @@ def answered(
 
 
 def marked_at_random(
-    film: Sequence[Marked], seconds: float, rng: np.random.Generator
-) -> list[Marked]:
+    film: Sequence[AnnotatedRecording], seconds: float, rng: np.random.Generator
+) -> list[AnnotatedRecording]:
     stretches = [
-        (number, start, min(start + STRETCH_SECONDS, len(one.summary) * STEP_SECONDS))
+        (number, start, min(start + STRETCH_SECONDS, len(one.step_features) * STEP_SECONDS))
         for number, one in enumerate(film)
-        for start in np.arange(0, len(one.summary) * STEP_SECONDS, STRETCH_SECONDS).tolist()
+        for start in np.arange(0, len(one.step_features) * STEP_SECONDS, STRETCH_SECONDS).tolist()
     ]
     watched = defaultdict(list)
     for place in rng.permutation(len(stretches)):
@@ -71,14 +76,17 @@ def marked_at_random(
         seconds -= end - start
     spans = {number: intervals.merged(parts) for number, parts in watched.items()}
     return [
-        film[number]._replace(events=intervals.within(film[number].events, marked), marked=marked)
+        film[number]._replace(
+            events=intervals.within(film[number].events, marked), annotated=marked
+        )
         for number, marked in spans.items()
     ]
 
 
 def main(args: argparse.Namespace) -> None:
     recordings = [
-        one._replace(look=None, looks=()) for one in read(args.folder, args.recording, args.looks)
+        one._replace(volume_of=None, volumes=())
+        for one in read(args.folder, args.recording, args.looks)
     ]
     rng, tallies, num_events = np.random.default_rng(0), defaultdict(list), defaultdict(list)
     for label in sorted({event.label for one in recordings for event in one.events}):
@@ -92,20 +100,20 @@ def main(args: argparse.Namespace) -> None:
             film = [alone[place] for place in rest if place not in first]
             if len(first) < NUM_MARKED or not film:
                 continue
-            finder = learn(marked)
+            detector = learn(marked)
             after = {
                 "at first": marked,
                 "marked at random": [*marked, *marked_at_random(film, args.seconds, rng)],
-                "answered": answered(finder, marked, film, args.seconds),
+                "answered": answered(detector, marked, film, args.seconds),
             }
             for name, training in after.items():
-                find = (finder if training is marked else learn(training)).find
+                find = (detector if training is marked else learn(training)).find
                 num_events[name].append(sum(len(one.events) for one in training))
                 for one in (alone[place] for place in held):
-                    found = [event.event for event in find(one.summary)]
-                    tallies[name].append(measures.tally(one.events, found, [label], one.marked))
+                    found = [event.event for event in find(one.step_features)]
+                    tallies[name].append(metrics.tally(one.events, found, [label], one.annotated))
     for name, of_way in tallies.items():
-        time_f1, event_f1, *_ = measures.agreement(of_way)
+        time_f1, event_f1, *_ = metrics.agreement(of_way)
         sys.stdout.write(
             f"{name}: F1 of events {event_f1.value:.1f}, of time {time_f1.value:.1f}; "
             f"{np.mean(num_events[name]):.1f} events learned from; {len(num_events[name])} trials\n"

@@ -14,8 +14,8 @@ from sklearn.preprocessing import StandardScaler
 from sklearn.svm import SVC
 
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events.best_path import runs
-from pipelines.events.learning import Marked, exclusive_tiers
+from pipelines.events.fit_detector import AnnotatedRecording, exclusive_tiers
+from pipelines.events.viterbi import runs
 from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.features.step_features import LOOKS, PLACES
 
@@ -37,10 +37,12 @@ def both(summary: np.ndarray) -> np.ndarray:
 
 
 def simple_finder(
-    marked: Sequence[Marked], describe: Callable, is_svm: bool = False
-) -> Callable[[Marked], list[Event]]:
+    marked: Sequence[AnnotatedRecording], describe: Callable, is_svm: bool = False
+) -> Callable[[AnnotatedRecording], list[Event]]:
     classes = sorted({event.label for one in marked for event in one.events})
-    features = np.concatenate([describe(one.summary.astype("f4"))[::STRIDE] for one in marked])
+    features = np.concatenate(
+        [describe(one.step_features.astype("f4"))[::STRIDE] for one in marked]
+    )
     tiers = []
     for tier in exclusive_tiers([one.events for one in marked], classes):
         names = [classes[place] for place in tier]
@@ -56,12 +58,12 @@ def simple_finder(
             (names, make_pipeline(StandardScaler(), classifier).fit(features, labels), lengths)
         )
 
-    def find(recording: Marked) -> list[Event]:
+    def find(recording: AnnotatedRecording) -> list[Event]:
         events = []
         for names, model, lengths in tiers:
-            votes = model.predict(describe(recording.summary.astype("f4")))[:, None] == np.arange(
-                -1, len(names)
-            )
+            votes = model.predict(describe(recording.step_features.astype("f4")))[
+                :, None
+            ] == np.arange(-1, len(names))
             width = int(np.median(lengths) / 4) * 2 + 1
             path = median_filter(votes.astype(np.uint8), (width, 1), mode="nearest").argmax(1) - 1
             for first, end, place in runs(path):
@@ -74,8 +76,8 @@ def simple_finder(
     return find
 
 
-def _labels(recording: Marked, names: Sequence[str]) -> np.ndarray:
-    times = (np.arange(len(recording.summary)) + 0.5) * STEP_SECONDS
+def _labels(recording: AnnotatedRecording, names: Sequence[str]) -> np.ndarray:
+    times = (np.arange(len(recording.step_features)) + 0.5) * STEP_SECONDS
     labels = np.full(len(times), -1)
     for event in with_length(recording.events):
         if event.label in names:

@@ -152,7 +152,7 @@ def _read(
         else:
             missing |= named - paths.keys()
         remarks += reading.remarks
-        if any(mark.modifiers for mark in reading.marks):
+        if any(record.modifiers for record in reading.records):
             remarks.append(
                 f"{file.path}: modifiers are ignored; only behaviours are used for training"
             )

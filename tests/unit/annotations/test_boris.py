@@ -26,7 +26,7 @@ def read(folder, **observations):
 
 
 def times(annotations):
-    return sorted((video, *event[:2]) for video, event, *_ in annotations.marks)
+    return sorted((video, *event[:2]) for video, event, *_ in annotations.records)
 
 
 def test_a_state_goes_on_in_the_next_file(tmp_path):

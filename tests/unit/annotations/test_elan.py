@@ -79,7 +79,7 @@ def test_the_film_has_an_offset_of_its_own(tmp_path):
     path = tmp_path / "a.eaf"
     read(tmp_path, ("groom", "", timed("g", 0, 3)))
     path.write_text(path.read_text().replace('mkv"', 'mkv" TIME_ORIGIN="2000"'))
-    (mark,) = read_annotations(path, 25).marks
+    (mark,) = read_annotations(path, 25).records
     assert (mark.video, *mark.event[:2]) == ("/x/a 1.mkv", 2, 11)
 
 

@@ -38,7 +38,7 @@ def test_exports_are_read_as_they_are(name):
     assert is_event_file(path)
     found = [
         (PurePath(video).name, round(event.start, 3), round(event.end, 3), *event[2:])
-        for video, event, *_ in read_annotations(path, frame_rate=25).marks
+        for video, event, *_ in read_annotations(path, frame_rate=25).records
     ]
     assert sorted(found) == sorted(wanted)
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pipelines.annotations.event_table import read_event_table, table_marks
+from pipelines.annotations.event_table import read_event_table, table_records
 from pipelines.io.errors import DatasetError
 
 
@@ -11,7 +11,7 @@ def read(tmp_path):
     def read(rows, header="video,start,end,label"):
         path = tmp_path / "events.csv"
         path.write_text(f"{header}\n{rows}\n")
-        marks = table_marks(path, read_event_table(path))
+        marks = table_records(path, read_event_table(path))
         return [(mark.video, *mark.event[:3]) for mark in marks]
 
     return read

@@ -137,7 +137,7 @@ def test_a_program_may_have_a_clock_of_its_own(tmp_path, name, write, max_videos
         annotations = read_annotations(tmp_path / name, FPS)
         found = [
             (session.videos.index(video), round(1000 * start), round(1000 * end), *names)
-            for video, (start, end, *names), *_ in annotations.marks
+            for video, (start, end, *names), *_ in annotations.records
         ]
         assert sorted(found) == sorted(session.events)
         assert [one.video for one in annotations.coded] == session.videos

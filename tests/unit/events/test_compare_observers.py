@@ -7,8 +7,8 @@ from sklearn.metrics import cohen_kappa_score
 from pipelines.annotations.timed_events import Event
 from pipelines.cli.main import build_parser, main
 from pipelines.events.compare_observers import Pair, compare, read_pairs
+from pipelines.events.detector import DetectedEvent
 from pipelines.events.find_events import Searched, write_events
-from pipelines.events.finder import Found
 from pipelines.io.errors import ConfigError, DatasetError
 from tests.unit.labelling.conftest import write_clip
 
@@ -37,7 +37,7 @@ def test_an_observer_is_compared_with_a_model(tmp_path, capsys):
     write_clip(tmp_path / "films/day.avi", "down", seconds=10)
     rows = "D:\\lab\\day.avi,1,3,Wave,hen", "D:\\lab\\day.avi,5,6,Wave,hen", "x.avi,1,2,Wave,"
     first = table(tmp_path / "first.csv", *rows)
-    events = [Found(1, 3, "wave", 0.9, "Hen"), Found(5, 6, "wave", 0.9, "cock")]
+    events = [DetectedEvent(1, 3, "wave", 0.9, "Hen"), DetectedEvent(5, 6, "wave", 0.9, "cock")]
     searched = Searched(str(tmp_path / "films/day.avi"), 10, 10, events)
     (second,) = write_events(tmp_path / "second.boris", [searched])
 

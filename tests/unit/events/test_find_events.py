@@ -8,6 +8,7 @@ import pytest
 from pipelines.annotations.event_files import is_event_file, read_annotations
 from pipelines.annotations.other_programs import why_not_read
 from pipelines.annotations.timed_events import Event
+from pipelines.events.detector import DetectedEvent
 from pipelines.events.find_events import (
     Searched,
     check_free,
@@ -15,15 +16,14 @@ from pipelines.events.find_events import (
     write_budget,
     write_events,
 )
-from pipelines.events.finder import Found
 from pipelines.io.errors import PipelineError
 from pipelines.io.unfinished import Unfinished
 
 FOUND = [
-    Found(1.0, 2.4, "a <b>", 0.9),
-    Found(2.0, 5.2, "wave", 0.6),
-    Found(7.0, 8.0, "wave", 0.7),
-    Found(9.0, 9.0, "wave", 0.8),
+    DetectedEvent(1.0, 2.4, "a <b>", 0.9),
+    DetectedEvent(2.0, 5.2, "wave", 0.6),
+    DetectedEvent(7.0, 8.0, "wave", 0.7),
+    DetectedEvent(9.0, 9.0, "wave", 0.8),
 ]
 
 
@@ -34,7 +34,7 @@ def test_what_was_found_can_be_read_and_corrected(tmp_path, ending):
         Searched(str(video), 20.0, 25.0, FOUND[number:]) for number, video in enumerate(videos)
     ]
     paths = write_events(tmp_path / f"found.{ending}", searched)
-    marks = [mark for path in paths for mark in read_annotations(path, frame_rate=25).marks]
+    marks = [mark for path in paths for mark in read_annotations(path, frame_rate=25).records]
     found = {(Path(video).name, event) for video, event, *_ in marks}
     wanted = {(Path(one.video).name, Event(*event[:3])) for one in searched for event in one.events}
     assert found == wanted
@@ -65,24 +65,29 @@ def test_classes_that_were_not_found_can_be_marked(tmp_path):
         *classes,
         "wave [comment]",
     ]
-    assert len(read_annotations(project, 25).marks) == len(read_annotations(tiers, 25).marks) == 3
+    assert (
+        len(read_annotations(project, 25).records) == len(read_annotations(tiers, 25).records) == 3
+    )
 
     # Somebody marks a jump in its tier, and types nothing.
     missed = ElementTree.SubElement(document.find("TIER"), "ANNOTATION")
     times = {"TIME_SLOT_REF1": "ts1", "TIME_SLOT_REF2": "ts2"}
     ElementTree.SubElement(missed, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **times)
     document.write(tiers)
-    assert Event(2.0, 5.2, "jump") in [mark.event for mark in read_annotations(tiers, 25).marks]
+    assert Event(2.0, 5.2, "jump") in [mark.event for mark in read_annotations(tiers, 25).records]
 
 
 def test_other_programs_show_who_does_it_and_how_sure_that_is(tmp_path):
-    events = [Found(1.0, 2.0, "wave", 0.9, "Ada"), Found(1.5, 3.0, "wave", 0.4, "Bo")]
+    events = [
+        DetectedEvent(1.0, 2.0, "wave", 0.9, "Ada"),
+        DetectedEvent(1.5, 3.0, "wave", 0.4, "Bo"),
+    ]
     searched = [Searched(str(tmp_path / "day.mp4"), 20.0, 25.0, events, ["Ada", "Bo"])]
 
     paths = [write_events(tmp_path / f"a.{end}", searched)[0] for end in ("csv", "boris", "eaf")]
 
     for path in paths:
-        assert [mark.event for mark in read_annotations(path, 25).marks] == [
+        assert [mark.event for mark in read_annotations(path, 25).records] == [
             one.event for one in events
         ]
     moments = json.loads(paths[1].read_text())["observations"]["day"]["events"]
@@ -114,7 +119,7 @@ def test_a_stopped_search_goes_on(tmp_path):
 
 def test_sure_parts_of_one_class_are_one_event():
     parts = [("a", 0.9), ("a", 0.8), ("b", 0.75), ("b", 0.5), ("b", 0.8), ("nothing", 0.9)]
-    judged = (Found(number, number + 1, *part) for number, part in enumerate(parts))
+    judged = (DetectedEvent(number, number + 1, *part) for number, part in enumerate(parts))
     found = [*joined_parts(judged)]
     assert [event[:3] for event in found] == [(0, 2, "a"), (2, 3, "b"), (4, 5, "b")]
     assert found[0].probability == pytest.approx(0.85)

@@ -10,7 +10,7 @@ from pipelines.data.own.recordings import Recording
 from pipelines.events.learn_events import LearnEvents, main, read_tested, tallies_of
 from pipelines.features.motion_volume import SHAPE
 from pipelines.video.probed_files import ProbedFile, write_probed
-from tests.unit.events.test_finder import marked
+from tests.unit.events.test_detector import marked
 
 
 @pytest.fixture
@@ -18,13 +18,13 @@ def asked(monkeypatch):
     """Closer looks that were taken: at the recording and from when to when."""
     found = []
 
-    def look(path, start, end, cut):
+    def volume_of(path, start, end, cut):
         found.append((Path(path).name, start, end))
         volume = np.random.default_rng(0).random(SHAPE).astype(np.float32)
         volume[..., 0 if end - start < 4 else 2] += 20
         return volume
 
-    monkeypatch.setattr("pipelines.events.close_look.look_closely", look)
+    monkeypatch.setattr("pipelines.events.event_volumes.event_volume", volume_of)
     return found
 
 
@@ -34,7 +34,7 @@ def test_events_are_learned_tested_and_looked_at_once(tmp_path, monkeypatch, ask
     files = []
     monkeypatch.setattr(
         "pipelines.features.step_cache.read_step_features",
-        lambda path, *_: [days.pop(path.name).summary[None]],
+        lambda path, *_: [days.pop(path.name).step_features[None]],
     )
     for name in days:
         video_id = f"days/{name[0]}"

@@ -6,8 +6,8 @@ from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.cli.main import build_parser, main
 from pipelines.events.compare_observers import compare, read_pairs
+from pipelines.events.detector import DetectedEvent
 from pipelines.events.find_events import Searched, write_events
-from pipelines.events.finder import Found
 from pipelines.events.time_budget import time_budget
 from pipelines.io.errors import PipelineError
 from tests.unit.events.test_compare_observers import table
@@ -41,7 +41,9 @@ def test_a_folder_of_files_counts_as_one_file(tmp_path):
     searched = []
     for name in ("a", "b"):
         write_clip(tmp_path / f"{name}.avi", "down", seconds=5)
-        searched.append(Searched(str(tmp_path / f"{name}.avi"), 5, 10, [Found(1, 2, "wave", 0.9)]))
+        searched.append(
+            Searched(str(tmp_path / f"{name}.avi"), 5, 10, [DetectedEvent(1, 2, "wave", 0.9)])
+        )
     write_events(tmp_path / "elan/found.eaf", searched)
     (project,) = write_events(tmp_path / "found.boris", searched)
 
@@ -111,7 +113,7 @@ def test_an_end_far_past_the_video_is_warned_of(tmp_path, caplog):
 def test_the_page_needs_neither_utf8_as_default_nor_the_video(tmp_path, monkeypatch):
     for name, value in {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}.items():
         monkeypatch.setenv(name, value)
-    searched = Searched(str(tmp_path / "away.avi"), 5, 10, [Found(1, 2, "Schläge", 0.9)])
+    searched = Searched(str(tmp_path / "away.avi"), 5, 10, [DetectedEvent(1, 2, "Schläge", 0.9)])
 
     budget(*write_events(tmp_path / "found.boris", [searched]))
 

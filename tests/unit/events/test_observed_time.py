@@ -17,10 +17,10 @@ from pipelines.annotations.timed_events import Event
 from pipelines.cli import recordings
 from pipelines.cli.main import build_parser, main
 from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.events.annotated_recordings import _training_data
+from pipelines.events.detector import DetectedEvent
 from pipelines.events.find_events import Searched, write_budget, write_events
-from pipelines.events.finder import Found
-from pipelines.events.learning import with_stretches
-from pipelines.events.marked_recordings import _marked
+from pipelines.events.fit_detector import with_annotated_intervals
 from pipelines.features.motion_windows import STEP_SECONDS
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.settings.datasets import CsvOptions
@@ -278,9 +278,11 @@ def test_unobserved_time_is_not_trained_on(fully_marked):
     (recording,) = annotated_recordings(CsvOptions(root=str(Path.cwd()), fully_marked=fully_marked))
 
     summary = np.zeros((round(60 / STEP_SECONDS), 1), np.float32)
-    (marked,) = with_stretches([_marked(Path("day1.mp4"), recording, summary, None)])
+    (marked,) = with_annotated_intervals(
+        [_training_data(Path("day1.mp4"), recording, summary, None)]
+    )
 
-    assert (marked.events, marked.marked) == ([Event(22, 30, "groom")], [(20, 30)])
+    assert (marked.events, marked.annotated) == ([Event(22, 30, "groom")], [(20, 30)])
 
 
 def random_observation(rng):
@@ -323,7 +325,9 @@ def test_the_budget_of_a_written_file_is_that_of_the_search(tmp_path, ending, se
             times = np.sort(rng.uniform(0, 6, rng.integers(5) * (seed > 1))).tolist()
             for start, end in pairwise(times):
                 label = str(rng.choice(classes[:3]))
-                events.append(Found(start, start if label == "call" else end, label, 0.9, subject))
+                events.append(
+                    DetectedEvent(start, start if label == "call" else end, label, 0.9, subject)
+                )
         searched.append(Searched(str(video), 6.0, 10.0, events, subjects))
     write_budget(Path("of_search.csv"), searched, classes, 2.0)
 
@@ -335,7 +339,7 @@ def test_the_budget_of_a_written_file_is_that_of_the_search(tmp_path, ending, se
 
 def test_a_corrected_table_keeps_its_zeros_and_edited_feral_labels_count():
     write_film(Path("day.avi"), greys(30), fps=10)
-    searched = [Searched("day.avi", 3.0, 10.0, [Found(1, 2, "groom", 0.9)])]
+    searched = [Searched("day.avi", 3.0, 10.0, [DetectedEvent(1, 2, "groom", 0.9)])]
     (table,), (labels,) = (write_events(Path(f"e.{end}"), searched) for end in ("csv", "json"))
     table.write_text(table.read_text().splitlines()[0])
     content = json.loads(labels.read_text())
@@ -346,7 +350,14 @@ def test_a_corrected_table_keeps_its_zeros_and_edited_feral_labels_count():
 
 
 def test_point_events_stay_point_events():
-    searched = [Searched("day.mp4", 9.0, 10.0, [Found(1, 1, "call", 0.9), Found(1, 2, "run", 0.9)])]
+    searched = [
+        Searched(
+            "day.mp4",
+            9.0,
+            10.0,
+            [DetectedEvent(1, 1, "call", 0.9), DetectedEvent(1, 2, "run", 0.9)],
+        )
+    ]
     classes, points = ["call", "peck", "run"], ["call", "peck"]
     (boris,), (elan,) = (
         write_events(Path(f"e.{end}"), searched, classes, points) for end in ("boris", "eaf")
@@ -371,7 +382,7 @@ def test_point_events_stay_point_events():
     refs = dict(zip(("TIME_SLOT_REF1", "TIME_SLOT_REF2"), slots[1], strict=True))
     ElementTree.SubElement(added, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **refs)
     document.write(elan)
-    assert [mark.event[:3] for mark in read_annotations(elan, math.nan).marks] == [
+    assert [mark.event[:3] for mark in read_annotations(elan, math.nan).records] == [
         (1, 1, "call"),
         (1, 1, "peck"),
         (1, 2, "run"),

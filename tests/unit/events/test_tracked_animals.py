@@ -10,13 +10,13 @@ import pytest
 from pipelines.cli.main import build_parser, main
 from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events import learn_events
+from pipelines.events.annotated_recordings import read_annotated_recordings
 from pipelines.events.compare_observers import compare, read_pairs
-from pipelines.events.marked_recordings import read_marked_recordings
 from pipelines.features.step_cache import StepFeatureCache
 from pipelines.inference import export_finder
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
-from pipelines.tracks.crops import read_cuts
+from pipelines.tracks.crops import read_crops
 from pipelines.video.probed_files import ProbedFile, write_probed
 from pipelines.web_pages import build_recording_page
 from tests.benchmarks.drawn_recordings import FPS, draw_dish
@@ -34,18 +34,18 @@ def test_an_answer_about_an_animal_does_not_make_it_watched(tmp_path, monkeypatc
     )
     recordings = annotated_recordings(CsvOptions(root=str(root), fully_marked=True))
 
-    ((_, cuts),) = read_marked_recordings(
+    ((_, cuts),) = read_annotated_recordings(
         root, recordings, {"pair0.mp4": 4}, StepFeatureCache(None)
     )
 
-    assert (cuts["male"].is_sampled, cuts["male"].marked) == (False, [(0, 4)])
-    assert (cuts["female"].is_sampled, cuts["female"].marked) == (True, [])
+    assert (cuts["male"].is_sampled, cuts["male"].annotated) == (False, [(0, 4)])
+    assert (cuts["female"].is_sampled, cuts["female"].annotated) == (True, [])
     assert [event[:2] for event in cuts["female"].events] == [(1, 3)]
 
 
 def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("pipelines.events.close_look.MOST_MARKED", 4)
+    monkeypatch.setattr("pipelines.events.event_volumes.MAX_VOLUMES", 4)
     root, new = Path("flies"), Path("new")
     draw_dish(Path("untracked"), root, num_recordings=3, seconds=SECONDS)
     new.mkdir()
@@ -55,15 +55,15 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     Path("marked.json").write_bytes(msgspec.json.encode(recordings))
     files = [ProbedFile(r.path, r.path, 0, SECONDS, FPS, 240, 320, 0, 1, "") for r in recordings]
     write_probed(Path("probed.parquet"), files, {})
-    tested, finder, page = Path("tested.parquet"), Path("finder.safetensors"), Path("page.html")
+    tested, detector, page = Path("tested.parquet"), Path("finder.safetensors"), Path("page.html")
     inputs = {"videos": (Path("probed.parquet"),), "recordings": Path("marked.json")}
 
     learn_events.main(
         learn_events.LearnEvents(
-            dataset="flies", root=root, **inputs, seed=0, tested=tested, model=finder
+            dataset="flies", root=root, **inputs, seed=0, tested=tested, model=detector
         )
     )
-    export_finder.main(export_finder.ExportFinder(finder, tested, Path("model")))
+    export_finder.main(export_finder.ExportFinder(detector, tested, Path("model")))
     build_recording_page.main(build_recording_page.BuildRecordingPage("flies", root, tested, page))
     main(build_parser().parse_args(["find", "model", "new", "-o", "found.csv"]))
 
@@ -75,7 +75,7 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     assert compare(pairs)[-1].kappa > 0.7
     budget = csv.DictReader(Path("found_budget.csv").read_text().splitlines())
     assert [row["subject"] for row in budget] == ["male", "male", "female", "female"]
-    with pytest.raises(DatasetError, match="tracks"):
+    with pytest.raises(DatasetError, match="pair0_boxes"):
         main(build_parser().parse_args(["find", "model", "untracked"]))
 
 
@@ -94,4 +94,4 @@ def test_tracks_of_a_copy_with_more_frames_are_refused(tmp_path):
         draw_dish(tmp_path / "untracked", tmp_path / str(seconds), 1, seconds=seconds)
 
     with pytest.raises(DatasetError, match=f"the {4 * FPS} frames of pair0.mp4, found {8 * FPS}"):
-        read_cuts(tmp_path / "8/pair0_boxes.csv", tmp_path / "4/pair0.mp4", "each")
+        read_crops(tmp_path / "8/pair0_boxes.csv", tmp_path / "4/pair0.mp4", "each")

@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from pipelines.events.views import MOTION
+from pipelines.events.feature_sets import MOTION
 from pipelines.features.motion_volume import MIRRORED
 from pipelines.features.motion_windows import (
     NUM_SUMMARY,
@@ -15,7 +15,7 @@ STEPS = rng.random((60, 12, 16, 16)).astype(np.float32)
 
 
 def describe_moments(summary):
-    return np.concatenate([*MOTION.of_moments(summary, np.arange(len(summary)))])
+    return np.concatenate([*MOTION.of_steps(summary, np.arange(len(summary)))])
 
 
 @pytest.mark.parametrize("size", [7, 20, 55, 60, 100])

@@ -6,7 +6,7 @@ import pytest
 
 from pipelines.features.step_features import LOOKS, MOTION, PLACES, absent_steps, read_step_features
 from pipelines.io.errors import DatasetError
-from pipelines.tracks.crops import Box, read_cuts, required_tracks
+from pipelines.tracks.crops import Box, read_crops, required_tracks
 
 FPS, NUM_FRAMES = 10, 60
 
@@ -50,7 +50,7 @@ def summary(video, *args, **options):
 
 
 def test_each_cut_shows_the_motion_of_its_animal(video, tmp_path):
-    cuts = read_cuts(tracks(tmp_path), video, "each")
+    cuts = read_crops(tracks(tmp_path), video, "each")
     hopper, walker = summary(video, cuts)[..., :8].sum(axis=1)
     assert [cut.subject for cut in cuts] == ["hopper", "walker"]
     # Down and up, then right and left. The cuts move along, and the motion is seen all the same.
@@ -59,26 +59,26 @@ def test_each_cut_shows_the_motion_of_its_animal(video, tmp_path):
 
 
 def test_short_gaps_in_tracks_are_bridged_and_long_ones_are_known(video, tmp_path):
-    cuts = read_cuts(tracks(tmp_path, lost={5, 6, 7, *range(30, 50)}), video, "each")
+    cuts = read_crops(tracks(tmp_path, lost={5, 6, 7, *range(30, 50)}), video, "each")
     hopper, walker = map(absent_steps, summary(video, cuts))
     assert np.flatnonzero(hopper).tolist() == [*range(15, 25)]
     assert not walker.any()
 
 
 def test_one_cut_can_show_all_animals_or_one_cage(video, tmp_path):
-    (cut,) = read_cuts(tracks(tmp_path), video, "together")
+    (cut,) = read_crops(tracks(tmp_path), video, "together")
     left, _, width, _ = cut.box(0)
     assert (cut.subject, left <= 20, left + width >= 127) == ("", True, True)
 
     (tmp_path / "boxes.csv").write_text("subject,left,top,right,bottom\nright cage,80,10,170,100\n")
-    (cage,) = read_cuts(tmp_path / "boxes.csv", video, "each")
+    (cage,) = read_crops(tmp_path / "boxes.csv", video, "each")
     assert cage.box(10**6) == cage.covering(1, 2) == Box(80, 10, 80, 90)
 
 
 @pytest.mark.parametrize("scale", [4, 1 / 160])
 def test_tracks_of_another_picture_are_refused(video, tmp_path, scale):
     with pytest.raises(DatasetError, match="160 x 120"):
-        read_cuts(tracks(tmp_path, scale=scale), video, "each")
+        read_crops(tracks(tmp_path, scale=scale), video, "each")
 
 
 def test_a_model_of_tracked_animals_asks_for_tracks(video):

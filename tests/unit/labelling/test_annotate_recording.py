@@ -6,8 +6,8 @@ import pytest
 
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.event_labels import change_event, read_events
-from pipelines.labelling.annotate_recording import mark_answers
-from pipelines.labelling.labelled_clips import RecordingParts
+from pipelines.labelling.annotate_recording import annotation_handlers
+from pipelines.labelling.labelled_clips import RecordingSource
 from tests.browser import Browser
 from tests.unit.labelling.conftest import write_clip
 
@@ -25,7 +25,7 @@ def events_in(table):
 
 def test_keys_are_held_while_things_last_and_borders_are_dragged(recording, served, tmp_path):
     with Browser(tmp_path / "profile") as browser:
-        browser.open_address(served(mark_answers(RecordingParts(recording), "day")), 1200)
+        browser.open_address(served(annotation_handlers(RecordingSource(recording), "day")), 1200)
         for number, name in enumerate(("sit", "<b>eat"), 2):
             browser.ask(f"document.querySelector('#new input').value = '{name}'")
             browser.ask("document.querySelector('#new button').click()")
@@ -82,7 +82,7 @@ def test_marks_are_of_the_tracked_animal_that_is_selected(tmp_path, served):
     table.write_text("video,start,end,label\nday.avi,4,5,peck\n")
 
     with Browser(tmp_path / "profile") as browser:
-        browser.open_address(served(mark_answers(RecordingParts(video), "day")), 900)
+        browser.open_address(served(annotation_handlers(RecordingSource(video), "day")), 900)
         places = browser.wait_for("sheets.get('sheet/0/0')?.places")
         assert (places[0], places[40]) == ([[0.25, 0.5], [0.75, 0.75]], [[None, None]] * 2)
         for subject in ("<b>hen", "cock"):

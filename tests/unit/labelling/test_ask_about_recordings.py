@@ -6,13 +6,13 @@ import pytest
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.cli.main import build_parser, main
 from pipelines.data.own.csv_adapter import annotated_recordings
-from pipelines.events.learning import Marked, learn
+from pipelines.events.fit_detector import AnnotatedRecording, learn
 from pipelines.features.step_features import read_step_features
 from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
 from pipelines.inference.model_folder import write_model
 from pipelines.io.errors import ConfigError
-from pipelines.labelling.ask_about_recordings import ask_answers, prepare
+from pipelines.labelling.ask_about_recordings import ask_handlers, prepare
 from pipelines.settings.datasets import CsvOptions
 from tests.browser import Browser
 from tests.workflow.test_recordings import SECONDS, write_recording
@@ -27,7 +27,11 @@ def args(tmp_path, monkeypatch):
     for start in (3, 7):
         write_recording(root / f"{start}.avi", start, start + 4)
         (summary,) = np.concatenate([*read_step_features(root / f"{start}.avi")], axis=1)
-        marked.append(Marked(summary, str(start), [Event(start, start + 4, LABEL)], [(0, SECONDS)]))
+        marked.append(
+            AnnotatedRecording(
+                summary, str(start), [Event(start, start + 4, LABEL)], [(0, SECONDS)]
+            )
+        )
         rows.append(f"{start}.avi,{start},{start + 4},{LABEL}")
     (root / "annotations.csv").write_text("\n".join(rows))
     write_recording(root / "new.avi", 9, 13)
@@ -38,9 +42,9 @@ def args(tmp_path, monkeypatch):
 
 def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
     asking = prepare(*args)
-    asking.look_through()
+    asking.scan()
     with Browser(tmp_path / "profile") as browser:
-        browser.open_address(served(ask_answers(asking)), 900)
+        browser.open_address(served(ask_handlers(asking)), 900)
         assert browser.ask("document.querySelector('h1').innerText") == f"Is this {LABEL}?"
         for key, num_given in zip("nuysn", (1, 0, 1, 2, 3), strict=True):
             browser.wait_for("isReady && document.querySelector('#film img').naturalWidth")
@@ -59,7 +63,7 @@ def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
 
     # The next session doesn't ask the same.
     again = prepare(*args)
-    again.look_through()
+    again.scan()
     again.state()
     assert again.question(0).event != event
 

@@ -14,8 +14,8 @@ import pytest
 
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import ConfigError
-from pipelines.labelling.label_clips import Labelling, label_answers
-from pipelines.labelling.labelled_clips import ClipFolder, RecordingParts
+from pipelines.labelling.label_clips import Labelling, label_handlers
+from pipelines.labelling.labelled_clips import ClipFolder, RecordingSource
 from tests.browser import Browser
 from tests.unit.labelling.conftest import WORD, write_clip
 
@@ -31,7 +31,7 @@ def folder(tmp_path):
 def answers(folder):
     labelling = Labelling(ClipFolder(folder))
     labelling.start()
-    return label_answers(labelling, "clips")
+    return label_handlers(labelling, "clips")
 
 
 def labels_in(table):
@@ -149,7 +149,7 @@ def test_a_picture_is_no_recording(tmp_path):
     cv2.imwrite(str(tmp_path / "wave.png"), np.zeros((60, 80, 3), np.uint8))
 
     with pytest.raises(ConfigError, match=r"wave.png: expected"):
-        RecordingParts(tmp_path / "wave.png")
+        RecordingSource(tmp_path / "wave.png")
 
 
 def test_labels_hide_no_events_that_another_program_has_written(tmp_path):
@@ -157,9 +157,9 @@ def test_labels_hide_no_events_that_another_program_has_written(tmp_path):
         write_clip(tmp_path / name, "down", 5)
     (tmp_path / "found.csv").write_text("video,start,end,label\nday1.avi,1,2,sit\n")
     (tmp_path / "annotations.csv").write_text("video,start,end,label\nday2.avi,0,4,walk\n")
-    RecordingParts(tmp_path / "day2.avi")
+    RecordingSource(tmp_path / "day2.avi")
     with pytest.raises(ConfigError):
-        RecordingParts(tmp_path / "day1.avi")
+        RecordingSource(tmp_path / "day1.avi")
 
 
 def test_only_this_computer_with_the_word_is_answered(folder, served):

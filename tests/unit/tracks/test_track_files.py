@@ -135,7 +135,7 @@ def written(folder, write, seed):
 @pytest.mark.parametrize("write", WRITERS)
 def test_every_program_gives_the_same_places(tmp_path, monkeypatch, write, seed):
     for module in ("track_store", "track_tables"):
-        monkeypatch.setattr(f"pipelines.annotations.{module}.CHUNK", 7)
+        monkeypatch.setattr(f"pipelines.tracks.{module}.CHUNK", 7)
     video, path, points = written(tmp_path, write, seed)
 
     tracks = read_tracks(path, video)

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from pipelines.events.detector import DetectedEvent
 from pipelines.events.find_events import Searched, write_events
-from pipelines.events.finder import Found
 from pipelines.events.observations import read_observations
 from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_times import frame_times
@@ -77,6 +77,6 @@ def test_frame_numbers_count_the_frames_that_are_there(video, caplog, name, text
 
 def test_feral_gets_a_label_for_each_frame_that_is_there(video):
     out = video.with_suffix(".json")
-    write_events(out, [Searched(str(video), 12, 10, [Found(7, 9, "groom", 0.9)])])
+    write_events(out, [Searched(str(video), 12, 10, [DetectedEvent(7, 9, "groom", 0.9)])])
 
     assert json.loads(out.read_text())["labels"] == json.loads(feral_labels(KEPT))["labels"]

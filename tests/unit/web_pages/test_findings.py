@@ -5,15 +5,15 @@ import pytest
 from pipelines.tables.compare_methods import Compared
 from pipelines.web_pages.findings import (
     ClassResult,
+    caveats,
     class_results,
     confusion_rows,
-    doubts,
     examples,
     groups,
-    guessing,
     lost_to_background,
+    majority_baseline,
+    most_confident_errors,
     neighbours,
-    surest,
     untested,
     without_background,
 )
@@ -41,7 +41,7 @@ def test_each_clip_of_a_class_counts_once():
         ClassResult("jump", 3, pytest.approx(50.0), "run"),
         ClassResult("run", 2, pytest.approx(50.0), "jump"),
     ]
-    assert guessing(FOUND) == pytest.approx(60.0)
+    assert majority_baseline(FOUND) == pytest.approx(60.0)
 
 
 def test_rows_of_the_confusion_matrix_are_shares_of_a_class():
@@ -52,7 +52,7 @@ def test_rows_of_the_confusion_matrix_are_shares_of_a_class():
 
 
 def test_mistakes_come_surest_first_and_examples_are_always_right():
-    assert surest(FOUND, 2)["video_id"].tolist() == ["e", "c"]
+    assert most_confident_errors(FOUND, 2)["video_id"].tolist() == ["e", "c"]
     # One of each class before a second of any.
     assert examples(FOUND, 9)["video_id"].tolist() == ["d", "b"]
 
@@ -64,7 +64,7 @@ def test_mistakes_come_surest_first_and_examples_are_always_right():
 def test_few_clips_and_chance_are_told(low, high, clips, count):
     row = Compared("x", (low + high) / 2, low, high, clips, None, True, "random")
 
-    assert len(doubts(row, chance=33.0)) == count
+    assert len(caveats(row, chance=33.0)) == count
 
 
 @pytest.mark.parametrize(("num_recordings", "num_lines"), [(5, 0), (6, 1)])

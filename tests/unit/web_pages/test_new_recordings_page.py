@@ -1,5 +1,5 @@
+from pipelines.events.detector import DetectedEvent
 from pipelines.events.find_events import Searched
-from pipelines.events.finder import Found
 from pipelines.web_pages.build_new_recordings_page import write_report
 from tests.browser import Browser
 from tests.unit.labelling.conftest import write_clip
@@ -8,7 +8,7 @@ from tests.unit.labelling.conftest import write_clip
 def test_the_page_shows_ethogram_budget_and_the_least_sure_event_first(tmp_path):
     video, page, label = tmp_path / "day.avi", tmp_path / "page.html", "<b>wave</b>"
     write_clip(video, "down", seconds=10)
-    events = [Found(1, 3, label, 0.9, "hen"), Found(5, 5, "peck", 0.3, "cock")]
+    events = [DetectedEvent(1, 3, label, 0.9, "hen"), DetectedEvent(5, 5, "peck", 0.3, "cock")]
     searched = [Searched(str(video), 10, 10, events, ["hen", "cock"])]
 
     write_report(page, searched, (label, "peck"))

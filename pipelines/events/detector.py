@@ -17,31 +17,31 @@ from numpy.typing import NDArray
 
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
-from pipelines.events.best_path import NOTHING, Run, SteadyPath, runs
-from pipelines.events.regression import Regression
-from pipelines.events.views import LOOKS, MOTION, VIEWS, View
+from pipelines.events.feature_sets import FEATURE_SETS, LOOKS, MOTION, FeatureSet
+from pipelines.events.kernel_ridge import KernelRidge
+from pipelines.events.viterbi import NOTHING, OnlineViterbi, Run, runs
 from pipelines.features.motion_windows import CONTEXT, STEP_SECONDS
 from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
 # Returns the motion volume between two times, see `event_volumes`.
-Look = Callable[[float, float], FloatArray | None]
+VolumeReader = Callable[[float, float], FloatArray | None]
 
 # Weight of the class-agnostic score, so that an ambiguous event is still detected.
-ANY_SHARE = 0.5
+CLASS_AGNOSTIC_WEIGHT = 0.5
 # Weight of an event's whole-event score relative to the mean of its step scores.
-WHOLE_WEIGHT = 2.0
+EVENT_WEIGHT = 2.0
 # A point event is classified from this many steps on either side.
-AROUND = 2
+POINT_CONTEXT_STEPS = 2
 # Weight of re-scoring in classification. It shrinks in proportion when the classification weight of
-# motion is below `ENOUGH_MOTION`.
-CLOSER_SHARE, ENOUGH_MOTION = 0.5, 0.5
+# motion is below `MIN_MOTION_WEIGHT`.
+RESCORE_WEIGHT, MIN_MOTION_WEIGHT = 0.5, 0.5
 LONGEST_STEPS = 1500
 # Prefix of the appearance encoder's weights in a model file.
 ENCODER = "encoder."
 
 
-class Found(NamedTuple):
+class DetectedEvent(NamedTuple):
     """A detected event, with times in seconds."""
 
     start: float
@@ -63,36 +63,36 @@ class Smoothing(NamedTuple):
     gap: int = 0  # minimum distance between point events, in steps; 0 for states
 
 
-class Sureness(NamedTuple):
+class PlattScaling(NamedTuple):
     """Platt scaling: a sigmoid from an event's score to the probability that it is correct."""
 
     slope: float
-    at_zero: float
+    intercept: float
 
     def __call__(self, score: float) -> float:
         """Return the probability for a score."""
-        return float(1 / (1 + np.exp(-(self.slope * score + self.at_zero))))
+        return float(1 / (1 + np.exp(-(self.slope * score + self.intercept))))
 
     def score(self, probability: float) -> float:
         """Return the score for a probability (the inverse mapping)."""
-        return float((np.log(probability / (1 - probability)) - self.at_zero) / self.slope)
+        return float((np.log(probability / (1 - probability)) - self.intercept) / self.slope)
 
 
 # Used before calibration, and as its prior.
-USUAL_SURENESS = Sureness(6.0, -3.0)
+DEFAULT_CALIBRATION = PlattScaling(6.0, -3.0)
 
 
 class Scorer(NamedTuple):
     """The step and event regressions of one feature set, and its weights in the ensemble."""
 
-    view: View
-    moments: Regression
-    wholes: Regression
-    finding: float = 1.0  # weight in detection
-    naming: float = 1.0  # weight in classification
+    feature_set: FeatureSet
+    step_model: KernelRidge
+    event_model: KernelRidge
+    detection_weight: float = 1.0
+    classification_weight: float = 1.0
 
-    def moment_scores(
-        self, summary: FloatArray, steps: IntArray, by_motion: FloatArray | None = None
+    def step_scores(
+        self, step_features: FloatArray, steps: IntArray, by_motion: FloatArray | None = None
     ) -> FloatArray:
         """Return the scores (N, K) of N > 0 steps; 0 where the animal is lost.
 
@@ -100,24 +100,24 @@ class Scorer(NamedTuple):
         extra output with constant target 1, which drops on out-of-distribution input. The scores
         fall back to `by_motion` in proportion to that drop.
         """
-        blocks = map(self.moments.scores_of, self.view.of_moments(summary, steps))
+        blocks = map(self.step_model.scores_of, self.feature_set.of_steps(step_features, steps))
         scores = np.concatenate([*blocks])
         if by_motion is not None:
             scores = scores[:, :-1] + (1 - scores[:, -1:].clip(0, 1)) * by_motion
-        return scores * ~absent_steps(summary)[steps, None]
+        return scores * ~absent_steps(step_features)[steps, None]
 
     def event_scores(
-        self, summary: FloatArray, scores: FloatArray, events: Sequence[Run]
+        self, step_features: FloatArray, scores: FloatArray, events: Sequence[Run]
     ) -> FloatArray:
         """Return the scores (E, K) of whole events, given this feature set's step `scores`."""
         spans = [(event.first * STEP_SECONDS, event.end * STEP_SECONDS) for event in events]
-        moments = np.stack([scores[max(0, e.first) : e.end].mean(axis=0) for e in events])
-        whole = self.wholes.scores_of(self.view.of_events(summary, spans))
-        return np.asarray((moments + WHOLE_WEIGHT * whole) / (1 + WHOLE_WEIGHT), np.float32)
+        step_means = np.stack([scores[max(0, e.first) : e.end].mean(axis=0) for e in events])
+        whole = self.event_model.scores_of(self.feature_set.of_events(step_features, spans))
+        return np.asarray((step_means + EVENT_WEIGHT * whole) / (1 + EVENT_WEIGHT), np.float32)
 
 
 @dataclass(eq=False)
-class EventFinder:
+class EventDetector:
     """A trained event detector; see `fit_detector.learn`."""
 
     classes: Sequence[str]  # in the order of the scores
@@ -126,14 +126,14 @@ class EventFinder:
     scorers: Sequence[Scorer]  # motion first
     smoothings: Sequence[Smoothing]  # one per tier
     # Re-scores events on motion crops; None if the model does not use re-scoring.
-    names: SimilarityClassifier | None = None
-    sureness: Sureness = USUAL_SURENESS  # see `fit_sureness`
+    rescorer: SimilarityClassifier | None = None
+    calibration: PlattScaling = DEFAULT_CALIBRATION  # see `fit_calibration`
     # Longer events are classified in pieces, to bound memory; 0 for no limit.
     longest_steps: int = LONGEST_STEPS
 
     @property
-    def sees_looks(self) -> bool:
-        return any(scorer.view is LOOKS for scorer in self.scorers)
+    def uses_appearance(self) -> bool:
+        return any(scorer.feature_set is LOOKS for scorer in self.scorers)
 
     @property
     def point_classes(self) -> list[str]:
@@ -146,43 +146,51 @@ class EventFinder:
         smoothings = [one._replace(threshold=one.threshold / factor) for one in self.smoothings]
         return replace(self, smoothings=smoothings)
 
-    def view_scores(self, summary: FloatArray, steps: IntArray) -> FloatArray:
+    def scores_by_set(self, step_features: FloatArray, steps: IntArray) -> FloatArray:
         """Return each feature set's scores (V, N, K) for N > 0 steps."""
-        by_motion = self.scorers[0].moment_scores(summary, steps)
-        by_rest = (scorer.moment_scores(summary, steps, by_motion) for scorer in self.scorers[1:])
+        by_motion = self.scorers[0].step_scores(step_features, steps)
+        by_rest = (
+            scorer.step_scores(step_features, steps, by_motion) for scorer in self.scorers[1:]
+        )
         return np.stack([by_motion, *by_rest])
 
-    def find(self, summary: FloatArray, look: Look | None = None) -> list[Found]:
+    def find(
+        self, step_features: FloatArray, volume_of: VolumeReader | None = None
+    ) -> list[DetectedEvent]:
         """Detect the events of a recording from its per-step features (T, S)."""
-        return sorted(Search(self, look).add(summary, is_last=True))
+        return sorted(StreamingDetector(self, volume_of).add(step_features, is_last=True))
 
-    def judge(self, summary: FloatArray) -> tuple[FloatArray, FloatArray]:
+    def classify_clip(self, step_features: FloatArray) -> tuple[FloatArray, FloatArray]:
         """Classify a clip; return probabilities (K + 1,), background last, and its embedding.
 
         Only the motion features are used.
         """
         motion = self.scorers[0]
-        steps = motion.moment_scores(summary, np.arange(len(summary)))
-        (scores,) = motion.event_scores(summary, steps, [Run(0, len(summary), 0)]).clip(1e-6, 1)
-        sure = self.sureness(float(scores.max()))
-        features = motion.view.of_events(summary, [(0, len(summary) * STEP_SECONDS)])
-        probabilities = np.append(sure * scores / scores.sum(), 1 - sure)
-        return probabilities.astype(np.float32), motion.wholes.space.place(features)[0]
+        steps = motion.step_scores(step_features, np.arange(len(step_features)))
+        (scores,) = motion.event_scores(step_features, steps, [Run(0, len(step_features), 0)]).clip(
+            1e-6, 1
+        )
+        confidence = self.calibration(float(scores.max()))
+        features = motion.feature_set.of_events(
+            step_features, [(0, len(step_features) * STEP_SECONDS)]
+        )
+        probabilities = np.append(confidence * scores / scores.sum(), 1 - confidence)
+        return probabilities.astype(np.float32), motion.event_model.space.project(features)[0]
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         """Return the arrays that `restore` needs, apart from the class names."""
-        tier_of = {place: number for number, tier in enumerate(self.tiers) for place in tier}
+        tier_of = {index: number for number, tier in enumerate(self.tiers) for index in tier}
         arrays: dict[str, NDArray[np.generic]] = {
-            "tier": np.array([tier_of[place] for place in range(len(self.classes))]),
+            "tier": np.array([tier_of[index] for index in range(len(self.classes))]),
             "smoothing": np.array(self.smoothings),
-            "sureness": np.array(self.sureness),
+            "sureness": np.array(self.calibration),
             "longest_steps": np.array([self.longest_steps]),
         }
-        parts = {"names.": self.names.arrays()} if self.names else {}
-        for view, moments, wholes, *shares in self.scorers:
-            arrays[f"{_prefix(view)}shares"] = np.array(shares)
-            parts[f"{_prefix(view)}moments."] = moments.arrays()
-            parts[f"{_prefix(view)}wholes."] = wholes.arrays()
+        parts = {"names.": self.rescorer.arrays()} if self.rescorer else {}
+        for feature_set, step_model, event_model, *shares in self.scorers:
+            arrays[f"{_prefix(feature_set)}shares"] = np.array(shares)
+            parts[f"{_prefix(feature_set)}moments."] = step_model.arrays()
+            parts[f"{_prefix(feature_set)}wholes."] = event_model.arrays()
         return arrays | {
             f"{prefix}{name}": array for prefix in parts for name, array in parts[prefix].items()
         }
@@ -196,99 +204,109 @@ class EventFinder:
         smoothings = smoothings * (len(tiers) if len(smoothings) == 1 else 1)
         scorers = [
             Scorer(
-                view,
-                Regression.restore(below("moments.", of_view)),
-                Regression.restore(below("wholes.", of_view)),
-                *map(float, of_view.get("shares", ())),
+                feature_set,
+                KernelRidge.restore(below("moments.", of_set)),
+                KernelRidge.restore(below("wholes.", of_set)),
+                *map(float, of_set.get("shares", ())),
             )
-            for view in VIEWS
-            if "moments.axes" in (of_view := below(_prefix(view), arrays))
+            for feature_set in FEATURE_SETS
+            if "moments.axes" in (of_set := below(_prefix(feature_set), arrays))
         ]
-        names = below("names.", arrays)
+        rescorer_arrays = below("names.", arrays)
         return cls(
             classes,
             tiers,
             scorers,
             [Smoothing(*values[:2], *map(int, values[2:])) for values in smoothings],
-            SimilarityClassifier.restore(names, len(classes)) if names else None,
-            Sureness(*map(float, arrays["sureness"])),
+            SimilarityClassifier.restore(rescorer_arrays, len(classes))
+            if rescorer_arrays
+            else None,
+            PlattScaling(*map(float, arrays["sureness"])),
             int(arrays["longest_steps"][0]) if "longest_steps" in arrays else 0,
         )
 
 
-def _prefix(view: View) -> str:
+def _prefix(feature_set: FeatureSet) -> str:
     """Return the prefix of a feature set's arrays in a model file."""
-    return "" if view is MOTION else f"{view.name}."
+    return "" if feature_set is MOTION else f"{feature_set.name}."
 
 
-class Search:
+class StreamingDetector:
     """Streaming detection in a long recording whose features arrive in blocks.
 
     Only the steps of unfinished events are held in memory.
     """
 
-    def __init__(self, finder: EventFinder, look: Look | None = None) -> None:
-        self._finder, self._look = finder, look
+    def __init__(self, detector: EventDetector, volume_of: VolumeReader | None = None) -> None:
+        self._detector, self._volume_of = detector, volume_of
         self._tiers = [
-            _PointTier(places, smoothing)
+            _PointTier(indices, smoothing)
             if smoothing.gap
-            else _Tier(places, smoothing, finder.longest_steps)
-            for places, smoothing in zip(finder.tiers, finder.smoothings, strict=True)
+            else _Tier(indices, smoothing, detector.longest_steps)
+            for indices, smoothing in zip(detector.tiers, detector.smoothings, strict=True)
         ]
         # Index in the recording of the first buffered step.
         self._first = 0
-        self._summary: FloatArray | None = None
-        self._scores = np.zeros((len(finder.scorers), 0, len(finder.classes)), np.float32)
+        self._step_features: FloatArray | None = None
+        self._scores = np.zeros((len(detector.scorers), 0, len(detector.classes)), np.float32)
 
-    def add(self, block: FloatArray, is_last: bool) -> list[Found]:
+    def add(self, block: FloatArray, is_last: bool) -> list[DetectedEvent]:
         """Consume the features (T, S) of the next steps; return the events that have ended."""
-        summary = block if self._summary is None else np.concatenate([self._summary, block])
-        scorers, num_scored = self._finder.scorers, self._scores.shape[1]
+        step_features = (
+            block if self._step_features is None else np.concatenate([self._step_features, block])
+        )
+        scorers, num_scored = self._detector.scorers, self._scores.shape[1]
         # The last steps have to wait for their temporal context.
-        steps = np.arange(num_scored, len(summary) - (0 if is_last else CONTEXT))
+        steps = np.arange(num_scored, len(step_features) - (0 if is_last else CONTEXT))
         if len(steps):
-            new = self._finder.view_scores(summary, steps)
+            new = self._detector.scores_by_set(step_features, steps)
             self._scores = np.concatenate([self._scores, new], axis=1)
-        scores = weighted(self._scores[:, num_scored:], [scorer.finding for scorer in scorers])
-        events: list[Found] = []
+        scores = weighted(
+            self._scores[:, num_scored:], [scorer.detection_weight for scorer in scorers]
+        )
+        events: list[DetectedEvent] = []
         for tier in self._tiers:
             ended = [
                 Run(run.first - self._first, run.end - self._first, run.label)
                 for run in tier.add(scores, is_last)
             ]
-            events += tier.joined(self._named(summary, tier.places, ended), is_last)
+            events += tier.joined(self._classified(step_features, tier.indices, ended), is_last)
         needed = min(tier.first for tier in self._tiers) - self._first
         done = max(0, min(self._scores.shape[1] - CONTEXT, needed))
         self._first += done
-        self._summary, self._scores = summary[done:], self._scores[:, done:]
+        self._step_features, self._scores = step_features[done:], self._scores[:, done:]
         return events
 
-    def _named(
-        self, summary: FloatArray, places: Sequence[int], events: Sequence[Run]
-    ) -> Iterator[Found]:
+    def _classified(
+        self, step_features: FloatArray, indices: Sequence[int], events: Sequence[Run]
+    ) -> Iterator[DetectedEvent]:
         if not events:
             return
-        finder, scorers = self._finder, self._finder.scorers
-        by_view = [
-            scorer.event_scores(summary, scores, events)[:, places]
+        detector, scorers = self._detector, self._detector.scorers
+        by_set = [
+            scorer.event_scores(step_features, scores, events)[:, indices]
             for scorer, scores in zip(scorers, self._scores, strict=True)
         ]
-        of_events = weighted(by_view, [scorer.naming for scorer in scorers])
+        of_events = weighted(by_set, [scorer.classification_weight for scorer in scorers])
         # Re-scoring uses motion, so it gets less weight where motion is uninformative.
-        closer = CLOSER_SHARE * min(1.0, scorers[0].naming / ENOUGH_MOTION)
-        names = finder.names if len(places) > 1 and closer else None
+        rescore_weight = RESCORE_WEIGHT * min(
+            1.0, scorers[0].classification_weight / MIN_MOTION_WEIGHT
+        )
+        rescorer = detector.rescorer if len(indices) > 1 and rescore_weight else None
         for event, scores in zip(events, of_events, strict=True):
             start, end = (
                 round((self._first + step) * STEP_SECONDS, 3) for step in (event.first, event.end)
             )
             score, shares = float(scores.max()), scores
-            volume = self._look(start, end) if self._look and names else None
-            if names and volume is not None:
-                both = np.stack([scores, names.score(volume).probabilities[places]]).clip(1e-6)
-                shares = weighted(both / both.sum(axis=1, keepdims=True), [1 - closer, closer])
+            volume = self._volume_of(start, end) if self._volume_of and rescorer else None
+            if rescorer and volume is not None:
+                both = np.stack([scores, rescorer.score(volume).probabilities[indices]]).clip(1e-6)
+                shares = weighted(
+                    both / both.sum(axis=1, keepdims=True), [1 - rescore_weight, rescore_weight]
+                )
                 score *= float(shares.max())
-            label = finder.classes[places[int(shares.argmax())]]
-            yield Found(start, end, label, finder.sureness(score))
+            label = detector.classes[indices[int(shares.argmax())]]
+            yield DetectedEvent(start, end, label, detector.calibration(score))
 
 
 def weighted(scores: FloatArray | Sequence[FloatArray], shares: Sequence[float]) -> FloatArray:
@@ -299,16 +317,16 @@ def weighted(scores: FloatArray | Sequence[FloatArray], shares: Sequence[float])
 class _Tier:
     """Streaming decoder for a group of mutually exclusive states."""
 
-    def __init__(self, places: Sequence[int], smoothing: Smoothing, longest_steps: int) -> None:
-        self.places, self._longest_steps = places, longest_steps
+    def __init__(self, indices: Sequence[int], smoothing: Smoothing, longest_steps: int) -> None:
+        self.indices, self._longest_steps = indices, longest_steps
         self.first = 0  # first step that may belong to an unfinished event
-        self._path = SteadyPath(smoothing.threshold, smoothing.cost, len(places))
+        self._path = OnlineViterbi(smoothing.threshold, smoothing.cost, len(indices))
         self._waiting = np.zeros(0, np.int8)
-        self._last: Found | None = None
+        self._last: DetectedEvent | None = None
 
     def add(self, scores: FloatArray, is_last: bool) -> list[Run]:
         """Consume the scores of the next steps; return the events that have ended."""
-        parts = [self._waiting, self._path.add(with_any(scores[:, self.places]))]
+        parts = [self._waiting, self._path.add(with_class_agnostic(scores[:, self.indices]))]
         if is_last:
             parts.append(self._path.finish())
         path = np.concatenate(parts)
@@ -325,14 +343,14 @@ class _Tier:
         self.first, self._waiting = self.first + settled, path[settled:]
         return events
 
-    def joined(self, events: Iterable[Found], is_last: bool) -> Iterator[Found]:
+    def joined(self, events: Iterable[DetectedEvent], is_last: bool) -> Iterator[DetectedEvent]:
         """Merge adjacent events of the same class."""
         for event in events:
             last = self._last
             if last and last.label == event.label and last.end == event.start:
                 lengths = last.end - last.start, event.end - event.start
                 mean = np.average([last.probability, event.probability], weights=lengths)
-                event = Found(last.start, event.end, event.label, float(mean))
+                event = DetectedEvent(last.start, event.end, event.label, float(mean))
             elif last:
                 yield last
             self._last = event
@@ -343,29 +361,37 @@ class _Tier:
 class _PointTier:
     """Like `_Tier`, for point events, which are detected as peaks of the scores."""
 
-    def __init__(self, places: Sequence[int], smoothing: Smoothing) -> None:
-        self.places = places
+    def __init__(self, indices: Sequence[int], smoothing: Smoothing) -> None:
+        self.indices = indices
         self.first = 0
         self._smoothing = smoothing
         self._waiting = np.zeros(0, np.float32)
-        self._num_judged = 0  # steps of `_waiting` that were already searched for peaks
+        self._num_searched = 0  # steps of `_waiting` that were already searched for peaks
 
     def add(self, scores: FloatArray, is_last: bool) -> list[Run]:
         """Consume the scores of the next steps; return a short window around each peak."""
-        best = with_any(scores[:, self.places]).max(axis=1)
+        best = with_class_agnostic(scores[:, self.indices]).max(axis=1)
         waiting = self._waiting = np.concatenate([self._waiting, best])
         gap = self._smoothing.gap
-        end = len(waiting) if is_last else max(self._num_judged, len(waiting) - gap)
-        moments = [
-            Run(self.first + step - AROUND, self.first + step + AROUND + 1, 0)
+        end = len(waiting) if is_last else max(self._num_searched, len(waiting) - gap)
+        windows = [
+            Run(
+                self.first + step - POINT_CONTEXT_STEPS,
+                self.first + step + POINT_CONTEXT_STEPS + 1,
+                0,
+            )
             for step in peaks(waiting, gap).tolist()
-            if self._num_judged <= step < end and waiting[step] >= self._smoothing.threshold
+            if self._num_searched <= step < end and waiting[step] >= self._smoothing.threshold
         ]
-        done = max(0, end - gap - AROUND)
-        self.first, self._waiting, self._num_judged = self.first + done, waiting[done:], end - done
-        return moments
+        done = max(0, end - gap - POINT_CONTEXT_STEPS)
+        self.first, self._waiting, self._num_searched = (
+            self.first + done,
+            waiting[done:],
+            end - done,
+        )
+        return windows
 
-    def joined(self, events: Iterable[Found], is_last: bool) -> Iterator[Found]:
+    def joined(self, events: Iterable[DetectedEvent], is_last: bool) -> Iterator[DetectedEvent]:
         """Reduce each window to a point event at its centre."""
         del is_last
         for event in events:
@@ -382,7 +408,9 @@ def peaks(values: FloatArray, gap: int) -> NDArray[np.int64]:
     return np.flatnonzero(windows.argmax(axis=1) == gap - 1)
 
 
-def with_any(scores: FloatArray) -> FloatArray:
+def with_class_agnostic(scores: FloatArray) -> FloatArray:
     """Blend the scores (T, K) of mutually exclusive classes with their class-agnostic sum."""
     of_any = scores.clip(0, 1).sum(axis=1, keepdims=True).clip(0, 1)
-    return np.asarray(ANY_SHARE * of_any + (1 - ANY_SHARE) * scores, np.float32)
+    return np.asarray(
+        CLASS_AGNOSTIC_WEIGHT * of_any + (1 - CLASS_AGNOSTIC_WEIGHT) * scores, np.float32
+    )

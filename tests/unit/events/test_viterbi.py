@@ -3,7 +3,7 @@ from itertools import product
 import numpy as np
 import pytest
 
-from pipelines.events.best_path import NOTHING, Run, SteadyPath, best_paths, runs
+from pipelines.events.viterbi import NOTHING, OnlineViterbi, Run, runs, viterbi_paths
 
 
 def gain(path, scores, threshold, cost):
@@ -19,7 +19,7 @@ def test_the_path_is_the_best_of_all():
     for _ in range(3):
         scores = rng.random((6, 2)).astype(np.float32)
         for found, *setting in zip(
-            best_paths(scores, thresholds, costs), thresholds, costs, strict=True
+            viterbi_paths(scores, thresholds, costs), thresholds, costs, strict=True
         ):
             best = max(gain(path, scores, *setting) for path in product((NOTHING, 0, 1), repeat=6))
             assert gain(found, scores, *setting) == pytest.approx(best, abs=1e-5)
@@ -28,10 +28,10 @@ def test_the_path_is_the_best_of_all():
 def test_a_recording_in_blocks_has_the_same_path():
     rng = np.random.default_rng(1)
     scores = rng.random((200, 3)).astype(np.float32)
-    steady = SteadyPath(0.5, 0.6, num_classes=3)
+    steady = OnlineViterbi(0.5, 0.6, num_classes=3)
     parts = [steady.add(block) for block in np.split(scores, [0, 1, 7, 50, 51, 120])]
     parts.append(steady.finish())
-    (whole,) = best_paths(scores, np.float32([0.5]), np.float32([0.6]))
+    (whole,) = viterbi_paths(scores, np.float32([0.5]), np.float32([0.6]))
     assert np.concatenate(parts).tolist() == whole.tolist()
     # It need not wait for the end.
     assert sum(map(len, parts[:-1])) > 150

@@ -12,63 +12,67 @@ import numpy as np
 
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.classifiers.motion_similarity import balanced_sample
-from pipelines.events.learning import Marked
+from pipelines.events.fit_detector import AnnotatedRecording
 from pipelines.features.motion_crop import READ_SIZE, moving_part, part_volume, small
 from pipelines.features.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.features_store import cached_arrays
 from pipelines.io.threads import in_order
-from pipelines.tracks.crops import Cut
+from pipelines.tracks.crops import TrackCrop
 from pipelines.video.decoding import grey, resized
 
 # Longer events are trimmed, and shorter ones extended, around their centre.
-MOST_SECONDS, LEAST_SECONDS = 20.0, 0.5
+MAX_SECONDS, MIN_SECONDS = 20.0, 0.5
 # Larger sets of annotated events are subsampled, balanced by class.
-MOST_MARKED = 250
+MAX_VOLUMES = 250
 
 
-def with_looks(recordings: Sequence[Marked], seed: int, num_threads: int = 1) -> list[Marked]:
+def with_event_volumes(
+    recordings: Sequence[AnnotatedRecording], seed: int, num_threads: int = 1
+) -> list[AnnotatedRecording]:
     """Attach the motion volumes of a class-balanced sample of the annotated events."""
     events = [[(n, event) for event in with_length(one.events)] for n, one in enumerate(recordings)]
     every = [*chain.from_iterable(events)]
     _, classes = np.unique([event.label for _, event in every], return_inverse=True)
     rng = np.random.default_rng(seed)
-    places = balanced_sample(np.arange(len(every)), classes, MOST_MARKED, rng)
+    indices = balanced_sample(np.arange(len(every)), classes, MAX_VOLUMES, rng)
     # With a single class there is nothing to re-score.
-    sample = [every[place] for place in places] if classes.any() else []
+    sample = [every[index] for index in indices] if classes.any() else []
 
-    def look(asked: tuple[int, Event]) -> FloatArray | None:
+    def volume_of(asked: tuple[int, Event]) -> FloatArray | None:
         number, event = asked
-        take = recordings[number].look
-        return take(event.start, event.end) if take else None
+        read = recordings[number].volume_of
+        return read(event.start, event.end) if read else None
 
-    volumes = dict(zip(sample, in_order(look, sample, num_threads), strict=True))
+    volumes = dict(zip(sample, in_order(volume_of, sample, num_threads), strict=True))
     return [
-        one._replace(looks=[*map(volumes.get, of_recording)])
+        one._replace(volumes=[*map(volumes.get, of_recording)])
         for one, of_recording in zip(recordings, events, strict=True)
     ]
 
 
-def look_once(
-    kept: Path, path: Path, start: float, end: float, cut: Cut | None = None
+def cached_event_volume(
+    cache_folder: Path, path: Path, start: float, end: float, crop: TrackCrop | None = None
 ) -> FloatArray | None:
-    """Like `look_closely`, cached in a folder that is specific to the recording and crop."""
+    """Like `event_volume`, cached in a folder that is specific to the recording and crop."""
 
-    def look() -> Arrays:
-        volume = look_closely(path, start, end, cut)
+    def compute() -> Arrays:
+        volume = event_volume(path, start, end, crop)
         return {} if volume is None else {"motion": volume}
 
-    arrays = cached_arrays(kept / f"{start:.3f}-{end:.3f}.npz", look)
+    arrays = cached_arrays(cache_folder / f"{start:.3f}-{end:.3f}.npz", compute)
     return np.asarray(arrays["motion"], np.float32) if arrays else None
 
 
-def look_closely(path: Path, start: float, end: float, cut: Cut | None = None) -> FloatArray | None:
+def event_volume(
+    path: Path, start: float, end: float, crop: TrackCrop | None = None
+) -> FloatArray | None:
     """Return the motion volume of an interval, or None if it has fewer than two frames."""
     middle = (start + end) / 2
-    length = min(max(end - start, LEAST_SECONDS), MOST_SECONDS)
+    length = min(max(end - start, MIN_SECONDS), MAX_SECONDS)
     start, end = middle - length / 2, middle + length / 2
-    box = cut.covering(start, end) if cut else None
-    if cut and not box:
+    box = crop.covering(start, end) if crop else None
+    if crop and not box:
         return None
     with open_motion(path, READ_SIZE, length) as reader:
         if start > 1:

@@ -6,10 +6,21 @@ import pytest
 import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.finder import USUAL_SURENESS, EventFinder, Found, Search
+from pipelines.events.detector import (
+    DEFAULT_CALIBRATION,
+    DetectedEvent,
+    EventDetector,
+    StreamingDetector,
+)
+from pipelines.events.fit_detector import (
+    AnnotatedRecording,
+    exclusive_tiers,
+    fit_calibration,
+    learn,
+    per_step_targets,
+)
 from pipelines.events.learn_events import learn_and_test
-from pipelines.events.learning import Marked, exclusive_tiers, fit_sureness, learn, moment_targets
-from pipelines.events.measures import agreement, overlap, tally
+from pipelines.events.metrics import agreement, overlap, tally
 from pipelines.features.motion_windows import STEP_SECONDS, summaries
 
 NUM_STEPS = 150
@@ -23,7 +34,9 @@ def recording(seed, events):
     for event in events:
         first, end = (round(time / STEP_SECONDS) for time in event[:2])
         steps[first:end, 4:8, 5:10, DIRECTIONS[event.label]] += 20
-    return Marked(summaries(steps), f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)])
+    return AnnotatedRecording(
+        summaries(steps), f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)]
+    )
 
 
 def marked(seed):
@@ -32,13 +45,13 @@ def marked(seed):
 
 
 @pytest.fixture(scope="module")
-def finder():
+def detector():
     return learn([marked(seed) for seed in range(5)])
 
 
-def test_events_of_another_recording_are_found(finder):
+def test_events_of_another_recording_are_found(detector):
     other = marked(7)
-    found = finder.find(other.summary)
+    found = detector.find(other.step_features)
     assert [event.label for event in found] == ["rise", "sink"]
     for event, true in zip(found, other.events, strict=True):
         assert event.start == pytest.approx(true.start, abs=0.6)
@@ -52,21 +65,23 @@ def test_rest_is_found_where_the_picture_is_quite_still():
         steps[:, 4:8, 5:10, DIRECTIONS["rise"]] += 20
         steps[25:125] *= amount
         events = [Event(5.0, 25.0, "rest")]
-        return Marked(summaries(steps), f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)])
+        return AnnotatedRecording(
+            summaries(steps), f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)]
+        )
 
-    finder = learn([resting(seed, 0.1) for seed in range(3)])
-    (rest,) = finder.find(resting(3, 0.0).summary)
+    detector = learn([resting(seed, 0.1) for seed in range(3)])
+    (rest,) = detector.find(resting(3, 0.0).step_features)
     assert overlap(Event(*rest[:3]), Event(5.0, 25.0, "rest")) > 0.6
 
 
-def test_where_nothing_happens_nothing_is_found(finder):
-    assert finder.find(recording(8, []).summary) == []
+def test_where_nothing_happens_nothing_is_found(detector):
+    assert detector.find(recording(8, []).step_features) == []
 
 
 def test_recordings_without_events_teach_what_nothing_looks_like():
     quiet = recording(8, [])
-    finder, found = learn_and_test([marked(0), quiet], seed=0)
-    assert [event.label for event in finder.find(marked(7).summary)] == ["rise", "sink"]
+    detector, found = learn_and_test([marked(0), quiet], seed=0)
+    assert [event.label for event in detector.find(marked(7).step_features)] == ["rise", "sink"]
     assert found == [[], []]
 
 
@@ -76,10 +91,10 @@ def test_recordings_of_one_animal_test_each_other():
     assert [len(events) for events in found] == [2, 2, 2, 0]
 
 
-def test_a_finder_survives_its_file(finder):
-    summary = marked(7).summary
-    arrays = safetensors.numpy.load(safetensors.numpy.save(finder.arrays()))
-    assert EventFinder.restore(arrays, finder.classes).find(summary) == finder.find(summary)
+def test_a_finder_survives_its_file(detector):
+    summary = marked(7).step_features
+    arrays = safetensors.numpy.load(safetensors.numpy.save(detector.arrays()))
+    assert EventDetector.restore(arrays, detector.classes).find(summary) == detector.find(summary)
 
 
 def repeated(seed, first):
@@ -91,7 +106,9 @@ def repeated(seed, first):
         steps[jump - 1 : jump + 2, 4:8, 5:10, DIRECTIONS["rise"]] += [[[10]], [[20]], [[10]]]
     times = [(jump + 0.5) * STEP_SECONDS for jump in jumps]
     events = [*(Event(time, time, "jump") for time in times), Event(times[0], times[7], "play")]
-    return Marked(summaries(steps), f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)])
+    return AnnotatedRecording(
+        summaries(steps), f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)]
+    )
 
 
 @pytest.fixture(scope="module")
@@ -101,25 +118,27 @@ def counter():
 
 def test_repetitions_are_counted(counter):
     other = repeated(5, 14)
-    found = [event for event in counter.find(other.summary) if event.label == "jump"]
+    found = [event for event in counter.find(other.step_features) if event.label == "jump"]
     true = [event.start for event in other.events if event.label == "jump"]
     assert [event.start for event in found] == pytest.approx(true, abs=0.3)
     assert all(event.end == event.start for event in found)
 
 
 def test_found_moments_can_be_stored(counter):
-    moments = counter.find(repeated(5, 14).summary)
-    assert msgspec.json.decode(msgspec.json.encode(moments), type=list[Found]) == moments
+    moments = counter.find(repeated(5, 14).step_features)
+    assert msgspec.json.decode(msgspec.json.encode(moments), type=list[DetectedEvent]) == moments
 
 
 @pytest.mark.parametrize("size", [20, 49, 150])
-@pytest.mark.parametrize(("name", "day"), [("finder", marked(7)), ("counter", repeated(5, 14))])
+@pytest.mark.parametrize(("name", "day"), [("detector", marked(7)), ("counter", repeated(5, 14))])
 def test_a_recording_in_blocks_has_the_same_events(request, name, day, size):
-    finder = request.getfixturevalue(name)
-    blocks = np.split(day.summary, range(size, NUM_STEPS, size))
-    search = Search(finder)
+    detector = request.getfixturevalue(name)
+    blocks = np.split(day.step_features, range(size, NUM_STEPS, size))
+    search = StreamingDetector(detector)
     found = sorted(event for block in blocks for event in search.add(block, block is blocks[-1]))
-    assert [event[:3] for event in found] == [event[:3] for event in finder.find(day.summary)]
+    assert [event[:3] for event in found] == [
+        event[:3] for event in detector.find(day.step_features)
+    ]
 
 
 @pytest.mark.parametrize("share", [0.25, 0.75])
@@ -128,19 +147,19 @@ def test_events_are_as_sure_as_those_of_held_out_recordings_were_right(share):
     for number, day in enumerate(days):
         start, end, label, _ = day.events[0]
         shift = 0 if number < share * len(days) else 5
-        found.append([Found(start + shift, end + shift, label, 0.9)])
-    score = USUAL_SURENESS.score(0.9)
+        found.append([DetectedEvent(start + shift, end + shift, label, 0.9)])
+    score = DEFAULT_CALIBRATION.score(0.9)
 
-    assert fit_sureness(days, found)(score) == pytest.approx(share, abs=0.05)
+    assert fit_calibration(days, found)(score) == pytest.approx(share, abs=0.05)
     # One right event and one wrong one say little.
-    assert 0.85 < fit_sureness(days[:1], found[:1])(score) < 0.95
-    assert 0.5 < fit_sureness(days[-1:], found[-1:])(score) < 0.7
+    assert 0.85 < fit_calibration(days[:1], found[:1])(score) < 0.95
+    assert 0.5 < fit_calibration(days[-1:], found[-1:])(score) < 0.7
 
 
 def test_a_missing_mark_says_nothing():
     summary = np.zeros((10, 1), np.float32)
-    one = Marked(summary, "", [Event(0.4, 1.0, "rise")], [(1.4, 2.0)])
-    found = moment_targets(one, ["rise", "sink"], np.zeros(2))
+    one = AnnotatedRecording(summary, "", [Event(0.4, 1.0, "rise")], [(1.4, 2.0)])
+    found = per_step_targets(one, ["rise", "sink"], np.zeros(2))
     assert np.isnan(found[0]).all()
     assert found[3].tolist() == [1, 0]
     assert np.isnan(found[5:7]).all()
@@ -159,5 +178,5 @@ def test_agreement_counts_time_events_and_nothing():
     # 3 s of 6 true and 4 found ones are right; 1 of 2 true and 2 found events; 1 s of 4 is wrong.
     assert measured.time_f1.value == pytest.approx(60)
     assert measured.event_f1.value == pytest.approx(50)
-    assert measured.events_found.value == pytest.approx(50)
-    assert measured.nothing_named.value == pytest.approx(25)
+    assert measured.recall.value == pytest.approx(50)
+    assert measured.false_positive_rate.value == pytest.approx(25)

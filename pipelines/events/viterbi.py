@@ -30,7 +30,7 @@ class Run(NamedTuple):
     label: int
 
 
-def best_paths(scores: FloatArray, thresholds: FloatArray, costs: FloatArray) -> Path:
+def viterbi_paths(scores: FloatArray, thresholds: FloatArray, costs: FloatArray) -> Path:
     """Decode scores (T, K) into the class of each step, or `NOTHING`, (G, T).
 
     `thresholds` and the transition `costs` have shape (G,).
@@ -40,7 +40,7 @@ def best_paths(scores: FloatArray, thresholds: FloatArray, costs: FloatArray) ->
     return _back(came_from, value.argmax(axis=1)) - 1
 
 
-class SteadyPath:
+class OnlineViterbi:
     """Online Viterbi decoding with one setting, for scores that arrive in blocks.
 
     Later scores can change the end of the path, so steps are emitted only once all survivor paths

@@ -37,39 +37,39 @@ RANKS = (0, 1, 3, 7, 15, 31)
 LOOKS_DELAY = (step_features.LOOKS_STEPS - 1) / 2 * STEP_SECONDS
 
 
-def _side_by_side(means: FloatArray) -> FloatArray:
+def _flattened(means: FloatArray) -> FloatArray:
     return means.reshape(len(means), -1).astype(np.float32)
 
 
-class View(NamedTuple):
+class FeatureSet(NamedTuple):
     name: str
     columns: Callable[[FloatArray], FloatArray]  # (T, S) -> (T, C)
     windows: Sequence[tuple[float, float]]  # centre and length relative to a step, in seconds
     # RBF gamma for steps and for events, in units of 1 / median squared distance.
-    moment_sharpness: float
-    event_sharpness: float
+    step_gamma: float
+    event_gamma: float
     num_parts: int = 2  # temporal segments of an event
     # From window means (N, windows, C).
-    features: Callable[[FloatArray], FloatArray] = _side_by_side
+    features: Callable[[FloatArray], FloatArray] = _flattened
     is_standardised: bool = False  # whether its features have different scales
 
-    def of_moments(self, summary: FloatArray, steps: IntArray) -> Iterator[FloatArray]:
+    def of_steps(self, per_step: FloatArray, steps: IntArray) -> Iterator[FloatArray]:
         """Yield the features (N, F) of sorted steps, in blocks of a few minutes."""
         middles, lengths = np.array(self.windows).T / STEP_SECONDS
         for block in np.split(steps, np.flatnonzero(np.diff(steps // BLOCK_STEPS)) + 1):
             if len(block):
                 first = max(0, block[0] - CONTEXT)
-                columns = self.columns(summary[first : block[-1] + CONTEXT + 1].astype(np.float32))
+                columns = self.columns(per_step[first : block[-1] + CONTEXT + 1].astype(np.float32))
                 centres = (block - first + 0.5)[:, None] + middles
                 starts, ends = centres - lengths / 2, centres + lengths / 2
                 yield self.features(window_means(columns, starts, ends))
 
-    def of_events(self, summary: FloatArray, spans: Sequence[Span]) -> FloatArray:
+    def of_events(self, per_step: FloatArray, spans: Sequence[Span]) -> FloatArray:
         """Return the features (E, F) of intervals in seconds, pooled over equal segments."""
         means = []
         for start, end in np.array(spans) / STEP_SECONDS:
-            first = min(max(0, math.floor(start)), len(summary) - 1)
-            columns = self.columns(summary[first : max(first, math.ceil(end)) + 2].astype("f4"))
+            first = min(max(0, math.floor(start)), len(per_step) - 1)
+            columns = self.columns(per_step[first : max(first, math.ceil(end)) + 2].astype("f4"))
             borders = np.linspace(start, end, self.num_parts + 1)[None] - first
             means.append(window_means(columns, borders[:, :-1], borders[:, 1:]))
         return self.features(np.concatenate(means))
@@ -78,40 +78,44 @@ class View(NamedTuple):
 # The offsets inside the logarithms are about the level of camera noise.
 
 
-def _amounts(summary: FloatArray) -> FloatArray:
-    ranked = -np.sort(-summary[:, step_features.PLACES], axis=1)[:, RANKS]
-    speed = summary[:, :8].sum(axis=1, keepdims=True)
-    return np.log(np.hstack([ranked + 0.1, summary[:, step_features.AMOUNTS] + 0.01, speed + 0.01]))
+def _amounts(per_step: FloatArray) -> FloatArray:
+    ranked = -np.sort(-per_step[:, step_features.PLACES], axis=1)[:, RANKS]
+    speed = per_step[:, :8].sum(axis=1, keepdims=True)
+    return np.log(
+        np.hstack([ranked + 0.1, per_step[:, step_features.AMOUNTS] + 0.01, speed + 0.01])
+    )
 
 
-def _places(summary: FloatArray) -> FloatArray:
-    return np.log(summary[:, step_features.PLACES] + 0.3)
+def _places(per_step: FloatArray) -> FloatArray:
+    return np.log(per_step[:, step_features.PLACES] + 0.3)
 
 
-def _looks(summary: FloatArray) -> FloatArray:
-    halves = np.split(summary[:, step_features.LOOKS], 2, axis=1)
+def _looks(per_step: FloatArray) -> FloatArray:
+    halves = np.split(per_step[:, step_features.LOOKS], 2, axis=1)
     return np.hstack(
         [half / (np.linalg.norm(half, axis=1, keepdims=True) + 1e-6) for half in halves]
     )
 
 
-MOTION = View(
+MOTION = FeatureSet(
     "motion",
-    lambda summary: summary[:, step_features.MOTION],
+    lambda per_step: per_step[:, step_features.MOTION],
     WINDOWS,
     3,
     1,
     NUM_PARTS,
     motion_features,
 )
-AMOUNTS = View("amounts", _amounts, WINDOWS, 0.5, 0.25, is_standardised=True)
-PLACES = View("places", _places, ((0, 1.0), (0, 4.2)), 1.5, 0.75)
-LOOKS = View("looks", _looks, ((LOOKS_DELAY, 1.0), (LOOKS_DELAY, 3.0)), 1.0, 0.5)
-VIEWS = MOTION, AMOUNTS, PLACES, LOOKS
+AMOUNTS = FeatureSet("amounts", _amounts, WINDOWS, 0.5, 0.25, is_standardised=True)
+PLACES = FeatureSet("places", _places, ((0, 1.0), (0, 4.2)), 1.5, 0.75)
+LOOKS = FeatureSet("looks", _looks, ((LOOKS_DELAY, 1.0), (LOOKS_DELAY, 3.0)), 1.0, 0.5)
+FEATURE_SETS = MOTION, AMOUNTS, PLACES, LOOKS
 
 
-def views_of(summary: FloatArray) -> Sequence[View]:
+def feature_sets_of(per_step: FloatArray) -> Sequence[FeatureSet]:
     """Return the feature sets that the per-step features have columns for."""
-    if summary.shape[1] <= step_features.MOTION.stop:
+    if per_step.shape[1] <= step_features.MOTION.stop:
         return (MOTION,)
-    return VIEWS if summary.shape[1] > step_features.LOOKS.start else (MOTION, AMOUNTS, PLACES)
+    return (
+        FEATURE_SETS if per_step.shape[1] > step_features.LOOKS.start else (MOTION, AMOUNTS, PLACES)
+    )

@@ -5,12 +5,17 @@ import pytest
 import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events import measures, smoothing
-from pipelines.events.best_path import best_paths, runs
-from pipelines.events.finder import EventFinder, Search, with_any
-from pipelines.events.learning import Marked, held_out_folds, learn, moment_targets
-from pipelines.events.marked_recordings import with_confirmed
+from pipelines.events import metrics, smoothing
+from pipelines.events.annotated_recordings import with_confirmed
+from pipelines.events.detector import EventDetector, StreamingDetector, with_class_agnostic
+from pipelines.events.fit_detector import (
+    AnnotatedRecording,
+    held_out_folds,
+    learn,
+    per_step_targets,
+)
 from pipelines.events.questions import Questions
+from pipelines.events.viterbi import runs, viterbi_paths
 from pipelines.features import step_features
 from pipelines.features.motion_windows import STEP_SECONDS
 
@@ -30,7 +35,7 @@ def recording(seed, columns, other_columns=None, events=(FEED,)):
     for event, high in ((FEED, columns), (OTHER, other_columns)):
         summary[steps_of(event), :100] += 5
         summary[steps_of(event), high or []] += 8
-    return Marked(summary, f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)])
+    return AnnotatedRecording(summary, f"day {seed}", events, [(0.0, NUM_STEPS * STEP_SECONDS)])
 
 
 def at_feeder(seed, feeder=0):
@@ -38,8 +43,8 @@ def at_feeder(seed, feeder=0):
     return recording(seed, places[4 * feeder :][:4], places[4 * feeder - 4 :][:4] or places[-4:])
 
 
-def shares(finder, kind):
-    return {scorer.view.name: getattr(scorer, kind) for scorer in finder.scorers}
+def shares(detector, kind):
+    return {scorer.feature_set.name: getattr(scorer, kind) for scorer in detector.scorers}
 
 
 @pytest.fixture(scope="module")
@@ -48,27 +53,27 @@ def fixed_camera():
 
 
 def test_with_a_fixed_camera_the_place_counts(fixed_camera):
-    (found,) = fixed_camera.find(at_feeder(9).summary)
-    assert measures.overlap(found.event, FEED) > 0.8
-    assert shares(fixed_camera, "finding")["places"] > 0.5
+    (found,) = fixed_camera.find(at_feeder(9).step_features)
+    assert metrics.overlap(found.event, FEED) > 0.8
+    assert shares(fixed_camera, "detection_weight")["places"] > 0.5
 
 
 def test_with_other_cameras_it_does_not():
-    finder = learn([at_feeder(seed, feeder=seed + 1) for seed in range(3)])
-    assert shares(finder, "finding").get("places", 0) < 0.1
+    detector = learn([at_feeder(seed, feeder=seed + 1) for seed in range(3)])
+    assert shares(detector, "detection_weight").get("places", 0) < 0.1
 
 
 def test_looks_name_what_moves_alike_and_survive_the_file():
     first = step_features.LOOKS.start
     days = [recording(seed, [first], [first + 1], (FEED, OTHER)) for seed in range(4)]
-    finder = learn(days[:3])
-    arrays = safetensors.numpy.load(safetensors.numpy.save(finder.arrays()))
+    detector = learn(days[:3])
+    arrays = safetensors.numpy.load(safetensors.numpy.save(detector.arrays()))
 
-    found = EventFinder.restore(arrays, finder.classes).find(days[3].summary)
+    found = EventDetector.restore(arrays, detector.classes).find(days[3].step_features)
 
     assert [event.label for event in found] == ["feed", "other"]
-    assert found == finder.find(days[3].summary)
-    assert shares(finder, "naming")["looks"] > 0.5
+    assert found == detector.find(days[3].step_features)
+    assert shares(detector, "classification_weight")["looks"] > 0.5
 
 
 def test_motion_answers_for_views_that_see_something_new():
@@ -76,25 +81,25 @@ def test_motion_answers_for_views_that_see_something_new():
     changes = [*range(step_features.PLACES.start, step_features.AMOUNTS.stop)]
     days = [recording(seed, changes) for seed in range(4)]
     for day in days:
-        day.summary[steps_of(OTHER), :100] -= 5
-    days[3].summary[:, changes] += 300
-    finder = learn(days[:3])
+        day.step_features[steps_of(OTHER), :100] -= 5
+    days[3].step_features[:, changes] += 300
+    detector = learn(days[:3])
 
-    (found,) = finder.find(days[3].summary)
+    (found,) = detector.find(days[3].step_features)
 
-    assert shares(finder, "finding")["motion"] < 0.5
-    assert measures.overlap(found.event, FEED) > 0.8
+    assert shares(detector, "detection_weight")["motion"] < 0.5
+    assert metrics.overlap(found.event, FEED) > 0.8
 
 
 def test_a_lost_animal_does_nothing(fixed_camera):
-    summary = at_feeder(9).summary
+    summary = at_feeder(9).step_features
     summary[steps_of(FEED), step_features.ABSENT] = 1
     assert fixed_camera.find(summary) == []
 
 
 def test_sensitivity_trades_misses_for_inventions(fixed_camera):
     def seconds(factor):
-        found = fixed_camera.with_sensitivity(factor).find(at_feeder(9).summary)
+        found = fixed_camera.with_sensitivity(factor).find(at_feeder(9).step_features)
         return sum(event.end - event.start for event in found)
 
     assert seconds(0.2) < seconds(1) < seconds(20)
@@ -102,11 +107,11 @@ def test_sensitivity_trades_misses_for_inventions(fixed_camera):
 
 @pytest.mark.parametrize(("steps", "num_events"), [(slice(120, 150), 0), (slice(30, 40), 1)])
 def test_neither_a_long_pause_nor_a_long_event_stays_in_memory(fixed_camera, steps, num_events):
-    block = np.tile(at_feeder(9).summary[steps][-10:], (50, 1))
-    search, found = Search(fixed_camera), []
+    block = np.tile(at_feeder(9).step_features[steps][-10:], (50, 1))
+    search, found = StreamingDetector(fixed_camera), []
     for number in range(12):
         found += search.add(block, is_last=number == 11)
-        assert len(search._summary) < 2100
+        assert len(search._step_features) < 2100
     assert [event[:2] for event in found] == [(0, 1200)] * num_events
 
 
@@ -122,16 +127,18 @@ def test_smoothing_counts_as_the_measures_do(seed):
     counts = smoothing.count_agreement(scores, "ab", 0, smoothing.Truth(true, marked), False)
 
     setting = np.float32([smoothing.THRESHOLDS[4]]), np.float32([smoothing.COSTS[2]])
-    (path,) = best_paths(with_any(scores), *setting)
+    (path,) = viterbi_paths(with_class_agnostic(scores), *setting)
     found = [Event(a * STEP_SECONDS, b * STEP_SECONDS, "ab"[n]) for a, b, n in runs(path)]
-    tally = np.array([np.sum(part) for part in measures.tally(true, found, "ab", marked)])
+    tally = np.array([np.sum(part) for part in metrics.tally(true, found, "ab", marked)])
     units = np.where([1, 1, 1, 0, 0, 0, 1, 1], STEP_SECONDS, 1)
     assert counts[2 * len(smoothing.THRESHOLDS) + 4] * units == pytest.approx(tally)
 
 
 def test_a_no_says_nothing_about_other_classes_or_other_times():
-    sampled = Marked(np.zeros((10, 1)), "", [], [], denied=[Event(0.4, 1, "a")], is_sampled=True)
-    targets = moment_targets(sampled, "ab", np.zeros(2))
+    sampled = AnnotatedRecording(
+        np.zeros((10, 1)), "", [], [], denied=[Event(0.4, 1, "a")], is_sampled=True
+    )
+    targets = per_step_targets(sampled, "ab", np.zeros(2))
     assert np.argwhere(~np.isnan(targets)).tolist() == [[2, 0], [3, 0], [4, 0]]
     assert not np.nansum(targets)
 
@@ -152,18 +159,18 @@ def test_a_no_cures_a_false_alarm():
     place = step_features.PLACES.start
     marked = [recording(seed, [place]) for seed in range(3)]
     for day in marked:
-        day.summary[steps_of(OTHER), :100] -= 5
+        day.step_features[steps_of(OTHER), :100] -= 5
     days = [recording(seed, [place], [place, place + 9, *range(8)]) for seed in (7, 8, 9)]
-    finder = learn(marked)
-    assert len(finder.find(days[2].summary)) == 2
+    detector = learn(marked)
+    assert len(detector.find(days[2].step_features)) == 2
 
-    questions = Questions(finder, "feed", 2.0)
+    questions = Questions(detector, "feed", 2.0)
     for day in days[:2]:
-        questions.add(day.group, "", day.summary, settled=[FEED])
+        questions.add(day.group, "", day.step_features, settled=[FEED])
     asked = questions.likeliest(2)
     questions.answers |= dict.fromkeys(asked, False)
     answered = [
-        day._replace(events=[], marked=[], denied=[event], is_sampled=True)
+        day._replace(events=[], annotated=[], denied=[event], is_sampled=True)
         for day in days
         for video, event in asked
         if video == day.group
@@ -171,4 +178,4 @@ def test_a_no_cures_a_false_alarm():
 
     assert all(OTHER.start <= event.start < event.end <= OTHER.end for _, event in asked)
     assert not {*asked} & {*questions.likeliest(100)}
-    assert len(learn([*marked, *answered]).find(days[2].summary)) == 1
+    assert len(learn([*marked, *answered]).find(days[2].step_features)) == 1

@@ -1,4 +1,4 @@
-from pipelines.web_pages.last_time import Score, since_last_time
+from pipelines.web_pages.previous_score import Score, since_last_time
 
 
 def test_a_page_says_what_more_labels_have_changed(tmp_path):

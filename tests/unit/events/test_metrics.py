@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.measures import agreement, by_group, matches, tally
+from pipelines.events.metrics import agreement, by_group, matches, tally
 
 TRUE = [Event(0, 2, "hop"), Event(4, 6, "run")]
 
@@ -14,19 +14,19 @@ def counted(found):
 def test_events_are_right_by_class_and_time():
     found = agreement([counted([Event(0, 2, "hop"), Event(4, 6, "hop"), Event(8, 9, "run")])])
 
-    assert found.events_found.value == 50
+    assert found.recall.value == 50
     assert found.event_f1.value == pytest.approx(100 * 2 * 1 / (2 + 3))
     assert found.time_f1.value == pytest.approx(100 * 2 * 2 / (4 + 5))
-    assert found.nothing_named.value == pytest.approx(100 / 6)
+    assert found.false_positive_rate.value == pytest.approx(100 / 6)
     # Of others one recording says nothing.
-    assert found.events_found[1:] == (0, 100)
+    assert found.recall[1:] == (0, 100)
 
 
 def test_few_recordings_say_little_about_others():
     """Half of the events in one, all in the other: as Student's t interval of the two shares."""
     both = [counted([Event(0, 2, "hop")]), counted(TRUE)]
 
-    few, many = (agreement(both * times).events_found for times in (1, 50))
+    few, many = (agreement(both * times).recall for times in (1, 50))
 
     assert few.value == many.value == 75
     assert few.low < 5
@@ -42,9 +42,7 @@ def test_moments_are_right_within_half_a_second(time, num):
 
 def test_parts_of_one_animals_film_say_nothing_about_others():
     parts = [counted(TRUE), counted(TRUE), counted([])] * 4
-    one, two = (
-        agreement(by_group(parts, names)).events_found for names in ("a" * 12, "a" * 6 + "b" * 6)
-    )
+    one, two = (agreement(by_group(parts, names)).recall for names in ("a" * 12, "a" * 6 + "b" * 6))
     assert one == pytest.approx((200 / 3, 0, 100))
     assert two.high - two.low > 90
 
@@ -53,6 +51,6 @@ def test_recordings_that_agree_by_chance_prove_nothing():
     """Three recordings with one of two events found each."""
     measured = agreement([counted([Event(0, 2, "hop"), Event(8, 9, "run")])] * 3)
 
-    assert measured.events_found.value == measured.found_right.value == 50
-    assert measured.events_found.low < 15
-    assert measured.events_found.high > 85
+    assert measured.recall.value == measured.precision.value == 50
+    assert measured.recall.low < 15
+    assert measured.recall.high > 85

@@ -17,20 +17,20 @@ from pipelines.evaluation.metrics import NORMAL_QUANTILE, student_quantile, wils
 from pipelines.io.arrays import DoubleArray
 
 # Minimum temporal intersection over union (IoU) for a detection to match an annotated event.
-LEAST_OVERLAP = 0.5
+MIN_IOU = 0.5
 
 
 class Tally(NamedTuple):
     """Agreement counts of one recording. Arrays are (K,), by class; times are in seconds."""
 
     true_seconds: DoubleArray
-    found_seconds: DoubleArray
+    detected_seconds: DoubleArray
     right_seconds: DoubleArray  # true positives
     true_events: DoubleArray
-    found_events: DoubleArray
+    detected_events: DoubleArray
     right_events: DoubleArray
-    nothing_seconds: float  # background time
-    named_seconds: float  # background time covered by a detection
+    background_seconds: float  # background time
+    false_positive_seconds: float  # background time covered by a detection
 
 
 class Measured(NamedTuple):
@@ -46,32 +46,35 @@ class Agreement(NamedTuple):
 
     time_f1: Measured  # micro-averaged over classes
     event_f1: Measured
-    events_found: Measured  # of events
-    found_right: Measured  # of events
-    nothing_named: Measured  # fraction of the background time covered by a detection
+    recall: Measured  # of events
+    precision: Measured  # of events
+    false_positive_rate: Measured  # fraction of the background time covered by a detection
 
 
 def tally(
-    true: Sequence[Event], detected: Sequence[Event], classes: Sequence[str], marked: Sequence[Span]
+    true: Sequence[Event],
+    detected: Sequence[Event],
+    classes: Sequence[str],
+    annotated: Sequence[Span],
 ) -> Tally:
     """Count agreement within the fully annotated intervals of a recording."""
-    true, detected = within(true, marked), within(detected, marked)
+    true, detected = within(true, annotated), within(detected, annotated)
     lasting = with_length(true), with_length(detected)
-    true_spans, found_spans = (
+    true_spans, detected_spans = (
         [merged(event for event in events if event.label == name) for name in classes]
         for events in lasting
     )
-    any_true, any_found = map(merged, lasting)
+    any_true, any_detected = map(merged, lasting)
     right = matches(true, detected)
     return Tally(
         np.array([*map(seconds, true_spans)]),
-        np.array([*map(seconds, found_spans)]),
-        np.array([*map(seconds, map(shared, true_spans, found_spans))]),
+        np.array([*map(seconds, detected_spans)]),
+        np.array([*map(seconds, map(shared, true_spans, detected_spans))]),
         _counts(true, classes),
         _counts(detected, classes),
-        _counts([true[place] for place, _ in right], classes),
-        seconds(marked) - seconds(any_true),
-        seconds(any_found) - seconds(shared(any_true, any_found)),
+        _counts([true[index] for index, _ in right], classes),
+        seconds(annotated) - seconds(any_true),
+        seconds(any_detected) - seconds(shared(any_true, any_detected)),
     )
 
 
@@ -87,11 +90,11 @@ def agreement(tallies: Sequence[Tally]) -> Agreement:
     """Compute the metrics from one tally per group."""
     sums = [Tally._make(np.sum(part) for part in one) for one in tallies]
     shares = (
-        [(t.right_seconds, (t.true_seconds + t.found_seconds) / 2) for t in sums],
-        [(t.right_events, (t.true_events + t.found_events) / 2) for t in sums],
+        [(t.right_seconds, (t.true_seconds + t.detected_seconds) / 2) for t in sums],
+        [(t.right_events, (t.true_events + t.detected_events) / 2) for t in sums],
         [(t.right_events, t.true_events) for t in sums],
-        [(t.right_events, t.found_events) for t in sums],
-        [(t.named_seconds, t.nothing_seconds) for t in sums],
+        [(t.right_events, t.detected_events) for t in sums],
+        [(t.false_positive_seconds, t.background_seconds) for t in sums],
     )
     num_events = float(sum(t.true_events for t in sums))
     return Agreement(*(_measured(np.array(parts), num_events) for parts in shares))
@@ -102,8 +105,8 @@ def f1_by_class(tallies: Sequence[Tally]) -> tuple[DoubleArray, DoubleArray]:
     total = Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
     with np.errstate(invalid="ignore"):
         return (
-            200 * total.right_seconds / (total.true_seconds + total.found_seconds),
-            200 * total.right_events / (total.true_events + total.found_events),
+            200 * total.right_seconds / (total.true_seconds + total.detected_seconds),
+            200 * total.right_events / (total.true_events + total.detected_events),
         )
 
 
@@ -112,8 +115,8 @@ def matches(true: Sequence[Event], detected: Sequence[Event]) -> list[tuple[int,
 
     The matching is one-to-one and greedy, in order of decreasing IoU.
     """
-    order = sorted(range(len(detected)), key=lambda place: detected[place].start)
-    starts = [detected[place].start for place in order]
+    order = sorted(range(len(detected)), key=lambda index: detected[index].start)
+    starts = [detected[index].start for index in order]
     longest = max((event.end - event.start for event in detected), default=0.0)
 
     def near(one: Event) -> list[int]:
@@ -121,18 +124,18 @@ def matches(true: Sequence[Event], detected: Sequence[Event]) -> list[tuple[int,
         return order[first : bisect_right(starts, one.end + POINT_SECONDS)]
 
     pairs = sorted(
-        (-overlap(one, detected[other]), place, other)
-        for place, one in enumerate(true)
+        (-overlap(one, detected[other]), index, other)
+        for index, one in enumerate(true)
         for other in near(one)
-        if one.label == detected[other].label and overlap(one, detected[other]) >= LEAST_OVERLAP
+        if one.label == detected[other].label and overlap(one, detected[other]) >= MIN_IOU
     )
-    chosen: dict[int, int] = {}
+    matched: dict[int, int] = {}
     used: set[int] = set()
-    for _, place, other_place in pairs:
-        if place not in chosen and other_place not in used:
-            chosen[place] = other_place
-            used.add(other_place)
-    return [*chosen.items()]
+    for _, index, other_index in pairs:
+        if index not in matched and other_index not in used:
+            matched[index] = other_index
+            used.add(other_index)
+    return [*matched.items()]
 
 
 def overlap(one: Event, other: Event) -> float:

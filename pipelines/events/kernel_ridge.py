@@ -16,52 +16,60 @@ from pipelines.io.arrays import Arrays, FloatArray
 
 RIDGE = 0.1
 # Softens block normalisation: this fraction of a block's mean norm is added to its norm.
-LITTLE = 0.3
+NORM_SOFTENING = 0.3
 # Number of principal components, and the maximum number of examples used to fit them.
 NUM_AXES = 70
-MOST_FOR_AXES = 500
+MAX_PCA_EXAMPLES = 500
 
 
-class Space(NamedTuple):
+class KernelSpace(NamedTuple):
     """PCA projection with an RBF kernel."""
 
-    usual: FloatArray  # mean norm of each block of motion features; empty for other feature sets
+    block_norms: (
+        FloatArray  # mean norm of each block of motion features; empty for other feature sets
+    )
     axes: FloatArray  # (F, A)
     reach: float  # squared distance at which the kernel falls to 1/e
 
     @classmethod
-    def of_motion(cls, features: FloatArray, sharpness: float) -> Self:
+    def of_motion(cls, features: FloatArray, gamma: float) -> Self:
         """Fit on motion features (N, F); the kernel is exp(-gamma) at the median distance."""
-        some = features[:: -(-len(features) // MOST_FOR_AXES)]
+        some = features[:: -(-len(features) // MAX_PCA_EXAMPLES)]
         lengths = [np.linalg.norm(part, axis=1).mean() for part in parts_of(some)]
-        usual = np.array(lengths, np.float32)
-        shares = _as_shares(some, usual)
-        axes = _main_axes(np.concatenate([shares, shares[:, mirrored(shares.shape[1])]]))
-        return cls(usual, axes, _usual_apart(shares @ axes) / sharpness)
+        block_norms = np.array(lengths, np.float32)
+        normalised = _block_normalised(some, block_norms)
+        axes = _principal_axes(
+            np.concatenate([normalised, normalised[:, mirrored(normalised.shape[1])]])
+        )
+        return cls(block_norms, axes, _median_squared_distance(normalised @ axes) / gamma)
 
     @classmethod
-    def of(cls, features: FloatArray, sharpness: float, is_standardised: bool) -> Self:
+    def of(cls, features: FloatArray, gamma: float, is_standardised: bool) -> Self:
         """Fit on other features, optionally scaling them to about unit variance."""
-        some = features[:: -(-len(features) // MOST_FOR_AXES)]
+        some = features[:: -(-len(features) // MAX_PCA_EXAMPLES)]
         centred, spread = some - some.mean(axis=0), some.std(axis=0)
         scale = (
             1 / (spread + 0.1 * spread.mean() + 1e-3) if is_standardised else np.ones_like(spread)
         )
-        axes = np.asarray(scale[:, None] * _main_axes(centred * scale), np.float32)
-        return cls(np.zeros(0, np.float32), axes, _usual_apart(centred @ axes) / sharpness)
+        axes = np.asarray(scale[:, None] * _principal_axes(centred * scale), np.float32)
+        return cls(np.zeros(0, np.float32), axes, _median_squared_distance(centred @ axes) / gamma)
 
-    def place(self, features: FloatArray) -> FloatArray:
+    def project(self, features: FloatArray) -> FloatArray:
         """Project features (M, F) to embeddings (M, A)."""
-        return (_as_shares(features, self.usual) if len(self.usual) else features) @ self.axes
+        return (
+            _block_normalised(features, self.block_norms) if len(self.block_norms) else features
+        ) @ self.axes
 
-    def likeness(self, one: FloatArray, other: FloatArray) -> FloatArray:
+    def kernel(self, one: FloatArray, other: FloatArray) -> FloatArray:
         """Return the RBF kernel matrix (M, N) between two sets of embeddings."""
         # Shift the origin to the data, to avoid cancellation in float32 distances.
-        origin = 0 if len(self.usual) else other[:1]
-        return np.asarray(np.exp(-_apart(one - origin, other - origin) / self.reach), np.float32)
+        origin = 0 if len(self.block_norms) else other[:1]
+        return np.asarray(
+            np.exp(-_squared_distances(one - origin, other - origin) / self.reach), np.float32
+        )
 
 
-def _main_axes(examples: FloatArray) -> FloatArray:
+def _principal_axes(examples: FloatArray) -> FloatArray:
     squares, vectors = np.linalg.eigh(examples @ examples.T)
     num = min(NUM_AXES, *examples.shape)
     # With few examples, some eigenvalues are only rounding noise.
@@ -69,68 +77,72 @@ def _main_axes(examples: FloatArray) -> FloatArray:
     return np.asarray(examples.T @ vectors[:, -num:] / scale, np.float32)
 
 
-def _usual_apart(places: FloatArray) -> float:
+def _median_squared_distance(embeddings: FloatArray) -> float:
     """Return the median squared distance, floored for still video, where most points coincide."""
-    apart = _apart(places, places)[~np.eye(len(places), dtype=bool)]
-    return max(float(np.median(apart)), 0.01 * float(apart.mean()), 1e-6) if len(apart) else 1.0
+    distances = _squared_distances(embeddings, embeddings)[~np.eye(len(embeddings), dtype=bool)]
+    return (
+        max(float(np.median(distances)), 0.01 * float(distances.mean()), 1e-6)
+        if len(distances)
+        else 1.0
+    )
 
 
-def _as_shares(features: FloatArray, usual: FloatArray) -> FloatArray:
+def _block_normalised(features: FloatArray, block_norms: FloatArray) -> FloatArray:
     """Normalise each block of features to about unit length."""
     return np.concatenate(
         [
-            part / (np.linalg.norm(part, axis=1, keepdims=True) + LITTLE * length + 1e-6)
-            for part, length in zip(parts_of(features), usual, strict=True)
+            part / (np.linalg.norm(part, axis=1, keepdims=True) + NORM_SOFTENING * length + 1e-6)
+            for part, length in zip(parts_of(features), block_norms, strict=True)
         ],
         axis=1,
         dtype=np.float32,
     )
 
 
-def _apart(one: FloatArray, other: FloatArray) -> FloatArray:
+def _squared_distances(one: FloatArray, other: FloatArray) -> FloatArray:
     squares = np.square(one).sum(axis=1)[:, None] + np.square(other).sum(axis=1)
     return np.asarray((squares - 2 * one @ other.T).clip(0), np.float32)
 
 
-class Regression:
+class KernelRidge:
     """Kernel ridge regression whose scores are near 1 for a class and near 0 otherwise.
 
     `references` are the training embeddings, (1, N, A), or (2, N, A) with their mirror images.
     """
 
-    def __init__(self, space: Space, references: FloatArray, weights: FloatArray) -> None:
-        self.space, self._known, self._weights = space, references, weights
+    def __init__(self, space: KernelSpace, references: FloatArray, weights: FloatArray) -> None:
+        self.space, self._references, self._weights = space, references, weights
 
     @classmethod
-    def fit(cls, space: Space, references: FloatArray, targets: FloatArray) -> Self:
+    def fit(cls, space: KernelSpace, references: FloatArray, targets: FloatArray) -> Self:
         """Fit the targets (N, K); an example is ignored for the classes in which it is NaN."""
-        square = sum(space.likeness(references[0], places) for places in references)
-        square += RIDGE * np.eye(references.shape[1], dtype=np.float32)
+        gram = sum(space.kernel(references[0], embeddings) for embeddings in references)
+        gram += RIDGE * np.eye(references.shape[1], dtype=np.float32)
         weights = np.zeros_like(targets)
         # Classes with the same examples are solved together, which usually means all.
         masks, mask_of = np.unique(~np.isnan(targets.T), axis=0, return_inverse=True)
         for number, mask in enumerate(masks):
             cells = np.ix_(mask, mask_of.ravel() == number)
             weights[cells] = _solve(
-                square if mask.all() else square[np.ix_(mask, mask)], targets[cells]
+                gram if mask.all() else gram[np.ix_(mask, mask)], targets[cells]
             )
         return cls(space, references, weights)
 
-    def scores(self, places: FloatArray) -> FloatArray:
+    def scores(self, embeddings: FloatArray) -> FloatArray:
         """Return the scores (M, K) of embeddings (M, A)."""
-        likeness = sum(self.space.likeness(places, references) for references in self._known)
-        return np.asarray(likeness @ self._weights, np.float32)
+        kernel = sum(self.space.kernel(embeddings, references) for references in self._references)
+        return np.asarray(kernel @ self._weights, np.float32)
 
     def scores_of(self, features: FloatArray) -> FloatArray:
         """Return the scores (M, K) of features (M, F)."""
-        return self.scores(self.space.place(features))
+        return self.scores(self.space.project(features))
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         arrays = {
-            "usual": self.space.usual,
+            "usual": self.space.block_norms,
             "axes": self.space.axes,
             "reach": np.array([self.space.reach]),
-            "known": self._known,
+            "known": self._references,
             "weights": self._weights,
         }
         # safetensors writes the raw buffer, and the solvers return column-major matrices.
@@ -138,18 +150,18 @@ class Regression:
 
     @classmethod
     def restore(cls, arrays: Arrays) -> Self:
-        usual, axes, references, weights = (
+        block_norms, axes, references, weights = (
             arrays[name].astype(np.float32) for name in ("usual", "axes", "known", "weights")
         )
-        return cls(Space(usual, axes, float(arrays["reach"][0])), references, weights)
+        return cls(KernelSpace(block_norms, axes, float(arrays["reach"][0])), references, weights)
 
 
-def _solve(square: FloatArray, targets: FloatArray) -> FloatArray:
+def _solve(gram: FloatArray, targets: FloatArray) -> FloatArray:
     # Only training needs it, and `motion predict` imports this module.
     import scipy.linalg
 
     try:
-        return scipy.linalg.cho_solve(scipy.linalg.cho_factor(square), targets)
+        return scipy.linalg.cho_solve(scipy.linalg.cho_factor(gram), targets)
     except np.linalg.LinAlgError:
         # With mirror images the matrix is only nearly symmetric.
-        return np.linalg.solve(square.astype(np.float64), targets).astype(np.float32)
+        return np.linalg.solve(gram.astype(np.float64), targets).astype(np.float32)

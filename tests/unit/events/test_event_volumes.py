@@ -8,12 +8,12 @@ import pytest
 import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.close_look import look_closely, look_once, with_looks
-from pipelines.events.finder import EventFinder
-from pipelines.events.learning import Marked, learn
+from pipelines.events.detector import EventDetector
+from pipelines.events.event_volumes import cached_event_volume, event_volume, with_event_volumes
+from pipelines.events.fit_detector import AnnotatedRecording, learn
 from pipelines.features.motion_volume import MOTION, SHAPE
 from pipelines.io.errors import UnreadableVideoError
-from tests.unit.events.test_finder import marked
+from tests.unit.events.test_detector import marked
 
 FPS = 15
 # Direction of the motion of each class: rightward and downward px per frame.
@@ -45,13 +45,15 @@ def recordings(tmp_path_factory):
         path = tmp_path_factory.mktemp("days") / f"{number}.mp4"
         events = [Event(1.0, 3.0, "across"), Event(4.0, 6.0, "down")]
         write_recording(path, events)
-        found.append((path, Marked(np.zeros((1, 1), np.float32), path.name, events, [])))
+        found.append(
+            (path, AnnotatedRecording(np.zeros((1, 1), np.float32), path.name, events, []))
+        )
     return found
 
 
 def test_a_small_thing_fills_what_is_looked_at(recordings):
     (path, day), _ = recordings
-    volumes = [look_closely(path, event.start, event.end) for event in day.events]
+    volumes = [event_volume(path, event.start, event.end) for event in day.events]
     shares = [volume[..., MOTION].sum(axis=(0, 1, 2)) for volume in volumes]
     # It covers 1 % of the picture.
     for volume in volumes:
@@ -62,37 +64,37 @@ def test_a_small_thing_fills_what_is_looked_at(recordings):
 
 
 def test_what_no_frame_shows_is_not_seen(recordings):
-    assert look_closely(recordings[0][0], 100.0, 101.0) is None
+    assert event_volume(recordings[0][0], 100.0, 101.0) is None
 
 
 def test_some_events_of_each_class_are_looked_at(recordings, monkeypatch):
-    monkeypatch.setattr("pipelines.events.close_look.MOST_MARKED", 2)
-    days = [day._replace(look=partial(look_closely, path)) for path, day in recordings]
-    seen = with_looks(days, seed=0, num_threads=2)
-    events = [pair for day in seen for pair in zip(day.events, day.looks, strict=True)]
-    assert {event.label for event, look in events if look is not None} == {*CLASSES}
-    assert [look is None for _, look in events].count(True) == 2
+    monkeypatch.setattr("pipelines.events.event_volumes.MAX_VOLUMES", 2)
+    days = [day._replace(volume_of=partial(event_volume, path)) for path, day in recordings]
+    seen = with_event_volumes(days, seed=0, num_threads=2)
+    events = [pair for day in seen for pair in zip(day.events, day.volumes, strict=True)]
+    assert {event.label for event, volume in events if volume is not None} == {*CLASSES}
+    assert [volume is None for _, volume in events].count(True) == 2
 
 
 def test_an_event_is_looked_at_once(recordings, tmp_path):
     path, day = recordings[0]
-    first = look_once(tmp_path, path, *day.events[0][:2])
-    nothing = look_once(tmp_path, path, 100.0, 101.0)
+    first = cached_event_volume(tmp_path, path, *day.events[0][:2])
+    nothing = cached_event_volume(tmp_path, path, 100.0, 101.0)
 
     # The recording is not there any more.
-    again = look_once(tmp_path, path / "gone", *day.events[0][:2])
+    again = cached_event_volume(tmp_path, path / "gone", *day.events[0][:2])
 
     np.testing.assert_array_equal(again, first)
-    assert nothing is look_once(tmp_path, path / "gone", 100.0, 101.0) is None
+    assert nothing is cached_event_volume(tmp_path, path / "gone", 100.0, 101.0) is None
     with pytest.raises(UnreadableVideoError):
-        look_once(tmp_path, path / "gone", *day.events[1][:2])
+        cached_event_volume(tmp_path, path / "gone", *day.events[1][:2])
 
 
 def test_a_closer_look_names_events():
     """Both classes have the same motion in the recordings."""
     rng = np.random.default_rng(0)
 
-    def look(label):
+    def volume_of(label):
         volume = rng.random(SHAPE).astype(np.float32)
         volume[:, :6, :, 0 if label == "a" else 2] += 20
         return volume
@@ -104,12 +106,14 @@ def test_a_closer_look_names_events():
         events = [
             event._replace(label=label) for event, label in zip(day.events, labels, strict=True)
         ]
-        days.append(day._replace(events=events, looks=[look(label) for label in labels]))
+        days.append(day._replace(events=events, volumes=[volume_of(label) for label in labels]))
 
-    finder = learn(days)
-    arrays = safetensors.numpy.load(safetensors.numpy.save(finder.arrays()))
-    finder = EventFinder.restore(arrays, finder.classes)
+    detector = learn(days)
+    arrays = safetensors.numpy.load(safetensors.numpy.save(detector.arrays()))
+    detector = EventDetector.restore(arrays, detector.classes)
 
     for label in "ab":
-        found = finder.find(marked(7).summary, lambda start, end, label=label: look(label))
+        found = detector.find(
+            marked(7).step_features, lambda start, end, label=label: volume_of(label)
+        )
         assert [event.label for event in found] == [label, label]

@@ -24,7 +24,7 @@ from pipelines.video.video_files import paths_by_name
 
 SPLIT = "split1"
 ROLE_OF_PART = {"train": "train", "val": "test"}
-# The challenge whose label map has the 60 classes.
+# Year of the ActivityNet challenge that published each version's 60-class label map.
 YEAR_OF_VERSION = {"v2.1": 2018, "v2.2": 2019}
 # Columns of the annotation, excluded-timestamp and detection files.
 BOXES = "video,timestamp,x1,y1,x2,y2,action,person"

@@ -288,7 +288,7 @@ def _rgb(hue_degrees: float, saturation: float, value: float) -> NDArray[np.floa
 
 
 MODULE = "pipelines.data.generate_demo"
-# Gives about 115 kB for 50 frames of 160x120.
+# JPEG quantiser scale: about 115 kB for 50 frames of 160x120.
 MJPEG_QUALITY_SCALE = "4"
 
 

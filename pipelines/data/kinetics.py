@@ -27,7 +27,7 @@ from pipelines.video.video_files import choose_in_class_folder, paths_by_name
 
 SPLIT = "split1"
 ROLE_OF_PART = {"train": "train", "val": "test"}
-# The first name is the one reported if none exists.
+# Accepted annotation file names. Errors for a missing file mention the first.
 FILES_OF_PART = {
     "train": ("train.csv", "train.txt", "kinetics_train.csv"),
     "val": ("val.csv", "val.txt", "validate.csv", "kinetics_val.csv"),

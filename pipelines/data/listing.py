@@ -79,7 +79,7 @@ class Adapter:
 
 
 class Entry(NamedTuple):
-    """One mention of a video in the annotations."""
+    """One occurrence of a video in the annotations; a video may have several."""
 
     video_id: str
     path: str | None  # relative to the root, or absolute; None if the file is missing

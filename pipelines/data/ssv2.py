@@ -1,8 +1,8 @@
 """Something-Something v2: the official JSON files and the WebM videos.
 
-Labels: template without brackets -> number, as text. Train and validation: a list of objects with
-`id` and `template`; the template's brackets mark the objects ("Moving [something] up"). The one
-split is `split1`: train is train, validation is test; the official test part has no public labels.
+The label file maps each template, without brackets, to its class number. The train and validation
+files list an `id` and a `template` ("Moving [something] up") per video. The only split is `split1`,
+with validation as its test set, because the official test set has no public labels.
 
 Reference: Goyal et al., "The 'something something' video database", ICCV 2017; version 2, 2018.
 """
@@ -24,7 +24,7 @@ Content = TypeVar("Content")
 
 SPLIT = "split1"
 FOLDERS = ("labels", "annotations", "")
-# The names of the release of 2022 (Qualcomm), then those of 2018 (20BN).
+# File names in the 2022 release (Qualcomm) and the 2018 release (20BN).
 NAMES = {
     "labels": ("labels.json", "something-something-v2-labels.json"),
     "train": ("train.json", "something-something-v2-train.json"),
@@ -37,13 +37,13 @@ LAYOUT = """\
     (or something-something-v2-labels.json ..., also in annotations/ or beside the videos)
   20bn-something-something-v2/78687.webm ...   (anywhere below {root})"""
 ORIGIN = (
-    "Something-Something v2 is had from Qualcomm's developer pages (Something-Something V2 "
-    "Dataset) after registration: join the parts of the archive, unpack it, add the label files."
+    "Something-Something v2 is available from Qualcomm's developer pages after registration: "
+    "concatenate the parts of the archive, unpack it, and add the label files."
 )
 
 
 def required_paths(root: Path, options: Ssv2Options) -> list[Path]:
-    """Labels, train and validation: where they are, or where they are looked for first."""
+    """Return the label, train and validation files, or their default paths if missing."""
     return [
         listing.first_present(*(root / folder / name for name in names for folder in FOLDERS))
         for names in NAMES.values()

@@ -26,7 +26,7 @@ LAYOUT = """\
   UCF-101/ApplyEyeMakeup/v_ApplyEyeMakeup_g01_c01.avi ...   (or videos/, or flat)
     or frames: rawframes/ApplyEyeMakeup/v_ApplyEyeMakeup_g01_c01/img_00001.jpg ..."""
 ORIGIN = (
-    "The videos and the split files are had from the UCF101 page of the Center for Research in "
+    "The videos and split files are available from the UCF101 page of the Center for Research in "
     "Computer Vision (CRCV) of the University of Central Florida."
 )
 
@@ -34,7 +34,7 @@ _FILE_NAME = re.compile(r"v_(?P<name>[^_]+)_(?P<group>g\d+)_c\d+")
 
 
 def required_paths(root: Path, options: Ucf101Options) -> list[Path]:
-    """The class list and the six split lists."""
+    """Return the paths of the class list and the six split lists."""
     lists = [f"{role}list0{number}.txt" for role in ("train", "test") for number in (1, 2, 3)]
     return [_lists_folder(root) / name for name in ("classInd.txt", *lists)]
 
@@ -46,7 +46,7 @@ def _lists_folder(root: Path) -> Path:
 def list_videos(root: Path, options: Ucf101Options) -> listing.Listing:
     files, problems = listing.nameable_files(root)
     paths, classes, lists = dict(paths_by_name(files)), {}, _lists_folder(root)
-    # Frames have no extension, and the THUMOS archive spells v_HandStandPushups in another case.
+    # Also match frame folders, and THUMOS's different capitalisation of v_HandStandPushups.
     for stem, same_stem in paths_by_name(files, has_extension=False).items():
         paths.setdefault(f"{stem}.avi".casefold(), same_stem)
     for location, words in listing.read_lines(lists / "classInd.txt"):
@@ -81,7 +81,7 @@ def _entry(
     path, fault = choose_in_class_folder(candidates, label, classes.values())
     if claimed not in ([], [label]):
         fault = f"listed as {label} but with the class number of {claimed[0]}"
-    # HandstandPushups has files called v_HandStandPushups: names are compared without case.
+    # Ignore case: the class HandstandPushups has files named v_HandStandPushups.
     elif parsed is not None and folded(parsed["name"]) != folded(label):
         fault = f"listed as {label} but the file is called {name}"
     group = parsed["group"] if parsed is not None else None

@@ -65,7 +65,7 @@ class Unfinished(Generic[Result]):
             # The last line may be truncated.
             with suppress(ValueError):
                 state, row = json.loads(line)
-                # An embedding is the only array in a result.
+                # The only arrays in results are float32 embeddings, stored as base64.
                 result = msgspec.convert(
                     row, self._kind, dec_hook=lambda _, text: np.frombuffer(b64decode(text), "f4")
                 )

@@ -76,8 +76,8 @@ class ReclusteringConfig(Config):
 class VectorsConfig(ReclusteringConfig):
     """K-means clustering of the videos' Fisher vectors (Video LA, section 4.2)."""
 
-    num_clusters: Annotated[int, Meta(ge=2)] = 6000  # The paper's K.
-    num_clusterings: Annotated[int, Meta(ge=1, le=10)] = 3  # The paper's m, 1 to 10.
+    num_clusters: Annotated[int, Meta(ge=2)] = 6000  # Number of clusters (K in the paper).
+    num_clusterings: Annotated[int, Meta(ge=1, le=10)] = 3  # Clusterings (m in the paper).
     # Fit the centroids on a random sample of at most this many videos; null uses all. The default
     # covers Kinetics-400, which the paper uses.
     max_fit_videos: Annotated[int, Meta(ge=2)] | None = 250000

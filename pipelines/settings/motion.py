@@ -181,7 +181,7 @@ class PcaConfig(Config):
 class GmmConfig(Config):
     """The Gaussian mixture. Restarts, iterations and tolerance follow the official code."""
 
-    num_components: Count = 256  # The paper's K.
+    num_components: Count = 256  # Number of Gaussians (K in the paper).
     num_restarts: Count = 2  # Number of initialisations; the highest likelihood wins.
     num_iterations: Count = 200  # Maximum number of EM iterations per fit.
     # Convergence threshold on the change in mean log-likelihood.
@@ -192,8 +192,8 @@ class GmmConfig(Config):
 class FisherConfig(Config):
     """Fisher vectors."""
 
-    # `paper` follows Equations 5 and 6. `official` follows the authors' code, without whitening or
-    # weights.
+    # `paper` follows Video LA's Equations 5 and 6. `official` follows the authors' code, without
+    # whitening or weights.
     form: Literal["paper", "official"] = "paper"
     power: PositiveShare = 0.5  # Exponent of the power normalisation.
     max_tracks: Count | None = 3000000  # Maximum number of trajectories per video; null means all.

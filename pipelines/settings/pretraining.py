@@ -189,7 +189,7 @@ class ModistOptions(Config):
     # the alternative reading. With the former, a logged L_mv term above log(1 + queue_size)
     # indicates a gap between the modalities.
     negatives: NegativesName = "query_modality"
-    temperature: Positive = 0.1  # The paper's tau.
+    temperature: Positive = 0.1  # Softmax temperature (tau in the paper).
     embedding_dim: Count = 128  # Embedding dimension.
     # Keys in each modality's queue. A queue larger than the source gives a warning.
     queue_size: Count = 65536
@@ -255,7 +255,7 @@ class BankOptions(Config):
     """A memory bank with one embedding per video."""
 
     embedding_dim: Count = 128  # Embedding dimension.
-    temperature: Positive = 0.07  # The paper's tau.
+    temperature: Positive = 0.07  # Softmax temperature (tau in the paper).
     # Weight of the previous embedding in a memory bank update.
     bank_momentum: Annotated[float, Meta(ge=0, lt=1)] = 0.5
     # null disables it. The official code and the tables idt_* use it.

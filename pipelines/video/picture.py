@@ -85,7 +85,7 @@ class Converter:
         self._reformatters: defaultdict[tuple[int, int, str], VideoReformatter] = defaultdict(
             VideoReformatter
         )
-        # Taken from the first frame and assumed constant.
+        # The orientation is read from the first frame and assumed constant.
         self._rotation: Orientation | None = None
 
     def displayed_size(self, frame: av.VideoFrame) -> tuple[int, int]:

@@ -115,7 +115,7 @@ class ShardReader(ABC):
         with self.damage(shard):
             rows: Row = self.dataset(shard, name)[start:stop]
             if len(rows) != stop - start:
-                raise OSError(f"{start + len(rows)} {name}, expected {stop} or more")
+                raise OSError(f"{name} has {start + len(rows)} rows, expected at least {stop}")
         return rows
 
     def dataset(self, shard: int, name: str) -> Any:  # noqa: ANN401 - h5py is untyped

@@ -45,7 +45,7 @@ SIDECAR_EXTENSIONS = frozenset(
 )
 # Names of previews: Insta360's prefix, or a suffix on the original's stem (the group).
 _PREVIEW = re.compile(r"(?:pro_)?lrv_\d.*|(.+)[ _-](?:thm|proxy|preview|lowres)")
-# Trackers render their results onto a copy of the video. The group is the stem of the original.
+# Trackers render their results onto a copy of the video. Group 1 is the original's stem.
 _DEEPLABCUT_OVERLAY = re.compile(
     r"(.+?)_?(?:dlc_|deepcut_|superanimal_).*_(?:labeled|full)(?:_(?:before|after)_adapt)?"
 )

@@ -100,7 +100,7 @@ def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None =
                 return messages
             return update() if copy else update_file(path, update)
         except (ConfigError, DatasetError) as error:
-            # Name the configuration file, since the messages suggest settings.
+            # Prefix the configuration file, which the error may tell the user to edit.
             settings = Path(f"{name}.yaml")
             location = f"{settings}, " if settings.exists() else ""
             raise type(error)(f"{location}datasets.{name}: {error}") from error
@@ -568,9 +568,8 @@ def _summary(path: Path, rows: Rows, splits: Sequence[str], is_own: bool = True)
     if any(row.get(ROLE) for row in rows.values()):
         messages.append("The training and test sets follow the folder names")
     elif len(splits) > 1:
-        otherwise = "used for training in the others"
         messages.append(
-            f"Each clip is tested in one of {splits[0]} to {splits[-1]} and {otherwise}"
+            f"Cross-validation: each clip is tested in one of {splits[0]} to {splits[-1]}"
         )
     else:
         messages.append(f"Part of each class is held out as the test set of {splits[0]}")

@@ -103,7 +103,6 @@ def list_boxes(root: Path, options: AvaOptions) -> list[listing.ActionBox]:
 
 
 def read_label_map(path: Path) -> dict[int, str]:
-    """Return the names of the evaluated classes by id."""
     entries = _CLASS.findall(path.read_text(encoding="utf-8"))
     if not entries:
         raise DatasetError(f'{path}: expected entries such as item {{ name: "stand" id: 12 }}')
@@ -117,7 +116,6 @@ class _Row(NamedTuple):
 
 
 def _read_rows(path: Path, columns: str) -> Iterator[_Row]:
-    """Yield the rows of a CSV file without a header."""
     with path.open(newline="", encoding="utf-8") as source:
         reader = csv.reader(source, strict=True)
         try:
@@ -166,7 +164,6 @@ ADAPTER = listing.Adapter(
 
 
 def demo_video_path(part: str, number: int) -> Path:
-    """Return the relative path of a synthetic "train" or "val" video."""
     return Path(f"videos/{part}{number:03d}.avi")
 
 

@@ -38,7 +38,6 @@ ADAPTERS: Mapping[str, Adapter] = {
 
 
 def options_of(name: str, stanza: Mapping[str, Any]) -> tuple[Adapter, DatasetOptions]:
-    """Return a stanza's adapter and its validated options."""
     adapter = str(stanza.get("adapter"))
     check_one_of(f"datasets.{name}.adapter", adapter, ADAPTERS)
     return ADAPTERS[adapter], converted(stanza, DATASETS[adapter], f"datasets.{name}")
@@ -76,7 +75,6 @@ def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
 
 
 def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:
-    """List the person boxes with their actions, sorted by video and time."""
     adapter, options = options_of(name, stanza)
     if adapter.list_boxes is None:
         with_boxes = ", ".join(key for key, candidate in ADAPTERS.items() if candidate.list_boxes)
@@ -123,7 +121,6 @@ def listing_digest(listing: Listing) -> str:
 
 
 def annotation_digest(name: str, stanza: Mapping[str, Any]) -> str:
-    """Hash the required annotation files to 16 hexadecimal digits."""
     adapter, options = options_of(name, stanza)
     digest = hashlib.sha256()
     for path in adapter.required_paths(Path(options.root), options):
@@ -159,7 +156,6 @@ def check_dataset(name: str, stanza: Mapping[str, Any]) -> None:
 
 @contextmanager
 def explain_permission_error(name: str) -> Iterator[None]:
-    """Convert a PermissionError to a DatasetError that names the dataset."""
     try:
         yield
     except PermissionError as error:

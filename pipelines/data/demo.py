@@ -56,7 +56,6 @@ class Pace:
     span: float  # length of the active window in seconds
 
     def angle(self, time: Array) -> Array:
-        """Return the phase angle in radians at `time` seconds."""
         return 2 * np.pi * self.frequency * time + self.phase
 
     def travel(self, time: Array) -> Array:

@@ -327,7 +327,6 @@ def video_digest(config: DemoConfig) -> str:
 
 
 def make_video(video: PlannedVideo, out: Path, config: DemoConfig, digest: str) -> None:
-    """Render one video and write it atomically."""
     cv2.setNumThreads(1)
     frames = render_video(video, config)
     with atomic_path(out / video.path) as unfinished:

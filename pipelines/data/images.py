@@ -36,7 +36,6 @@ archive and the per-class archives inside it. You can also use your own images."
 
 
 def list_videos(root: Path, options: ImagesOptions) -> listing.Listing:
-    """List the sampled images, with their folder as the class."""
     files, problems = listing.nameable_files(root, IMAGES, report_broken_links=True)
     paths, duplicates = listing.one_per_id(files)
     problems += duplicates

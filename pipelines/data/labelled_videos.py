@@ -67,7 +67,6 @@ class LabelledVideos:
     label: Mapping[str, int]  # class index by id
 
     def of_clip(self, video_id: str, first_frame: int, last_frame: int) -> int:
-        """Return a clip's class index, which is that of its video."""
         return self.label[video_id]
 
 

@@ -91,7 +91,6 @@ class Entry(NamedTuple):
 
 
 def first_present(*candidates: Path) -> Path:
-    """Return the first existing file, or else the first candidate."""
     return next((path for path in candidates if path.is_file()), candidates[0])
 
 

@@ -19,7 +19,6 @@ from pipelines.settings.datasets import SOURCE_ROLES
 
 
 def read_classes(path: Path) -> list[str]:
-    """Read class names, one per line, ignoring blank lines and # comments."""
     if not path.is_file():
         raise ConfigError(f"{path}: no such file; expected a text file with one class per line")
     lines = [line.strip() for line in path.read_text(encoding="utf-8").splitlines()]
@@ -41,12 +40,10 @@ class SourceVideo(NamedTuple):
 
 
 def write_source(path: Path, labels: Mapping[str, str | None], stamp: Mapping[str, str]) -> None:
-    """Write ids with their labels, sorted by id."""
     write_rows(path, map(SourceVideo._make, sorted(labels.items())), SourceVideo, stamp)
 
 
 def read_source(path: Path) -> dict[str, str | None]:
-    """Return the label (or None) by video id, sorted by id."""
     return dict(read_rows(path, SourceVideo, "select_source"))
 
 

@@ -60,7 +60,6 @@ def shard_files(
 
 
 def split_videos(videos: Iterable[Video], splits: Iterable[str]) -> dict[str, list[ListedVideo]]:
-    """Return the videos of each split, in the order of `videos`."""
     by_split: dict[str, list[ListedVideo]] = {split: [] for split in splits}
     for video in videos:
         for split, role in video.roles.items():

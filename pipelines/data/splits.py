@@ -17,7 +17,6 @@ ClassCounts = Counter[str | None]
 
 
 def split_names_of(videos: Sequence[Video]) -> list[str]:
-    """Return the sorted names of the splits in which any video has a role."""
     return sorted({split for video in videos for split in video.roles})
 
 

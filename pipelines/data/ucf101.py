@@ -34,7 +34,6 @@ _FILE_NAME = re.compile(r"v_(?P<name>[^_]+)_(?P<group>g\d+)_c\d+")
 
 
 def required_paths(root: Path, options: Ucf101Options) -> list[Path]:
-    """Return the paths of the class list and the six split lists."""
     lists = [f"{role}list0{number}.txt" for role in ("train", "test") for number in (1, 2, 3)]
     return [_lists_folder(root) / name for name in ("classInd.txt", *lists)]
 

@@ -38,7 +38,6 @@ class DamagedArchiveError(PipelineError):
 
 
 def rar_programs() -> list[str]:
-    """Return the installed programs that unpack RAR archives."""
     programs = []
     for name, (_, check) in RAR_PROGRAMS.items():
         if shutil.which(name) and (not check or check[1] in _run([name, check[0]]).stdout):

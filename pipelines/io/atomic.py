@@ -87,7 +87,6 @@ def write_bytes(final: Path, content: bytes) -> None:
 
 
 def write_text(final: Path, content: str) -> None:
-    """Write UTF-8 text atomically."""
     write_bytes(final, content.encode())
 
 
@@ -103,7 +102,6 @@ def open_to_append(path: Path) -> IO[str]:
 
 @contextmanager
 def explained_full_disk() -> Iterator[None]:
-    """Convert "disk full" and "quota exceeded" errors to a PipelineError."""
     try:
         yield
     except OSError as error:
@@ -162,7 +160,6 @@ def update_file(path: Path, update: Callable[[], Result]) -> Result:
 
 
 def digest_of(content: bytes) -> str:
-    """Return the SHA-256 in hexadecimal."""
     return hashlib.sha256(content).hexdigest()
 
 

@@ -40,11 +40,9 @@ class Arguments(msgspec.Struct, forbid_unknown_fields=True):
     """Base class of a command's arguments: input paths, `Output` paths and settings."""
 
     def inputs(self) -> list[Path]:
-        """Return the input files, excluding folders."""
         return [path for path in self.paths() if not path.is_dir()]
 
     def paths(self) -> list[Path]:
-        """Return the input files and folders."""
         all_paths: list[Path] = []
         for field in msgspec.structs.fields(self):
             value = getattr(self, field.name) if _is_input(field.type) else ()
@@ -77,7 +75,6 @@ class Arguments(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def _is_input(kind: Any) -> bool:  # noqa: ANN401 - any annotation
-    """Return whether a field of this type holds input paths."""
     return kind != Output and Path in (kind, *get_args(kind))
 
 

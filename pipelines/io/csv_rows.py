@@ -91,7 +91,6 @@ def as_cell(text: str) -> str:
 
 
 def check_columns(path: Path, header: Sequence[str], columns: Sequence[str]) -> None:
-    """Raise a DatasetError unless a table has the given columns."""
     missing = [name for name in columns if name not in header]
     if not missing:
         return
@@ -290,7 +289,6 @@ def cell_text(cell: str) -> str:
 
 
 def _unique_names(path: Path, names: Sequence[str], needed: Sequence[str]) -> list[str]:
-    """Return unique column names, rejecting duplicates of a needed column."""
     if repeated := [name for name in needed if names.count(name) > 1]:
         raise DatasetError(
             f"{path}: expected one column {repeated[0]}, found {names.count(repeated[0])}; rename "

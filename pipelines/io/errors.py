@@ -58,7 +58,6 @@ class UnreadableVideoError(PipelineError):
 
 
 def check_one_of(key: str, value: str, choices: Iterable[str]) -> None:
-    """Raise a ConfigError unless the value of `key` is one of the choices."""
     allowed = list(choices)
     if value not in allowed:
         raise ConfigError(f"{key}: {not_among(value, allowed)}")

@@ -96,7 +96,6 @@ def write_features(
 
 
 def read_features(*paths: Path) -> Iterator[VideoFeatures]:
-    """Yield the features of each video in the shards, in file order."""
     for path in paths:
         with hdf5.open_checked(path, ARTIFACT, VERSION, RULE) as source:
             # An open dataset caches the chunk that it read last.

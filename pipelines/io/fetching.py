@@ -30,7 +30,6 @@ class _ConnectionFailedError(Exception):
 
 
 def remote_size(url: str) -> int | None:
-    """Return a remote file's size in bytes, or None if it is unknown."""
     try:
         with _open(urllib.request.Request(url, method="HEAD")) as response:
             return _content_length(response)

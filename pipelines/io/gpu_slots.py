@@ -50,7 +50,6 @@ def reserve_gpu() -> IO[str] | None:
 
 
 def visible_gpus() -> list[str]:
-    """Return the indices or UUIDs of the GPUs visible to this process."""
     devices = os.environ.get("CUDA_VISIBLE_DEVICES")
     if devices is not None:
         return [name.strip() for name in devices.split(",") if name.strip() not in ("", "-1")]

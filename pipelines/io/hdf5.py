@@ -172,7 +172,6 @@ def offsets_of(counts: Sequence[int]) -> NDArray[np.int64]:
 def write_video_rows(
     target: h5py.File, num_rows: Mapping[str, int], offsets: str = "offsets"
 ) -> None:
-    """Write the video ids and their row offsets."""
     write_checked(target, "video_id", fixed_length_texts([*num_rows]))
     write_checked(target, offsets, offsets_of([*num_rows.values()]))
 

@@ -50,7 +50,6 @@ def write_table(
 
 
 def write_rows(path: Path, rows: Iterable[Row], kind: type[Row], stamp: Mapping[str, str]) -> None:
-    """Write objects as rows, with a column for each field of their `kind`."""
     rows, schema = list(rows), schema_of(kind)
     columns = [pa.array([*map(attrgetter(field.name), rows)], field.type) for field in schema]
     _write(path, pa.Table.from_arrays(columns, schema=schema), stamp)
@@ -63,7 +62,6 @@ def _write(path: Path, table: pa.Table, stamp: Mapping[str, str]) -> None:
 
 
 def read_table(path: Path, schema: pa.Schema, rule: str) -> pd.DataFrame:
-    """Read a table and check its columns; errors name the rule that makes it."""
     # Corrupt metadata can surface as unknown types, negative sizes or undecodable names.
     with reading_artifact(path, rule, OSError, ValueError, pa.ArrowException):
         return _read(path, schema, rule).to_pandas()
@@ -95,7 +93,6 @@ def _read(path: Path, schema: pa.Schema, rule: str) -> pa.Table:
 
 
 def read_stamp(path: Path) -> dict[str, str]:
-    """Return the provenance stored by `write_table`."""
     metadata = pq.read_schema(path).metadata or {}
     try:
         return dict(json.loads(metadata.get(b"stamp", b"{}")))

@@ -75,7 +75,6 @@ class Progress:
         return self
 
     def advance(self, count: int = 1) -> None:
-        """Report `count` more units as finished."""
         self.done += count
         now = time.monotonic()
         self._first_done = self._first_done or (now, self.done)

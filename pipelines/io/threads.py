@@ -12,7 +12,6 @@ Result = TypeVar("Result")
 
 
 def num_processors() -> int:
-    """Return the number of processors available to this process."""
     if hasattr(os, "sched_getaffinity"):
         return len(os.sched_getaffinity(0))
     return os.cpu_count() or 1

@@ -85,7 +85,6 @@ class Unfinished(Generic[Result]):
 
 
 def _state(video: str) -> list[int]:
-    """Return a file's size and modification time, or [] if it is inaccessible."""
     with suppress(OSError):
         status = os.stat(video)  # noqa: PTH116
         return [status.st_size, status.st_mtime_ns]

@@ -107,24 +107,22 @@ class Vectors:
     The column is relative to the loop index.
     """
 
-    def __init__(self, data: ir.Value, width: Value, loop_index: Value, lanes: int) -> None:
-        self._data, self._width, self._loop_index, self._lanes = data, width, loop_index, lanes
+    def __init__(self, data: ir.Value, width: Value, start: Value, lanes: int) -> None:
+        self._data, self._width, self._start, self._lanes = data, width, start, lanes
 
-    def _flat_index(self, index: _Index) -> Value:
+    def _offset(self, index: _Index) -> Value:
         row, column = index if isinstance(index, tuple) else (0, index)
-        return self._loop_index + column + self._width * row
+        return self._start + column + self._width * row
 
     def _address(self, first: Value, lanes: int) -> ir.Value:
         kind = ir.VectorType(self._data.type.pointee, lanes).as_pointer()
         return first.builder.bitcast(first.builder.gep(self._data, [first.llvm]), kind)
 
     def __getitem__(self, index: _Index) -> Value:
-        return self.at(self._flat_index(index), self._lanes)
+        return self.at(self._offset(index), self._lanes)
 
     def __setitem__(self, index: _Index, value: Value) -> None:
-        value.builder.store(
-            value.llvm, self._address(self._flat_index(index), self._lanes), align=4
-        )
+        value.builder.store(value.llvm, self._address(self._offset(index), self._lanes), align=4)
 
     def at(self, first: Value, lanes: int) -> Value:
         """Load `lanes` elements starting at the flat index `first`."""
@@ -138,12 +136,12 @@ def vector_loop(body: Callable[..., None], lanes: int = 8) -> Any:  # noqa: ANN4
     otherwise broadcast to a vector.
     """
 
-    def symbol(context: Any, loop_index: Value, kind: Any, value: Any) -> Vectors | Value:  # noqa: ANN401
-        builder = loop_index.builder
+    def symbol(context: Any, start: Value, kind: Any, value: Any) -> Vectors | Value:  # noqa: ANN401
+        builder = start.builder
         if isinstance(kind, types.Array):
             array = context.make_array(kind)(context, builder, value)
             width = cgutils.unpack_tuple(builder, array.shape)[-1]
-            return Vectors(array.data, Value(builder, width), loop_index, lanes)
+            return Vectors(array.data, Value(builder, width), start, lanes)
         if kind in (types.float32, types.int32):
             number, value = value, ir.Constant(ir.VectorType(value.type, lanes), ir.Undefined)
             for lane in range(lanes):
@@ -158,13 +156,8 @@ def vector_loop(body: Callable[..., None], lanes: int = 8) -> Any:  # noqa: ANN4
         def generate(context: Any, builder: Any, _: Any, arguments: Any) -> Any:  # noqa: ANN401
             end, values = arguments[0], cgutils.unpack_tuple(builder, arguments[1])
             with cgutils.for_range_slice(builder, end.type(0), end, end.type(lanes)) as (x, _):
-                loop_index = Value(builder, x)
-                body(
-                    *(
-                        symbol(context, loop_index, *pair)
-                        for pair in zip(kinds, values, strict=True)
-                    )
-                )
+                start = Value(builder, x)
+                body(*(symbol(context, start, *pair) for pair in zip(kinds, values, strict=True)))
             return context.get_dummy_value()
 
         return types.void(length, kinds), generate

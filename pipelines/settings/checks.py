@@ -49,7 +49,6 @@ def converted(value: Any, kind: type[T], key_path: str) -> T:  # noqa: ANN401 - 
 
 
 def as_plain(value: Any) -> Any:  # noqa: ANN401 - a structure, or anything in one
-    """Convert a structure to dictionaries and lists."""
     return msgspec.json.decode(msgspec.json.encode(value))
 
 

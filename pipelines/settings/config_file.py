@@ -205,9 +205,7 @@ def check_config_file(path: Path) -> None:
     try:
         content = path.read_bytes()
     except FileNotFoundError as error:
-        hint = (
-            "; put the output files before --configfile" if path.parts[:1] == ("results",) else ""
-        )
+        hint = "; name the outputs before --configfile" if path.parts[:1] == ("results",) else ""
         raise ConfigError(f"{path}: no such configuration file{hint}") from error
     except OSError as error:
         raise ConfigError(
@@ -229,7 +227,6 @@ def check_config_file(path: Path) -> None:
 
 
 def _format_yaml_error(error: yaml.YAMLError, text: str) -> str:
-    """Format a YAML syntax error with its line number and a hint."""
     if not isinstance(error, yaml.MarkedYAMLError) or error.problem_mark is None:
         return f": {error}"
     number = error.problem_mark.line

@@ -208,7 +208,6 @@ class SourceEntry(NamedTuple):
 
     @property
     def roles(self) -> tuple[str, ...]:
-        """The roles of the videos to include."""
         return (UNLABELLED,) if self.is_unlabelled else SOURCE_ROLES
 
     def part(self) -> str:

@@ -167,7 +167,6 @@ def _read(path: Path) -> Section:
 
 
 def _bases(files: Mapping[str, list[Section]]) -> dict[str, str]:
-    """Return the base of each preset, rejecting cycles."""
     bases = {}
     for name, layers in files.items():
         raw_settings = functools.reduce(merged, layers)
@@ -198,13 +197,11 @@ def _layers(
 
 
 def _entries(section: Any) -> list[Section]:  # noqa: ANN401 - unvalidated
-    """Return the subsections of a section."""
     entries = section.values() if isinstance(section, dict) else ()
     return [entry for entry in entries if isinstance(entry, dict)]
 
 
 def _objectives(presets: Iterable[Section]) -> dict[str, str]:
-    """Return the objective of each pretraining recipe, by recipe name."""
     objectives = {}
     for preset in presets:
         recipes = preset.get("pretraining")

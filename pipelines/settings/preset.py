@@ -208,9 +208,8 @@ def _check_crops(preset: Preset, key_path: str) -> None:
             )
         if clips.frame_size is not None and smaller < largest:
             raise ConfigError(
-                f"{key_path}.{name}clips.frame_size: expected no side below {largest}, the "
-                "largest crop of clips that use frames.size, found "
-                f"{clips.frame_size}"
+                f"{key_path}.{name}clips.frame_size: expected no side below {largest}, the largest "
+                f"crop of clips that use frames.size, found {clips.frame_size}"
             )
     mosi = {n: recipe for n, recipe in preset.pretraining.items() if isinstance(recipe, MosiRecipe)}
     for name, recipe in mosi.items():

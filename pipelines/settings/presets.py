@@ -153,7 +153,6 @@ def _defaults(recipe: Any) -> Section:  # noqa: ANN401 - unvalidated
 
 
 def _section(section: Section, path: str) -> Section:
-    """Return the section at a dotted path, or {} if it is missing."""
     value = at_path(section, path) if is_known(section, path) else None
     return value if isinstance(value, dict) else {}
 
@@ -196,7 +195,6 @@ class Presets(KnownNames):
         self._build_cached = functools.lru_cache(MAX_CACHED_VARIANTS)(self._build)
 
     def add(self, name: str, preset: Section) -> None:
-        """Validate and add a preset returned by `resolved` or `overridden`."""
         self[name], self._unvalidated[name] = checked(preset, f"presets.{name}"), preset
 
     def overridden(self, name: str, changes: Section, key_path: str) -> Section:

@@ -223,7 +223,6 @@ class ModistOptions(Config):
 
     @property
     def needs_motion(self) -> bool:
-        """Whether any term reads motion clips."""
         return set(self.terms) != {"visual"}
 
 

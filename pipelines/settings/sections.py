@@ -63,7 +63,6 @@ def at_path(section: Section, path: str) -> Any:  # noqa: ANN401 - any config va
 
 
 def is_known(section: Any, path: str) -> bool:  # noqa: ANN401 - any config value
-    """Return whether a dotted path exists."""
     for key in path.split("."):
         if not isinstance(section, dict) or key not in section:
             return False
@@ -72,7 +71,6 @@ def is_known(section: Any, path: str) -> bool:  # noqa: ANN401 - any config valu
 
 
 def paths(section: Section, before: str = "") -> Iterator[str]:
-    """Yield the dotted path of every section and value."""
     for key, value in section.items():
         yield f"{before}{key}"
         if isinstance(value, dict):

@@ -60,7 +60,6 @@ def short_side_size(height: int, width: int, short_side_px: int) -> tuple[int, i
 
 
 def check_size(name: str, size: Size | None) -> None:
-    """Raise a ValueError for sides that are too short."""
     if size is not None and shorter_side(size) < MIN_SIDE_PX:
         raise ValueError(f"{name}: expected at least {MIN_SIDE_PX} px, found {size}")
 

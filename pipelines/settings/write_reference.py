@@ -54,9 +54,7 @@ language server show these descriptions and validate any file that begins with
 def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--folder", type=Path, default=Path("docs"))
-    parser.add_argument(
-        "--check", action="store_true", help="only check that the files are current"
-    )
+    parser.add_argument("--check", action="store_true", help="fail if the files are outdated")
     return parser
 
 
@@ -66,9 +64,7 @@ def main(args: argparse.Namespace) -> None:
         if path.is_file() and path.read_text() == text:
             continue
         if args.check:
-            raise ConfigError(
-                f"{path} is out of date; run python -m pipelines.settings.write_reference"
-            )
+            raise ConfigError(f"{path} is stale; run python -m pipelines.settings.write_reference")
         write_bytes(path, text.encode())
 
 
@@ -117,7 +113,7 @@ class Reference:
         for field in msgspec.structs.fields(kind):
             key, text = f"{before}{field.encode_name}", meaning(kind, field.name)
             default = _default(field) if value is None else getattr(value, field.name)
-            is_described = (text, field.name) in self._last_defaults
+            is_repeat = (text, field.name) in self._last_defaults
             has_new_default = self._last_defaults.get((text, field.name)) != default
             self._last_defaults[text, field.name] = default
             kinds = structures(field.type)
@@ -126,17 +122,12 @@ class Reference:
                 section = default if isinstance(default, msgspec.Struct) else None
                 inner = list(self._rows(kinds[0], section, f"{key}."))
                 text = f"{introduction(kinds[0])} {text}".strip()
-            if inner or has_new_default or not is_described:
-                yield (
-                    key,
-                    _format_default(default),
-                    "" if is_described else _with_choices(text, field.type),
-                )
+            if inner or has_new_default or not is_repeat:
+                yield (key, _as_yaml(default), "" if is_repeat else _with_choices(text, field.type))
             yield from inner
 
 
 def structures(kind: Any) -> list[Structure]:  # noqa: ANN401 - any annotation
-    """Return the structures among the members of a type."""
     return [part for part in members(kind) if is_structure(part)]
 
 
@@ -145,7 +136,6 @@ def introduction(kind: Structure) -> str:
 
 
 def meaning(kind: Structure, name: str) -> str:
-    """Return the comment on a field of a structure or of its bases."""
     return _comments(kind).get(name, "")
 
 
@@ -161,7 +151,7 @@ def _default(field: msgspec.structs.FieldInfo) -> Any:  # noqa: ANN401 - any val
     return field.default_factory() if field.default_factory is not msgspec.NODEFAULT else NEEDED
 
 
-def _format_default(default: Any) -> str:  # noqa: ANN401 - any value
+def _as_yaml(default: Any) -> str:  # noqa: ANN401 - any value
     """Format a default as YAML. Sections show none, because their keys do."""
     if isinstance(default, msgspec.Struct) or default in ("", {}, NEEDED):
         return NEEDED if default == NEEDED else ""

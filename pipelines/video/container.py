@@ -78,7 +78,6 @@ class VideoContainer:
         self._file.close()
 
     def checksum(self) -> str:
-        """Return the file's SHA-256 in hexadecimal."""
         self._file.seek(0)
         # Features are cached by checksum, so include a frame folder's rate.
         digest = hashlib.sha256(str(self.fps).encode() if self._file.frames else b"")
@@ -87,7 +86,6 @@ class VideoContainer:
         return digest.hexdigest()
 
     def displayed_size(self) -> tuple[int, int]:
-        """Return the displayed (height, width)."""
         rotation = Orientation()
         if not self._is_avi:  # AVI has no rotation metadata.
             rotation = next(map(orientation_of, self.frames()), rotation)
@@ -180,7 +178,6 @@ class VideoContainer:
 
     @property
     def seconds_read(self) -> float:
-        """Duration of the frames read or counted so far, including pauses."""
         return self._shown.seconds
 
     @property

@@ -94,7 +94,6 @@ class VideoReader:
         self._video.close()
 
     def __iter__(self) -> Iterator[FrameArray]:
-        """Yield frames of shape (H, W, 3)."""
         num_kept = 0
         for frame in progressive(self._video.frames()):
             self.number += 1
@@ -147,7 +146,6 @@ class VideoReader:
             raise UnreadableVideoError("unreadable", f"{self._path}: {error}") from error
 
     def _size_of(self, height: int, width: int) -> tuple[int, int]:
-        """Return the output size for a video with this displayed size."""
         if isinstance(self._requested_size, int):
             return short_side_size(height, width, self._requested_size)
         limit = self._max_height_px or height
@@ -173,7 +171,6 @@ def _grey_range(path: Path) -> tuple[int, int]:
 
 
 def open_video(path: Path, frames: FramesConfig, min_frames: int = 2) -> VideoReader:
-    """Open a video with the `frames` settings of a preset."""
     return VideoReader(
         path, frames.size, frames.target_fps, frames.max_frames, min_frames=min_frames
     )

@@ -57,7 +57,6 @@ def frames_from(
 
 
 def spread(num_frames: int) -> list[int]:
-    """Return `NUM_FRAMES` evenly spaced frame indices."""
     return [round(index) for index in np.linspace(0, num_frames - 1, NUM_FRAMES)]
 
 
@@ -72,7 +71,6 @@ def still(path: Path, short_side_px: int, seconds: float) -> FrameArray | None:
 
 
 def encode_strip(frames: Sequence[FrameArray], size: tuple[int, int]) -> bytes:
-    """Encode frames side by side as WebP, each letterboxed to `size`."""
     buffer = io.BytesIO()
     strip = np.concatenate([boxed(frame, size) for frame in frames], axis=1)
     Image.fromarray(strip).save(buffer, "WEBP", quality=QUALITY, method=EFFORT)

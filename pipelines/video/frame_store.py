@@ -39,7 +39,6 @@ class FrameLayout(ShardLayout):
 
 
 def to_jpeg(frame: FrameArray, jpeg_quality: int) -> FrameArray:
-    """Encode an RGB frame as JPEG bytes."""
     options = [cv2.IMWRITE_JPEG_QUALITY, jpeg_quality]
     _, packed = cv2.imencode(".jpg", cv2.cvtColor(frame, cv2.COLOR_RGB2BGR), options)
     return np.asarray(packed, dtype=np.uint8)

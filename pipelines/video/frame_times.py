@@ -42,7 +42,6 @@ class FrameTimes(NamedTuple):
         return round(float(self.starts[index]) + (frame - index) / self.fps, 9)
 
     def shown_at(self, seconds: ArrayLike) -> IntArray:
-        """Return the frames that a player shows at these times."""
         following = np.searchsorted(self.starts, np.add(seconds, ROUNDING / 2), side="right")
         return np.asarray(np.maximum(following - 1, 0))
 

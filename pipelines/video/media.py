@@ -43,7 +43,6 @@ def has_video_stream(path: Path) -> bool:
 
 
 def video_streams(container: InputContainer) -> list[av.VideoStream]:
-    """Return the video streams, excluding cover art."""
     cover = Disposition.attached_pic
     return [stream for stream in container.streams.video if cover not in stream.disposition]
 

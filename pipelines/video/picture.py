@@ -89,7 +89,6 @@ class Converter:
         self._rotation: Orientation | None = None
 
     def displayed_size(self, frame: av.VideoFrame) -> tuple[int, int]:
-        """Return a frame's displayed (height, width)."""
         rotation = self._orientation(frame)
         return displayed_size(rotation, frame.height, frame.width, self._pixel_aspect)
 
@@ -167,13 +166,11 @@ def _luma(frame: av.VideoFrame) -> FrameArray:
 
 
 def _plane(frame: av.VideoFrame, number: int) -> FrameArray:
-    """Return a full-resolution plane, shape (H, W)."""
     plane: Any = frame.planes[number]  # The stubs lack the buffer protocol.
     return np.frombuffer(plane, np.uint8).reshape(-1, plane.line_size)[:, : frame.width]
 
 
 def orientation_of(frame: av.VideoFrame) -> Orientation:
-    """Return a frame's orientation from its display matrix or EXIF data."""
     matrix = frame.side_data.get("DISPLAYMATRIX")
     if not isinstance(matrix, SideData):
         return Orientation()

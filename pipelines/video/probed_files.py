@@ -78,7 +78,6 @@ class Problem:
 
 
 def read_list(path: Path, kind: type[Row]) -> list[Row]:
-    """Read a list of `ListedFile` or `ListedVideo`."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=list[kind])  # type: ignore[valid-type]
     except (FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -98,7 +97,6 @@ def read_probed(path: Path) -> list[ProbedFile]:
 
 
 def write_problems(path: Path, problems: Iterable[Problem], stamp: Mapping[str, str]) -> None:
-    """Write problems, sorted by id, stage and kind."""
     rows = sorted(problems, key=lambda problem: (problem.video_id, problem.stage, problem.kind))
     if unknown := {row.kind for row in rows} - {*PROBLEM_KINDS}:
         raise ValueError(f"problem kinds {unknown}; choices: {', '.join(PROBLEM_KINDS)}")
@@ -106,7 +104,6 @@ def write_problems(path: Path, problems: Iterable[Problem], stamp: Mapping[str, 
 
 
 def read_problems(rule: str, *paths: Path) -> list[Problem]:
-    """Read and concatenate problem tables written by `rule`."""
     return [problem for path in paths for problem in read_rows(path, Problem, rule)]
 
 
@@ -151,7 +148,6 @@ def check_skipped_share(
 
 
 def named_counts(counts: Counter[str]) -> str:
-    """Format counts, such as "1 empty, 3 missing"."""
     return ", ".join(f"{count} {kind}" for kind, count in sorted(counts.items()))
 
 

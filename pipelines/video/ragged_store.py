@@ -84,7 +84,6 @@ class ShardReader(ABC):
                 )
 
     def __getstate__(self) -> dict[str, Any]:
-        """Exclude the open files from pickling."""
         return {**self.__dict__, "_open": OrderedDict()}
 
     def locate(self, video_id: str) -> Location:
@@ -189,7 +188,6 @@ class ShardWriter(hdf5.ArtifactWriter):
 
 
 def contiguous_runs(rows: IntArray, max_gap_rows: int) -> list[IntArray]:
-    """Split sorted row indices at gaps of more than `max_gap_rows`."""
     breaks = np.flatnonzero(np.diff(rows) > max_gap_rows + 1) + 1
     return np.split(rows, breaks) if len(breaks) else [rows]
 

@@ -39,15 +39,13 @@ def each_usable(
 ) -> Iterator[Result]:
     """Yield `use(video)` for each video, appending unreadable ones to `skipped`."""
 
-    def try_video(video_id: str) -> Result | UnreadableVideoError:
+    def attempt(video_id: str) -> Result | UnreadableVideoError:
         try:
             return use(videos[video_id])
         except UnreadableVideoError as error:
             return error
 
-    attempts = (
-        map(try_video, videos) if num_threads == 1 else in_order(try_video, videos, num_threads)
-    )
+    attempts = map(attempt, videos) if num_threads == 1 else in_order(attempt, videos, num_threads)
     results = zip(videos, attempts, strict=True)
     for video_id, result in counted(results, len(videos), stage.replace("_", " ")):
         if isinstance(result, UnreadableVideoError):

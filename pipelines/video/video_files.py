@@ -31,13 +31,11 @@ USUAL = frozenset(
     {".avi", ".flv", ".m4v", ".mkv", ".mov", ".mp4", ".mpeg", ".mpg", ".webm", ".wmv"}
 )
 # Camcorders, phones, discs, broadcasts, camera traps and raw streams.
-RARE_EXTENSIONS = """
+RARE = """
     .264 .265 .3g2 .3gp .asf .avc .divx .dv .f4v .gif .h264 .h265 .hevc .m1v .m2p .m2t .m2ts .m2v
     .mjpeg .mjpg .mod .mpe .mts .mxf .ogm .ogv .qt .rm .rmvb .tod .ts .vob .wtv
 """
-VIDEOS = Medium(
-    "video", USUAL | {*RARE_EXTENSIONS.split()}, min_frames=2, probe_other_extensions=True
-)
+VIDEOS = Medium("video", USUAL | {*RARE.split()}, min_frames=2, probe_other_extensions=True)
 # Sidecar files: previews, backups and incomplete downloads.
 SIDECAR_EXTENSIONS = frozenset(
     {".bak", ".crdownload", ".download", ".lrf", ".lrv", ".old", ".part", ".thm", ".tmp"}
@@ -118,7 +116,6 @@ def find_video_files(root: Path, medium: Medium = VIDEOS) -> Iterator[VideoFile]
 
 
 def files_below(root: Path) -> Iterator[Path]:
-    """Yield all files below a folder, traversed like `find_video_files`."""
     for files in _walk(str(root), set()):
         yield from map(Path, files)
 
@@ -239,7 +236,6 @@ def _walk(folder: str, seen: set[tuple[int, int]]) -> Iterator[list[os.DirEntry[
 
 
 def is_shown(entry: os.DirEntry[str]) -> bool:
-    """Return whether an entry is neither hidden nor a system folder."""
     if entry.name[0] == ".":
         # iCloud placeholders are hidden but represent visible files.
         return entry.name.endswith(".icloud")
@@ -269,7 +265,6 @@ def choose_in_class_folder(
 
 
 def folded(name: str) -> str:
-    """Normalise a class name for comparison."""
     return name.casefold().replace("_", " ")
 
 
@@ -332,15 +327,9 @@ def path_below(root: Path, text: str) -> str:
     if path[0] == "/":
         return path.removeprefix(f"{os.path.abspath(root)}/")
     if path[:3] == "../":
-        relative = os.path.abspath(os.path.join(root, path)).removeprefix(
-            f"{os.path.abspath(root)}/"
-        )
+        rel = os.path.abspath(os.path.join(root, path)).removeprefix(f"{os.path.abspath(root)}/")
         # If the root is a symbolic link, `..` leads to the parent of its target.
-        return (
-            relative
-            if relative[0] != "/" and os.path.exists(os.path.join(root, relative))
-            else path
-        )
+        return rel if rel[0] != "/" and os.path.exists(os.path.join(root, rel)) else path
     return path
 
 
@@ -358,8 +347,6 @@ def path_from(root: Path, path: str) -> str:
     here, folder, absolute = os.getcwd(), os.path.abspath(root), os.path.abspath(path)
     if absolute.startswith(f"{folder}/"):
         return absolute.removeprefix(f"{folder}/")
-    relative = os.path.relpath(absolute, folder)
+    rel = os.path.relpath(absolute, folder)
     is_in_project = absolute.startswith(f"{here}/") and f"{folder}/".startswith(f"{here}/")
-    return (
-        relative if is_in_project and os.path.exists(os.path.join(folder, relative)) else absolute
-    )
+    return rel if is_in_project and os.path.exists(os.path.join(folder, rel)) else absolute

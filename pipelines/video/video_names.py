@@ -47,7 +47,6 @@ def _casefolded(name: str) -> str:
 
 
 def _stem(name: str) -> str:
-    """Return the case-folded name without its extension."""
     stem, dot, extension = _casefolded(name).rpartition(".")
     is_ending = f".{extension}" in VIDEOS.extensions or re.fullmatch(r"[a-z]\w{1,4}", extension)
     return stem if dot and stem and is_ending else _casefolded(name)
@@ -117,7 +116,6 @@ class VideoNames:
         return {name: fit.path for name, fit in fits.items() if fit == best[fit.path]}
 
     def nearest(self, name: str, file: Path, root: Path) -> Fit | None:
-        """Return the best match for one name; see `find`."""
         folder = _folders(file.parent, root)
         exact, *variants = _candidate_paths(name)
         beside = os.path.normpath("/".join([*folder, exact]))
@@ -193,7 +191,6 @@ def matching_names(first: Collection[str], second: Collection[str]) -> list[tupl
 
 
 def videos_in(folder: Path) -> list[str]:
-    """Return the names of the videos directly in a folder, by their extensions."""
     return [path.name for path in folder.iterdir() if path.suffix.lower() in VIDEOS.extensions]
 
 

@@ -43,12 +43,8 @@ def possible_files(root: Path, options: CsvOptions, table: Path) -> list[Path]:
     if table.is_dir():
         files = files_below(table)
     elif options.annotations == USUAL_TABLE:
-        output_prefixes = tuple(f"{Path.cwd() / name}{os.sep}" for name in OUTPUT_FOLDERS)
-        files = (
-            file
-            for file in files_below(root)
-            if not str(file.absolute()).startswith(output_prefixes)
-        )
+        outputs = tuple(f"{Path.cwd() / name}{os.sep}" for name in OUTPUT_FOLDERS)
+        files = (file for file in files_below(root) if not str(file.absolute()).startswith(outputs))
     candidates = sorted({*files} - {table})
     return [table, *candidates] if table.is_file() else candidates
 
@@ -56,7 +52,6 @@ def possible_files(root: Path, options: CsvOptions, table: Path) -> list[Path]:
 def by_recording(
     file: Path, saved: float, observations: Iterable[Observation]
 ) -> dict[str, Source]:
-    """Combine a file's observations of each recording."""
     by_video = defaultdict(list)
     for observation in observations:
         by_video[observation.video].append(observation)
@@ -64,7 +59,6 @@ def by_recording(
 
 
 def remarks_on_repeats(sources: Mapping[str, Source]) -> list[str]:
-    """Return a message for each recording with superseded observations."""
     return [
         f"{source.file} has several observations of {video}. Used: "
         f"{', '.join(dict.fromkeys(obs.name for obs in source.observations))}. Superseded by a "

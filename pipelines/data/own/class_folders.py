@@ -116,7 +116,6 @@ def _resolve_duplicates(root: Path, rows: Rows) -> list[str]:
 
 
 def why_no_clips(root: Path, files: Collection[str], folder: FolderClips) -> str:
-    """Return the error message for a folder without usable clips."""
     if files:
         return f"expected clips in {root}, found no usable ones. {'. '.join(folder.remarks)}"
     left_out = describe_ignored_files(root)
@@ -231,13 +230,13 @@ def likely_level(folders: Collection[Sequence[str]]) -> tuple[int, bool]:
         above[class_key(inner)].add(class_key(outer))
     if all(len(names) == 1 for names in above.values()):
         return 1, True
-    is_outer_series, is_inner_series = (
+    outer_series, inner_series = (
         _is_series({names[depth] for names in nested}) for depth in (0, 1)
     )
-    if is_outer_series and is_inner_series:
+    if outer_series and inner_series:
         deeper, _ = likely_level([names[1:] for names in folders if len(names) > 1])
         return (deeper + 1 if deeper > 1 else 1), False
-    return 1 + is_outer_series, is_inner_series
+    return 1 + outer_series, inner_series
 
 
 def _is_series(names: Collection[str]) -> bool:

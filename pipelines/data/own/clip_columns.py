@@ -51,9 +51,8 @@ def ask_about_labels(table: AnnotationTable) -> None:
     unclear = [row for row in table.rows if row.values["label"].casefold() in UNCLEAR]
     if unclear:
         raise DatasetError(
-            f"{table.path} line {unclear[0].line}: is {unclear[0].values['label']} a class? If "
-            "so, rename it, for example to no_action. If the class is unknown, leave these cells "
-            "empty"
+            f"{table.path} line {unclear[0].line}: is {unclear[0].values['label']} a class? If so, "
+            "rename it, for example to no_action. If the class is unknown, leave these cells empty"
         )
     filled = [label for label in labels if label]
     differ = all(label != after for label, after in pairwise(filled))

@@ -54,7 +54,6 @@ def table_path(root: Path, options: CsvOptions) -> Path:
 
 
 def annotated(options: CsvOptions) -> AnnotatedDataset:
-    """Read the annotations of a dataset's recordings."""
     root = Path(options.root)
     return read_annotated(root, options, table_path(root, options))
 
@@ -72,7 +71,6 @@ def named_splits(columns: Sequence[str], options: CsvOptions) -> list[str]:
 
 
 def split_names(options: CsvOptions) -> tuple[str, ...]:
-    """Return the names of a dataset's splits, checking that its table has them."""
     root = Path(options.root)
     path = table_path(root, options)
     if annotated_recordings(options):

@@ -18,12 +18,10 @@ Values = dict[str, str]
 
 
 def read_events(path: Path, video: Path) -> list[Event]:
-    """Return a recording's events; empty if the table does not exist."""
     return [event for name, event, _ in _rows(path, _read(path)) if name == video.name]
 
 
 def classes_in(path: Path) -> list[str]:
-    """Return the event classes in a table, excluding background."""
     return sorted({event.label for _, event, _ in _rows(path, _read(path))} - {NOTHING})
 
 

@@ -175,7 +175,6 @@ def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
 
 
 def _missing(table: AnnotationTable, excused: Collection[str] = ()) -> str:
-    """Describe the missing files of a table, except those in `excused`."""
     absent = [row for row in table.rows if not row.is_there and row.clip not in excused]
     lost = dict.fromkeys(f"{row.clip}{row.hint}" for row in absent)
     return f"{table.path} lists missing files: {listed([*lost])}" if lost else ""
@@ -266,8 +265,7 @@ class _TableSync:
             if rows:
                 self.remarks.append(
                     f"{self.path} was deleted. Manual labels restored: {len(rows)}. To discard "
-                    "them too, delete it again together with "
-                    f"{split_record.record_path(self.path)}"
+                    f"them too, delete it again together with {split_record.record_path(self.path)}"
                 )
         elif not record.rows:
             record.add(self.table, self.table)
@@ -437,7 +435,6 @@ class _TableSync:
         ]
 
     def _changes(self) -> list[str]:
-        """Return messages about added and removed clips."""
         path, num_folds = self.path, split_record.num_folds_of(self.rows)
         messages = [f"New in {path}: {_classes(self.new)}"] if self.new else []
         if self.gone:
@@ -481,7 +478,6 @@ class _TableSync:
 
 
 def _assign_groups(rows: Rows, to: Iterable[str], options: CsvOptions) -> None:
-    """Fill in missing groups from the `recording` pattern."""
     recordings = recordings_of(rows, options)
     for key in to:
         rows[key]["group"] = rows[key].get("group") or recordings.get(key, "")
@@ -548,7 +544,6 @@ def _assign_all_roles(
 
 
 def _counted(rows: Rows) -> str:
-    """Summarise the labelled clips."""
     labelled = {key: row for key, row in rows.items() if row["label"]}
     return f"{len(labelled)} clips by class: {_classes(labelled)}"
 
@@ -602,6 +597,5 @@ def _untested(rows: Rows, splits: Sequence[str], among: Rows) -> list[str]:
 
 
 def _classes(rows: Rows) -> str:
-    """Format the number of clips per class, such as "kick 10, hug 9"."""
     counts = Counter(row["label"] or "without labels" for row in rows.values())
     return listed([f"{label} {count}" for label, count in counts.most_common()])

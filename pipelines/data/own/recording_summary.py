@@ -42,9 +42,7 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
     dataset = read_annotated(root, options, table)
     if not dataset.recordings:
         return []
-    with_source = [
-        recording for recording in dataset.recordings if recording.path in dataset.sources
-    ]
+    with_source = [r for r in dataset.recordings if r.path in dataset.sources]
     events = Counter(event.label for recording in with_source for event in recording.events)
     classes = listed([f"{name} {count}" for name, count in events.most_common()])
     files = listed([*dict.fromkeys(_name(root, file) for file in dataset.sources.values())], 3)
@@ -92,9 +90,7 @@ def annotations_beside_clips(root: Path, options: CsvOptions, table: Path) -> li
     """Return messages about unread annotation files (other than tables) in a folder of clips."""
     unread = read_annotated(root, options, table).unread
     tables = TABLE_ENDINGS | WORKBOOK_ENDINGS
-    return _unread_messages(
-        root, {f: reason for f, reason in unread.items() if ending_of(f) not in tables}
-    )
+    return _unread_messages(root, {f: r for f, r in unread.items() if ending_of(f) not in tables})
 
 
 def _unread_messages(root: Path, files: Mapping[Path, Unread]) -> list[str]:
@@ -123,13 +119,10 @@ def write_summary(path: Path, options: CsvOptions) -> bool:
 
 
 def _rows(root: Path, dataset: AnnotatedDataset) -> Iterator[dict[str, str]]:
-    """Yield one row per recording, annotated ones first."""
     passed_over = defaultdict(list)
     for path, file in dataset.passed_over:
         passed_over[path].append(_name(root, file))
-    for recording in sorted(
-        dataset.recordings, key=lambda recording: recording.path not in dataset.sources
-    ):
+    for recording in sorted(dataset.recordings, key=lambda r: r.path not in dataset.sources):
         source = dataset.sources.get(recording.path)
         unused = (
             f"not used: {', '.join(passed_over[recording.path])}"
@@ -139,10 +132,8 @@ def _rows(root: Path, dataset: AnnotatedDataset) -> Iterator[dict[str, str]]:
         yield {
             "recording": recording.path,
             "events": str(len(recording.events)),
-            "first": _clock(
-                min((event.start for event in recording.events), default=None), recording
-            ),
-            "last": _clock(max((event.end for event in recording.events), default=None), recording),
+            "first": _clock(min((e.start for e in recording.events), default=None), recording),
+            "last": _clock(max((e.end for e in recording.events), default=None), recording),
             "subjects": ", ".join(sorted({event.subject for event in recording.events} - {""})),
             "file": _name(root, source) if source else "",
             "remark": unused if source else "no annotations",
@@ -161,13 +152,8 @@ def _clock(time: float | None, recording: Recording) -> str:
 
 
 def _name(root: Path, file: Path) -> str:
-    """Return a file's path relative to the root, if it is inside."""
-    absolute_file, absolute_root = file.absolute(), root.absolute()
-    return str(
-        absolute_file.relative_to(absolute_root)
-        if absolute_file.is_relative_to(absolute_root)
-        else file
-    )
+    path, folder = file.absolute(), root.absolute()
+    return str(path.relative_to(folder) if path.is_relative_to(folder) else file)
 
 
 def _aligned(rows: Sequence[Mapping[str, str]]) -> Iterator[str]:

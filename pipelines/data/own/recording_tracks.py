@@ -34,9 +34,7 @@ def match_tracks(
     files = {path: by_video[root / path] for path in subjects if root / path in by_video}
     if not files:
         has_several = any(len(names - {""}) > 1 for names in subjects.values())
-        remark = (
-            "Detected events will have no subject: that requires track files next to the recordings"
-        )
+        remark = "Detected events will have no subject: that requires track files"
         return {}, [remark] if has_several else []
     if untracked := sorted(subjects.keys() - files.keys()):
         return {}, [f"Tracks are not used, because they are missing for {listed(untracked, 3)}"]

@@ -339,7 +339,6 @@ def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
 
 
 def check_testable(recordings: Iterable[Recording]) -> None:
-    """Raise a DatasetError unless at least two recordings have events."""
     num = sum(bool(one.events) for one in recordings)
     if num < 2:
         raise DatasetError(

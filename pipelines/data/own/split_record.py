@@ -52,7 +52,6 @@ def is_generated(table: Path) -> bool:
 
 
 def read_record(root: Path, table: Path) -> SplitRecord:
-    """Read a table's record; empty if there is none."""
     if not record_path(table).exists():
         return SplitRecord()
     stored = read_annotations(root, record_path(table))

@@ -41,7 +41,7 @@ def command(options: Sequence[str]) -> list[str]:
     folder = project_folder() / "workflow"
     # The user's options come last, and so override these.
     ours = ["--snakefile", folder / "Snakefile", "--workflow-profile", folder / "profiles/default"]
-    return [*START, "snakemake", *map(str, ours), *options]
+    return [*START, *map(str, ours), *options]
 
 
 def environment() -> dict[str, str]:

@@ -1,10 +1,9 @@
-"""Run a module such as Snakemake without a traceback on Ctrl-C, even during its imports."""
+"""Run Snakemake without a traceback on Ctrl-C, even during its imports."""
 
 import gc
 import io
 import os
 import re
-import runpy
 import sys
 from contextlib import redirect_stderr
 from types import TracebackType
@@ -55,8 +54,5 @@ if __name__ == "__main__":
     # Imports make many objects and little garbage.
     gc.set_threshold(100_000)
     sys.excepthook = hide_interrupt
-    # The module sees its arguments as `python -m` would pass them.
-    del sys.argv[0]
-    if sys.argv[0] == "snakemake":
-        run_snakemake()
-    runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
+    sys.argv[0] = "snakemake"  # the program name in its usage messages
+    run_snakemake()

@@ -323,7 +323,6 @@ def _num_matching_frames(
 
 
 def _sorted_by_date(location: str, videos: Iterable[PlacedVideo]) -> list[PlacedVideo]:
-    """Sort videos by creation date; raise if two of them overlap."""
     in_order = sorted(videos, key=lambda video: video.begin)
     for video, following in pairwise(in_order):
         if video.end - following.begin > 2 * SLACK_SECONDS:

@@ -207,7 +207,6 @@ def _first_player(cell: str) -> list[str]:
 
 
 def _frame(row: Mapping[str, str]) -> str:
-    """Return the frame index of an event's start, or "" if unknown."""
     frame = row.get("Image index") or row.get("Image index start") or ""
     return frame if frame.isdecimal() else ""
 

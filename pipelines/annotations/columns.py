@@ -93,7 +93,6 @@ _UNITS = ("seconds", "", "milliseconds", "minutes", "hours", "frame", "frames")
 
 
 def _plain(text: str) -> str:
-    """Case-fold and strip accents."""
     signs = unicodedata.normalize("NFKD", text).casefold()
     return "".join(sign for sign in signs if not unicodedata.combining(sign))
 
@@ -107,8 +106,6 @@ MAX_TITLE = 100
 
 
 class Title(NamedTuple):
-    """A parsed column header."""
-
     kinds: frozenset[str]  # keys of `_WORDS`
     rest: frozenset[str]  # words that are not in `_WORDS`
 

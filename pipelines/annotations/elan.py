@@ -102,7 +102,6 @@ def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.
 
 
 def _media_rank(media: ElementTree.Element) -> int:
-    """Rank a linked file: 0 for video, 1 for unknown, 2 for audio and images."""
     kind = (media.get("MIME_TYPE") or "").partition("/")[0]
     return {"video": 0, "audio": 2, "image": 2}.get(kind, 1)
 
@@ -194,7 +193,7 @@ def annotation_text(observation: Observation, date: str, comments: Mapping[Event
     for event in observation.events:
         start, end = round(1000 * event.start), round(1000 * event.end)
         milliseconds[event] = start, max(end, start + _SHORTEST_MS)
-    # Annotations that shared a time slot would move together.
+    # One time slot per boundary: ELAN moves annotations that share a slot together.
     borders = sorted(
         (time, not is_end, event)
         for event, times in milliseconds.items()
@@ -253,7 +252,6 @@ def annotation_text(observation: Observation, date: str, comments: Mapping[Event
 def _add_comments(
     document: ElementTree.Element, parent: str, comments: Mapping[str, str], numbers: Iterator[int]
 ) -> None:
-    """Add a child tier with comments, given by the ID of the parent annotation."""
     about = {"LINGUISTIC_TYPE_REF": _COMMENT_TIER, "PARENT_REF": parent}
     tier = ElementTree.SubElement(document, "TIER", about, TIER_ID=f"{parent} [comment]")
     for annotation_id, text in comments.items():

@@ -8,12 +8,7 @@ from pathlib import Path
 from pipelines.annotations.cells import UNCLEAR, is_missing, merged
 from pipelines.annotations.columns import EVENT_COLUMNS, TIMES, event_columns, title
 from pipelines.annotations.time_cells import time_reader, without_days
-from pipelines.annotations.timed_events import (
-    NOTHING,
-    Event,
-    EventRecord,
-    checked,
-)
+from pipelines.annotations.timed_events import NOTHING, Event, EventRecord, checked
 from pipelines.io.csv_rows import CsvRow, Names, Table, read_table
 from pipelines.io.errors import DatasetError
 
@@ -117,7 +112,6 @@ def counts_frames(path: Path, table: Table) -> bool:
 
 
 def table_records(path: Path, table: Table) -> list[EventRecord]:
-    """Convert the rows from `read_event_table` to events."""
     in_frames = counts_frames(path, table)
     seconds = time_reader(path, table.rows, time_units(table))
     records = []
@@ -135,7 +129,6 @@ def table_records(path: Path, table: Table) -> list[EventRecord]:
 
 
 def _check_is_whole(values: Values, location: str) -> None:
-    """Raise a DatasetError if a required cell is empty."""
     label, has_start, end = values["label"], _has_time(values, "start"), end_column(values)
     if not values["video"] or is_missing(label):
         column = "label" if values["video"] else "video"

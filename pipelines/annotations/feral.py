@@ -25,7 +25,6 @@ _OTHER = "other"
 
 
 def has_labels(content: bytes) -> bool:
-    """Return whether JSON content is a FERAL label file."""
     return content.lstrip()[:1] == b"{" and b'"class_names"' in content and b'"splits"' in content
 
 

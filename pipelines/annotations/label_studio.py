@@ -30,7 +30,6 @@ _FRAME_RATE = re.compile(r"(video)?(fps|framerate|framespersecond)")
 
 
 def has_events(path: Path) -> bool:
-    """Return whether a JSON file is an export with video events."""
     content = path.read_bytes()
     if b'"timelinelabels"' in content:
         return True
@@ -114,7 +113,6 @@ def _events(region: Mapping[str, Any], frame_rate: float) -> Iterator[Event]:
 
 
 def _frame_rate(data: Mapping[str, Any]) -> float:
-    """Return the frame rate in a task's data, or 0 if there is none."""
     for name, value in data.items():
         if _FRAME_RATE.fullmatch(re.sub(r"[\W_]", "", name.lower())):
             with suppress(ValueError, TypeError):

@@ -125,8 +125,6 @@ class Coded(NamedTuple):
 
 
 class Annotations(NamedTuple):
-    """The records of an annotation file."""
-
     records: list[EventRecord]
     coded: list[Coded]
     remarks: Sequence[str] = ()  # warnings about what was skipped or guessed
@@ -191,7 +189,6 @@ def _observation(
 
 
 def behaviour_of(label: str) -> str:
-    """Return a label without its modifiers."""
     return label.partition(MODIFIER_SEPARATOR)[0]
 
 

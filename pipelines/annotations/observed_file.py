@@ -56,7 +56,7 @@ def with_observed(path: Path, annotations: Annotations) -> Annotations:
         return annotations
 
     def unused(reason: object) -> Annotations:
-        remark = f"{observed_path(path)} is not used, so rows of zeros may be missing: {reason}"
+        remark = f"{observed_path(path)} is not used, so zero-count rows may be missing: {reason}"
         return annotations._replace(remarks=[*annotations.remarks, remark])
 
     try:

@@ -10,8 +10,6 @@ from pipelines.video.video_files import VIDEOS
 
 
 class Unread(NamedTuple):
-    """Why a file is not read."""
-
     kind: str  # the program or format
     remedy: str
 

@@ -59,7 +59,6 @@ def has_times_alone(beginning: str) -> bool:
 
 
 def headerless_records(path: Path, text: str) -> list[EventRecord]:
-    """Return the events of a headerless table."""
     return [
         EventRecord(recording_name(path), event) for event in _events(str(path), text.splitlines())
     ]

@@ -94,7 +94,7 @@ def _repeats(first: Observation, second: Observation, subject: str) -> bool:
     def time_of(events: Sequence[Event], behaviour: str) -> list[Span]:
         return merged(event for event in events if behaviour_of(event.label) == behaviour)
 
-    # Two observers may disagree throughout: one has rest where the other has walk.
+    # Also a repeat if they code mutually exclusive states, such as rest and walk, at once.
     return any(
         shared(time_of(coded[0], one), time_of(coded[1], other))
         for one, other in product(*behaviours)

@@ -30,7 +30,7 @@ def read_annotated_recordings(
     root: Path,
     recordings: Sequence[Recording],
     durations: Mapping[str, float],
-    summaries: StepFeatureCache,
+    cache: StepFeatureCache,
 ) -> list[tuple[Recording, dict[str, AnnotatedRecording]]]:
     """Extract features; return each readable recording with its training data by subject.
 
@@ -50,14 +50,14 @@ def read_annotated_recordings(
         ):
             video = root / recording.path
             try:
-                of_crops = summaries.of(video, its_crops, partial(reached, before))
+                of_crops = cache.of(video, its_crops, partial(reached, before))
             except UnreadableVideoError as error:
                 log.warning("skipped, %s", error)
                 continue
             pairs = zip(by_subject(its_crops).items(), of_crops, strict=True)
             by_name = {
-                name: _training_data(video, recording, step_features, crop)
-                for (name, crop), step_features in pairs
+                name: _training_data(video, recording, features, crop)
+                for (name, crop), features in pairs
             }
             read.append((recording, by_name))
         bar.reach(bar.total)
@@ -72,7 +72,7 @@ def _crops(root: Path, recording: Recording) -> list[TrackCrop]:
 
 
 def _training_data(
-    video: Path, recording: Recording, step_features: FloatArray, crop: TrackCrop | None
+    video: Path, recording: Recording, features: FloatArray, crop: TrackCrop | None
 ) -> AnnotatedRecording:
     """Combine annotations and answers: "yes" adds an event, "no" a negative example."""
 
@@ -83,7 +83,7 @@ def _training_data(
 
     events = [*filter(is_shown, recording.events)]
     answers = [answer for answer in recording.answers if is_shown(answer.event)]
-    seconds = len(step_features) * STEP_SECONDS
+    seconds = len(features) * STEP_SECONDS
     # An animal was observed if it has annotations, or if the recording is annotated as having no
     # events. Answers to `motion ask` don't count.
     is_watched = bool(events or (recording.marked and not recording.events))
@@ -93,7 +93,7 @@ def _training_data(
     if observed is not None:
         annotated = shared(merged(annotated), observed)
     return AnnotatedRecording(
-        step_features,
+        features,
         recording.group,
         with_confirmed(events, [answer.event for answer in answers if answer.is_yes]),
         annotated if is_watched else [],

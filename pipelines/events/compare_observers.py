@@ -241,7 +241,7 @@ def _pair(
     """Return a subject's events in the time that both files observe, and the excluded names."""
 
     def common_time(label: str | None) -> list[Span]:
-        # Events without a subject need no declaration.
+        # Events without a subject count even if the file declares subjects.
         return intervals.shared(
             *(observed_time(s, subject or None, label) for s in (first, second))
         )

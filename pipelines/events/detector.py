@@ -70,7 +70,6 @@ class PlattScaling(NamedTuple):
     intercept: float
 
     def __call__(self, score: float) -> float:
-        """Return the probability for a score."""
         return float(1 / (1 + np.exp(-(self.slope * score + self.intercept))))
 
     def score(self, probability: float) -> float:
@@ -92,7 +91,7 @@ class Scorer(NamedTuple):
     classification_weight: float = 1.0
 
     def step_scores(
-        self, step_features: FloatArray, steps: IntArray, by_motion: FloatArray | None = None
+        self, features: FloatArray, steps: IntArray, by_motion: FloatArray | None = None
     ) -> FloatArray:
         """Return the scores (N, K) of N > 0 steps; 0 where the animal is lost.
 
@@ -100,19 +99,19 @@ class Scorer(NamedTuple):
         extra output with constant target 1, which drops on out-of-distribution input. The scores
         fall back to `by_motion` in proportion to that drop.
         """
-        blocks = map(self.step_model.scores_of, self.feature_set.of_steps(step_features, steps))
+        blocks = map(self.step_model.scores_of, self.feature_set.of_steps(features, steps))
         scores = np.concatenate([*blocks])
         if by_motion is not None:
             scores = scores[:, :-1] + (1 - scores[:, -1:].clip(0, 1)) * by_motion
-        return scores * ~absent_steps(step_features)[steps, None]
+        return scores * ~absent_steps(features)[steps, None]
 
     def event_scores(
-        self, step_features: FloatArray, scores: FloatArray, events: Sequence[Run]
+        self, features: FloatArray, scores: FloatArray, events: Sequence[Run]
     ) -> FloatArray:
         """Return the scores (E, K) of whole events, given this feature set's step `scores`."""
         spans = [(event.first * STEP_SECONDS, event.end * STEP_SECONDS) for event in events]
         step_means = np.stack([scores[max(0, e.first) : e.end].mean(axis=0) for e in events])
-        whole = self.event_model.scores_of(self.feature_set.of_events(step_features, spans))
+        whole = self.event_model.scores_of(self.feature_set.of_events(features, spans))
         return np.asarray((step_means + EVENT_WEIGHT * whole) / (1 + EVENT_WEIGHT), np.float32)
 
 
@@ -137,7 +136,6 @@ class EventDetector:
 
     @property
     def point_classes(self) -> list[str]:
-        """The classes that are detected as point events."""
         tiers = zip(self.tiers, self.smoothings, strict=True)
         return [self.classes[index] for tier, smoothing in tiers if smoothing.gap for index in tier]
 
@@ -146,36 +144,30 @@ class EventDetector:
         smoothings = [one._replace(threshold=one.threshold / factor) for one in self.smoothings]
         return replace(self, smoothings=smoothings)
 
-    def scores_by_set(self, step_features: FloatArray, steps: IntArray) -> FloatArray:
+    def scores_by_set(self, features: FloatArray, steps: IntArray) -> FloatArray:
         """Return each feature set's scores (V, N, K) for N > 0 steps."""
-        by_motion = self.scorers[0].step_scores(step_features, steps)
-        by_rest = (
-            scorer.step_scores(step_features, steps, by_motion) for scorer in self.scorers[1:]
-        )
+        by_motion = self.scorers[0].step_scores(features, steps)
+        by_rest = (scorer.step_scores(features, steps, by_motion) for scorer in self.scorers[1:])
         return np.stack([by_motion, *by_rest])
 
     def find(
-        self, step_features: FloatArray, volume_of: VolumeReader | None = None
+        self, features: FloatArray, volume_of: VolumeReader | None = None
     ) -> list[DetectedEvent]:
         """Detect the events of a recording from its per-step features (T, S)."""
-        return sorted(StreamingDetector(self, volume_of).add(step_features, is_last=True))
+        return sorted(StreamingDetector(self, volume_of).add(features, is_last=True))
 
-    def classify_clip(self, step_features: FloatArray) -> tuple[FloatArray, FloatArray]:
+    def classify_clip(self, features: FloatArray) -> tuple[FloatArray, FloatArray]:
         """Classify a clip; return probabilities (K + 1,), background last, and its embedding.
 
         Only the motion features are used.
         """
         motion = self.scorers[0]
-        steps = motion.step_scores(step_features, np.arange(len(step_features)))
-        (scores,) = motion.event_scores(step_features, steps, [Run(0, len(step_features), 0)]).clip(
-            1e-6, 1
-        )
+        steps = motion.step_scores(features, np.arange(len(features)))
+        (scores,) = motion.event_scores(features, steps, [Run(0, len(features), 0)]).clip(1e-6, 1)
         confidence = self.calibration(float(scores.max()))
-        features = motion.feature_set.of_events(
-            step_features, [(0, len(step_features) * STEP_SECONDS)]
-        )
+        pooled = motion.feature_set.of_events(features, [(0, len(features) * STEP_SECONDS)])
         probabilities = np.append(confidence * scores / scores.sum(), 1 - confidence)
-        return probabilities.astype(np.float32), motion.event_model.space.project(features)[0]
+        return probabilities.astype(np.float32), motion.event_model.space.project(pooled)[0]
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
         """Return the arrays that `restore` needs, apart from the class names."""
@@ -227,7 +219,6 @@ class EventDetector:
 
 
 def _prefix(feature_set: FeatureSet) -> str:
-    """Return the prefix of a feature set's arrays in a model file."""
     return "" if feature_set is MOTION else f"{feature_set.name}."
 
 
@@ -247,19 +238,17 @@ class StreamingDetector:
         ]
         # Index in the recording of the first buffered step.
         self._first = 0
-        self._step_features: FloatArray | None = None
+        self._features: FloatArray | None = None
         self._scores = np.zeros((len(detector.scorers), 0, len(detector.classes)), np.float32)
 
     def add(self, block: FloatArray, is_last: bool) -> list[DetectedEvent]:
         """Consume the features (T, S) of the next steps; return the events that have ended."""
-        step_features = (
-            block if self._step_features is None else np.concatenate([self._step_features, block])
-        )
+        features = block if self._features is None else np.concatenate([self._features, block])
         scorers, num_scored = self._detector.scorers, self._scores.shape[1]
         # The last steps have to wait for their temporal context.
-        steps = np.arange(num_scored, len(step_features) - (0 if is_last else CONTEXT))
+        steps = np.arange(num_scored, len(features) - (0 if is_last else CONTEXT))
         if len(steps):
-            new = self._detector.scores_by_set(step_features, steps)
+            new = self._detector.scores_by_set(features, steps)
             self._scores = np.concatenate([self._scores, new], axis=1)
         scores = weighted(
             self._scores[:, num_scored:], [scorer.detection_weight for scorer in scorers]
@@ -270,21 +259,21 @@ class StreamingDetector:
                 Run(run.first - self._first, run.end - self._first, run.label)
                 for run in tier.add(scores, is_last)
             ]
-            events += tier.joined(self._classified(step_features, tier.indices, ended), is_last)
+            events += tier.joined(self._classified(features, tier.indices, ended), is_last)
         needed = min(tier.first for tier in self._tiers) - self._first
         done = max(0, min(self._scores.shape[1] - CONTEXT, needed))
         self._first += done
-        self._step_features, self._scores = step_features[done:], self._scores[:, done:]
+        self._features, self._scores = features[done:], self._scores[:, done:]
         return events
 
     def _classified(
-        self, step_features: FloatArray, indices: Sequence[int], events: Sequence[Run]
+        self, features: FloatArray, indices: Sequence[int], events: Sequence[Run]
     ) -> Iterator[DetectedEvent]:
         if not events:
             return
         detector, scorers = self._detector, self._detector.scorers
         by_set = [
-            scorer.event_scores(step_features, scores, events)[:, indices]
+            scorer.event_scores(features, scores, events)[:, indices]
             for scorer, scores in zip(scorers, self._scores, strict=True)
         ]
         of_events = weighted(by_set, [scorer.classification_weight for scorer in scorers])
@@ -310,7 +299,6 @@ class StreamingDetector:
 
 
 def weighted(scores: FloatArray | Sequence[FloatArray], shares: Sequence[float]) -> FloatArray:
-    """Return the weighted sum of the feature sets' scores."""
     return np.tensordot(np.asarray(shares, np.float32), np.asarray(scores), 1)
 
 

@@ -113,7 +113,6 @@ FEATURE_SETS = MOTION, AMOUNTS, PLACES, LOOKS
 
 
 def feature_sets_of(per_step: FloatArray) -> Sequence[FeatureSet]:
-    """Return the feature sets that the per-step features have columns for."""
     if per_step.shape[1] <= step_features.MOTION.stop:
         return (MOTION,)
     return (

@@ -92,8 +92,8 @@ class Searcher:
         }
         blocks = read_step_features(video, crops, self._encoder, num_processors(), reached)
         for block, following in pairwise(chain(blocks, [None])):
-            for (subject, search), step_features in zip(searches.items(), block, strict=True):  # type: ignore[arg-type]
-                for event in search.add(step_features, is_last=following is None):
+            for (subject, search), features in zip(searches.items(), block, strict=True):  # type: ignore[arg-type]
+                for event in search.add(features, is_last=following is None):
                     yield event._replace(subject=subject)
 
 

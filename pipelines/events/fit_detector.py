@@ -53,7 +53,7 @@ MIN_OVERLAP = 0.1
 class AnnotatedRecording(NamedTuple):
     """The features and annotations of a recording, or of one tracked animal in it."""
 
-    step_features: FloatArray  # (T, S)
+    features: FloatArray  # (T, S)
     group: str  # recordings of one group stay in the same fold
     events: Sequence[Event]
     annotated: Sequence[intervals.Span]  # fully annotated intervals
@@ -75,7 +75,7 @@ def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.E
     training = _Training(with_annotated_intervals(with_points(recordings)), seed)
     trainers = [
         _SetTrainer(feature_set, training)
-        for feature_set in feature_sets_of(recordings[0].step_features)
+        for feature_set in feature_sets_of(recordings[0].features)
     ]
     plain, mirror = (trainers[0].held_out(is_mirrored) for is_mirrored in (False, True))
     qualities = [training.best_smoothings(one.steps)[1] for one in (plain, mirror)]
@@ -137,7 +137,7 @@ def with_annotated_intervals(recordings: Sequence[AnnotatedRecording]) -> list[A
         one
         if one.annotated or one.is_sampled
         else one._replace(
-            annotated=[(0.0, len(one.step_features) * STEP_SECONDS)]
+            annotated=[(0.0, len(one.features) * STEP_SECONDS)]
             if one.observed is None
             else one.observed
         )
@@ -193,7 +193,7 @@ class _Training:
         self.step_targets = [
             of_all[steps] for of_all, steps in zip(targets, self.steps, strict=True)
         ]
-        blocks = chain(*map(MOTION.of_steps, (one.step_features for one in recordings), self.steps))
+        blocks = chain(*map(MOTION.of_steps, (one.features for one in recordings), self.steps))
         amounts = np.concatenate([np.linalg.norm(motion, axis=1) for motion in blocks])
         self.still_targets = _still(amounts, np.concatenate(self.step_targets))
         self.events = _sample_events(recordings, rng)
@@ -203,8 +203,6 @@ class _Training:
         ]
 
     def detection_weights(self, held_out: Sequence[_HeldOut]) -> list[float]:
-        """Return the feature sets' weights for detection."""
-
         def as_searched(scores: FloatArray) -> FloatArray:
             return np.hstack([detector.with_class_agnostic(scores[:, tier]) for tier in self.tiers])
 
@@ -299,17 +297,17 @@ class _Examples:
     def __init__(
         self,
         feature_set: FeatureSet,
-        features: FloatArray,
+        inputs: FloatArray,
         targets: FloatArray,
         owners: IntArray,
         gamma: float,
     ) -> None:
-        self._feature_set, self._features, self._gamma = feature_set, features, gamma
+        self._feature_set, self._inputs, self._gamma = feature_set, inputs, gamma
         self._targets, self._owners = targets, np.append(owners, -1)
-        self._space = KernelSpace.of_motion(features, gamma) if feature_set is MOTION else None
+        self._space = KernelSpace.of_motion(inputs, gamma) if feature_set is MOTION else None
         if self._space:
-            both = features, features[:, mirrored(features.shape[1])]
-            self._features = np.stack([*map(self._space.project, both)])
+            both = inputs, inputs[:, mirrored(inputs.shape[1])]
+            self._inputs = np.stack([*map(self._space.project, both)])
 
     def can_hold_out(self, recordings: Sequence[int]) -> bool:
         return not np.isin(self._owners, [-1, *recordings]).all()
@@ -319,14 +317,12 @@ class _Examples:
         used = ~np.isin(self._owners, without)
         used[-1] = self._feature_set is not LOOKS
         if self._space:
-            references = self._features[: 1 + is_mirrored, used]
+            references = self._inputs[: 1 + is_mirrored, used]
             return KernelRidge.fit(self._space, references, self._targets[used])
         # Fit PCA without the held-out scene, which would otherwise seem more novel than a new one.
-        real = self._features[used & (self._owners >= 0)]
+        real = self._inputs[used & (self._owners >= 0)]
         space = KernelSpace.of(real, self._gamma, self._feature_set.is_standardised)
-        return KernelRidge.fit(
-            space, space.project(self._features[used])[None], self._targets[used]
-        )
+        return KernelRidge.fit(space, space.project(self._inputs[used])[None], self._targets[used])
 
 
 class _SetTrainer:
@@ -334,7 +330,7 @@ class _SetTrainer:
 
     def __init__(self, feature_set: FeatureSet, training: _Training) -> None:
         self.feature_set, self._training = feature_set, training
-        per_step = [one.step_features for one in training.recordings]
+        per_step = [one.features for one in training.recordings]
         still = np.zeros_like(per_step[0][:1])
         step_blocks = chain(
             *map(feature_set.of_steps, [*per_step, still], [*training.steps, np.arange(1)])
@@ -342,9 +338,7 @@ class _SetTrainer:
         spans = [[event[:2] for event in events] for events in training.events]
         pairs = zip([*per_step, still], [*spans, [(0.0, STEP_SECONDS)]], strict=True)
         event_blocks = [
-            feature_set.of_events(step_features, of_events)
-            for step_features, of_events in pairs
-            if of_events
+            feature_set.of_events(features, of_events) for features, of_events in pairs if of_events
         ]
         of_steps, of_events = (
             np.concatenate([*targets, training.still_targets[None]])
@@ -385,16 +379,12 @@ class _SetTrainer:
                 continue
             scorer = detector.Scorer(self.feature_set, *self.fit(is_mirrored, held))
             for number in held:
-                step_features = training.recordings[number].step_features
+                features = training.recordings[number].features
                 by_motion = motion.steps[number] if motion else None
-                of_steps = scorer.step_scores(
-                    step_features, np.arange(len(step_features)), by_motion
-                )
+                of_steps = scorer.step_scores(features, np.arange(len(features)), by_motion)
                 scores.steps[number] = of_steps
-                if runs := [
-                    _in_steps(event, len(step_features)) for event in training.events[number]
-                ]:
-                    scores.events[number] = scorer.event_scores(step_features, of_steps, runs)
+                if runs := [_in_steps(event, len(features)) for event in training.events[number]]:
+                    scores.events[number] = scorer.event_scores(features, of_steps, runs)
         return scores
 
 
@@ -467,7 +457,7 @@ def per_step_targets(
 
     A point event is a triangle that reaches 0 halfway to a close neighbour, see `seconds_apart`.
     """
-    num = len(recording.step_features)
+    num = len(recording.features)
     times = (np.arange(num) + 0.5) * STEP_SECONDS
     targets = np.full((num, len(classes)), np.nan, np.float32)
 
@@ -495,7 +485,7 @@ def per_step_targets(
     for start, end, *_ in recording.events:
         if start < end < start + 2 * margin + STEP_SECONDS:
             is_unclear[between(start, end)] = False
-    targets[is_unclear | absent_steps(recording.step_features)] = np.nan
+    targets[is_unclear | absent_steps(recording.features)] = np.nan
     return targets
 
 
@@ -522,13 +512,12 @@ def _sample_steps(targets: Sequence[FloatArray], rng: np.random.Generator) -> li
 def _sample_events(
     recordings: Sequence[AnnotatedRecording], rng: np.random.Generator
 ) -> list[list[Event]]:
-    """Sample each recording's training events, balanced by class."""
     events = [(n, event) for n, one in enumerate(recordings) for event in with_length(one.events)]
     _, labels = np.unique([event.label for _, event in events], return_inverse=True)
     by_recording: list[list[Event]] = [[] for _ in recordings]
     for index in balanced_sample(np.arange(len(events)), labels, MAX_EVENTS, rng):
         number, event = events[index]
-        seconds = len(recordings[number].step_features) * STEP_SECONDS
+        seconds = len(recordings[number].features) * STEP_SECONDS
         by_recording[number].append(event._replace(end=min(event.end, seconds + STEP_SECONDS)))
     return by_recording
 

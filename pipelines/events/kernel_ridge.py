@@ -88,7 +88,6 @@ def _median_squared_distance(embeddings: FloatArray) -> float:
 
 
 def _block_normalised(features: FloatArray, block_norms: FloatArray) -> FloatArray:
-    """Normalise each block of features to about unit length."""
     return np.concatenate(
         [
             part / (np.linalg.norm(part, axis=1, keepdims=True) + NORM_SOFTENING * length + 1e-6)
@@ -157,7 +156,7 @@ class KernelRidge:
 
 
 def _solve(gram: FloatArray, targets: FloatArray) -> FloatArray:
-    # Only training needs it, and `motion predict` imports this module.
+    # Imported lazily: only training needs SciPy.
     import scipy.linalg
 
     try:

@@ -39,7 +39,6 @@ class Tested(NamedTuple):
     subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
 
     def by_subject(self) -> Iterator[tuple[str, list[Event], list[DetectedEvent]]]:
-        """Yield each subject with its annotated and its detected events."""
         for subject in self.subjects:
             true = [event for event in self.true if subject in ("", event.subject)]
             yield subject, true, [event for event in self.found if event.subject == subject]
@@ -51,12 +50,10 @@ class Tested(NamedTuple):
 
 
 def classes_of(tested: Sequence[Tested]) -> list[str]:
-    """Return the annotated classes, sorted."""
     return sorted({event.label for one in tested for event in one.true})
 
 
 def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
-    """Return the agreement counts of each group of recordings."""
     classes = classes_of(tested)
     tallies = [
         tally(true, [event.event for event in detected], classes, one.judged)
@@ -193,7 +190,7 @@ def _tested(
                 for part in within([event.event], crop.observed or [ALWAYS])
             ]
             first, *_ = watched.values()
-            seconds = len(first.step_features) * STEP_SECONDS
+            seconds = len(first.features) * STEP_SECONDS
             annotated = first.annotated
             if recording.observed is not None:
                 annotated = merged(span for crop in watched.values() for span in crop.annotated)
@@ -218,7 +215,7 @@ def learn_and_test(
                 detector = learn(training, seed)
                 for index in (index for index in held if not annotated[index].is_sampled):
                     detected[index] = detector.find(
-                        annotated[index].step_features, annotated[index].volume_of
+                        annotated[index].features, annotated[index].volume_of
                     )
             progress.advance()
         detector = learn(annotated, seed)

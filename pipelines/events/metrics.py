@@ -42,8 +42,6 @@ class Measured(NamedTuple):
 
 
 class Agreement(NamedTuple):
-    """Detection metrics over several recordings."""
-
     time_f1: Measured  # micro-averaged over classes
     event_f1: Measured
     recall: Measured  # of events

@@ -41,8 +41,6 @@ class VideoInfo(NamedTuple):
 
 
 class Selection(NamedTuple):
-    """Which observations to read from an event file, and how."""
-
     patterns: Sequence[str] = ()  # names of observations, with * and ?; none for all
     splits_modifiers: bool = False  # whether each modifier of a behaviour is a class of its own
 

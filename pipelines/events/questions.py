@@ -55,17 +55,15 @@ class Questions:
         self._embeddings = [scorer.step_model.space.axes[:0] for scorer in detector.scorers]
         self.answers: dict[Question, bool | None] = {}  # None for "can't tell"
 
-    def add(
-        self, video: str, subject: str, step_features: FloatArray, settled: Sequence[Event]
-    ) -> None:
+    def add(self, video: str, subject: str, features: FloatArray, settled: Sequence[Event]) -> None:
         """Add a recording's candidates, except those that overlap a `settled` event."""
-        steps = np.arange(len(step_features))
-        by_set = self._detector.scores_by_set(step_features, steps)[..., self._class_index]
+        steps = np.arange(len(features))
+        by_set = self._detector.scores_by_set(features, steps)[..., self._class_index]
         width = max(1, round(self._seconds / STEP_SECONDS))
         scores = uniform_filter1d(weighted(by_set, self._weights), width, mode="constant")
         reach = max(self._seconds, POINT_SECONDS) / 2
         around = [(event.start - reach, event.end + reach) for event in settled]
-        scores[steps_in(around, len(steps)) | absent_steps(step_features)] = -np.inf
+        scores[steps_in(around, len(steps)) | absent_steps(features)] = -np.inf
         best = _top_peaks(scores, round(2 * reach / STEP_SECONDS))
         if not len(best):
             return
@@ -80,15 +78,15 @@ class Questions:
             self._candidates.append(Question(video, event))
         self._scores = np.concatenate([self._scores, scores[best]])
         for number, (feature_set, step_model, *_) in enumerate(self._scorers):
-            blocks = map(step_model.space.project, feature_set.of_steps(step_features, best))
+            blocks = map(step_model.space.project, feature_set.of_steps(features, best))
             self._embeddings[number] = np.concatenate([self._embeddings[number], *blocks])
         is_answered = [question in self.answers for question in self._candidates]
-        kept = np.argsort(-np.where(is_answered, np.inf, self._scores), kind="stable")
-        kept = kept[: MAX_CANDIDATES + len(self.answers)]
-        self._candidates = [self._candidates[index] for index in kept]
+        retained = np.argsort(-np.where(is_answered, np.inf, self._scores), kind="stable")
+        retained = retained[: MAX_CANDIDATES + len(self.answers)]
+        self._candidates = [self._candidates[index] for index in retained]
         self._scores, self._embeddings = (
-            self._scores[kept],
-            [embeddings[kept] for embeddings in self._embeddings],
+            self._scores[retained],
+            [embeddings[retained] for embeddings in self._embeddings],
         )
 
     def likeliest(self, num: int) -> list[Question]:
@@ -110,7 +108,6 @@ class Questions:
 
 
 def _top_peaks(scores: FloatArray, gap: int) -> np.ndarray:
-    """Return the steps of the highest peaks, in time order."""
     steps = peaks(scores, gap)
     steps = steps[np.isfinite(scores[steps])]
     return np.sort(steps[np.argsort(-scores[steps], kind="stable")[:MAX_CANDIDATES]])

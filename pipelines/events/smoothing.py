@@ -35,8 +35,6 @@ NUM_COUNTS = 8
 
 
 class Truth(NamedTuple):
-    """The annotations of a held-out recording."""
-
     events: Sequence[Event]
     annotated: Sequence[intervals.Span]
 

@@ -66,7 +66,6 @@ class OnlineViterbi:
         return paths[0, :settled] - 1
 
     def finish(self) -> Path:
-        """Return the remaining path."""
         return _back(self._waiting, self._value.argmax(axis=1))[0] - 1
 
 

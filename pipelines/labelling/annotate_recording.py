@@ -38,8 +38,6 @@ class NewClass(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class _Animals:
-    """The named animals in a recording's tracks, if any, and their positions."""
-
     def __init__(self, video: Path) -> None:
         self.names: Sequence[str] = ()
         if path := find_track_files([video]).get(video):
@@ -63,7 +61,6 @@ class _Animals:
 
 
 def annotation_handlers(recording: RecordingSource, title: str) -> dict[str, Handler]:
-    """Return the request handlers of the annotation interface, see `local_server`."""
     path, table, seconds = recording.path, recording.table, recording.seconds
     sheets, animals = SpriteSheets(path), _Animals(path)
     keys = ClassKeys(table, recording.usual)

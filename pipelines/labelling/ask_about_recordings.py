@@ -54,9 +54,9 @@ class Asking:
         ordered = sorted(recordings, key=lambda one: bool(one.events or one.marked))
         self._tracks = required_tracks([root / one.path for one in ordered], model.cutting)
         self._recordings = [self._in_seconds(one) for one in ordered]
-        marked = [event for one in self._recordings for event in one.events]
-        self.label = _asked_class(label, model.detector.classes, marked)
-        self.seconds = question_seconds(event for event in marked if event.label == self.label)
+        events = [event for one in self._recordings for event in one.events]
+        self.label = _asked_class(label, model.detector.classes, events)
+        self.seconds = question_seconds(event for event in events if event.label == self.label)
         self._questions = Questions(model.detector, self.label, self.seconds)
         self._crops: dict[tuple[str, str], TrackCrop] = {}
         self._numbers: dict[Question, int] = {}  # ids of the questions sent to the browser
@@ -70,23 +70,23 @@ class Asking:
         return in_seconds(recording, video_seconds(video), video)
 
     def scan(self) -> None:
-        summaries = StepFeatureCache(self._model.encoder, num_processors())
+        cache = StepFeatureCache(self._model.encoder, num_processors())
         for recording in self._recordings:
             try:
-                self._add(recording, summaries)
+                self._add(recording, cache)
             except PipelineError as error:
                 log.warning("skipped, %s", error)
             self._num_read += 1
 
-    def _add(self, recording: Recording, summaries: StepFeatureCache) -> None:
+    def _add(self, recording: Recording, cache: StepFeatureCache) -> None:
         video = self._root / recording.path
         crops = read_crops(self._tracks[video], video, self._model.cutting) if self._tracks else []
         self._crops |= {(recording.path, crop.subject): crop for crop in crops}
         events = [*recording.events, *(answer.event for answer in recording.answers)]
-        for subject, summary in zip(by_subject(crops), summaries.of(video, crops), strict=True):
+        for subject, features in zip(by_subject(crops), cache.of(video, crops), strict=True):
             settled = [e for e in events if e.label == self.label and subject in ("", e.subject)]
             with self._lock:
-                self._questions.add(recording.path, subject, summary, settled)
+                self._questions.add(recording.path, subject, features, settled)
 
     def question(self, number: int) -> Question:
         if number >= len(self._numbers):
@@ -142,10 +142,10 @@ class Asking:
         )
 
 
-def _asked_class(label: str, classes: Sequence[str], marked: Sequence[Event]) -> str:
+def _asked_class(label: str, classes: Sequence[str], events: Sequence[Event]) -> str:
     """Return the model's class for `label`, or the class with the fewest events if it is empty."""
     if not label:
-        counts = Counter(event.label for event in marked)
+        counts = Counter(event.label for event in events)
         return min(classes, key=counts.__getitem__)
     for name in classes:
         if class_key(name) == class_key(label):
@@ -157,15 +157,11 @@ def _asked_class(label: str, classes: Sequence[str], marked: Sequence[Event]) ->
 
 
 class GivenAnswer(msgspec.Struct, forbid_unknown_fields=True):
-    """Request to answer a question."""
-
     number: Annotated[int, msgspec.Meta(ge=0)]
     answer: Literal["yes", "no", "skip", "undo"]
 
 
 def ask_handlers(asking: Asking) -> dict[str, Handler]:
-    """Return the request handlers of the `motion ask` interface, see `local_server`."""
-
     def page() -> Response:
         content = {
             "label": asking.label,

@@ -20,11 +20,7 @@ from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.io.errors import likely_typo
 from pipelines.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labelling.annotate_recording import annotation_handlers
-from pipelines.labelling.labelled_clips import (
-    ClipFolder,
-    RecordingSource,
-    labelled_elsewhere,
-)
+from pipelines.labelling.labelled_clips import ClipFolder, RecordingSource, labelled_elsewhere
 from pipelines.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.video.film_strip import film_strip
 from pipelines.web_pages.clips import rendered
@@ -45,7 +41,7 @@ class Labelling:
         self._keys = ClassKeys(clips.table, clips.usual, self._labels.values())
         self._described: dict[int, Described] = {}
         self._labels_at_start = {**self._labels}
-        # Each clip's prediction before this session's first label, or its first one since.
+        # Baseline for the before/after comparison: each clip's earliest prediction.
         self._first: Mapping[int, Answer] = {}
         # Shuffle: sorted by name, all clips of one class might come first.
         shuffled = np.random.default_rng(0).permutation(len(self.clips))
@@ -128,8 +124,6 @@ class Labelling:
 
 
 class GivenLabel(msgspec.Struct, forbid_unknown_fields=True):
-    """Request to label a clip."""
-
     clip: int
     label: str
 
@@ -142,8 +136,6 @@ class DifferentClasses(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
-    """Return the request handlers of the clip labelling interface, see `local_server`."""
-
     def page() -> Response:
         height, width = PREVIEW_SIZE
         content = {"title": title, "shape": f"{width} / {height}"}

@@ -14,10 +14,7 @@ from pipelines.data.own.event_labels import classes_in, read_events
 from pipelines.data.own.manual_labels import set_label
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.split_record import SplitRecord, is_generated, write_record
-from pipelines.features.motion_volume import (
-    are_few_frames,
-    read_motion,
-)
+from pipelines.features.motion_volume import are_few_frames, read_motion
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.labelling.active_learning import Described
@@ -46,10 +43,10 @@ class ClipFolder:
         self._root = root
         self._options = options = CsvOptions(root=str(root), annotations=annotations)
         self.table = table_path(root, options)
-        if marked := annotated_recordings(options):
+        if annotated := annotated_recordings(options):
             raise ConfigError(
                 f"{root}: expected clips, found recordings with annotated events; name the "
-                f"recording to annotate, such as {root / marked[0].path}"
+                f"recording to annotate, such as {root / annotated[0].path}"
             )
         files, _ = nameable_files(root)
         more = nameable_files(unlabelled)[0] if unlabelled else []
@@ -82,7 +79,6 @@ class ClipFolder:
             write_record(self.table, record, COLUMNS)
 
     def read_labels(self) -> dict[int, str]:
-        """Return the labels by clip index."""
         rows = read_annotations(self._root, self.table).by_clip()
         return {
             number: rows[path]["label"]
@@ -117,14 +113,12 @@ def labelled_elsewhere(folder: Path) -> Path | None:
 
 
 class RecordingSource:
-    """A recording to annotate, and the annotation table beside it."""
-
     def __init__(self, path: Path) -> None:
         self.path = path
         options = CsvOptions(root=str(path.parent))
         self.table = path.parent / options.annotations
-        marked = {one.path for one in annotated_recordings(options) if one.events or one.marked}
-        if path.name in marked and not read_events(self.table, path):
+        annotated = {one.path for one in annotated_recordings(options) if one.events or one.marked}
+        if path.name in annotated and not read_events(self.table, path):
             raise ConfigError(
                 f"{path.parent} has a file with events of {path.name}, which would be ignored "
                 f"once {self.table.name} has annotations for it. Correct them in the program that "

@@ -39,7 +39,6 @@ def read_alignment(tracks: Path, video: Path) -> Alignment:
 
 
 def settings_hint(video: Path, **values: object) -> str:
-    """Tell the user how to set fields of `Alignment`."""
     return (
         f"write {video.with_name(TRACK_SETTINGS)} with the header video,{','.join(values)} and the "
         f"row {video.name},{','.join(map(str, values.values()))}"

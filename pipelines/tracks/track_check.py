@@ -36,8 +36,6 @@ MAX_RESTING_SHARE = 0.2
 
 
 class Change(NamedTuple):
-    """The pixels that differ between two frames."""
-
     frames: list[int]
     mask: BoolArray
 

@@ -116,7 +116,7 @@ def _preferred(headers: Mapping[Path, TrackHeader]) -> Path:
     paths = [path for path, header in headers.items() if header.is_in_pixels] or [*headers]
     times = {path: path.stat().st_mtime for path in paths}
     recent = [path for path in paths if times[path] > max(times.values()) - SAME_TIME_SECONDS]
-    # Processing appends to a name: _el, _filtered.
+    # Prefer post-processed files, whose names have a suffix such as _el or _filtered.
     final = [
         path
         for path in recent
@@ -127,7 +127,7 @@ def _preferred(headers: Mapping[Path, TrackHeader]) -> Path:
 
 def _header(path: Path) -> TrackHeader | None:
     """Return None for a file without positions, such as DeepLabCut's bone lengths."""
-    # A file named *boxes.csv always counts, so that its errors are reported.
+    # Always accept a file named *boxes.csv, so that its errors are reported.
     if path.name.lower().endswith(FOLDER_BOXES):
         return TrackHeader()
     with suppress(*_MALFORMED, DatasetError):

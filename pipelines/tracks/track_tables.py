@@ -51,8 +51,6 @@ _LAYOUTS = (("scorer",), ("frame",), SIDES, ("x1", "y1"), ("trajectories1",), ("
 
 
 class _Chunk(NamedTuple):
-    """Consecutive rows of a table."""
-
     path: Path
     titles: Sequence[str]
     lines: Sequence[int]
@@ -83,7 +81,7 @@ class _Chunk(NamedTuple):
 class _Table(NamedTuple):
     path: Path
     needed: Sequence[str]  # the columns that identified the header
-    head: Sequence[Sequence[str]]  # the cells of the header and the next rows
+    head: Sequence[Sequence[str]]  # cells of the header and the first rows
 
     @property
     def titles(self) -> list[str]:
@@ -273,7 +271,6 @@ def _row_boxes(chunk: _Chunk, is_fixed: bool) -> FloatArray:
 def _check_unique(
     path: Path, lines: np.ndarray, subjects: np.ndarray, frames: np.ndarray, boxes: FloatArray
 ) -> None:
-    """Refuse two different boxes of one animal in one frame."""
     ids = {name: index for index, name in enumerate({*subjects})}
     keys = frames * len(ids) + [ids[name] for name in subjects]
     order = np.argsort(keys, kind="stable")
@@ -313,7 +310,7 @@ def read_ultralytics(folder: Path, files: Mapping[int, Path]) -> Tracks:
     if not has_ids and len({*frames}) < len(frames):
         raise ValueError("several boxes in a frame without tracks; use `yolo track`")
     if is_polygon:
-        # An odd number that is left over is the confidence.
+        # A leftover value after the (x, y) pairs is the confidence.
         polygons = (cells[1:][: (len(cells) - 1 - has_ids) // 2 * 2] for _, cells in lines)
         corners = (np.array(polygon, np.float32).reshape(-1, 2) for polygon in polygons)
         boxes = np.array([[*chain(xy.min(axis=0), xy.max(axis=0))] for xy in corners], np.float32)

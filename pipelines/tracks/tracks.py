@@ -140,7 +140,7 @@ def deeplabcut_boxes(
     multi-animal projects. The individual `single` holds landmarks of the arena.
     """
     indices: dict[str, dict[str, dict[str, int]]] = {}
-    # Users often drop the level of the scorer.
+    # Users often drop the scorer level of the header.
     has_individuals = len(columns[0]) > 3 or len({tuple(column[:-2]) for column in columns}) > 1
     for index, (*owner, part, coordinate) in enumerate(columns):
         subject = owner[-1] if has_individuals else ""

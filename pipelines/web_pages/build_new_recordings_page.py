@@ -45,7 +45,6 @@ def write_report(
 
 
 def _timeline(one: Searched, classes: Sequence[str], source: str) -> Timeline:
-    """Build an ethogram with a lane per subject and class that has events."""
     events = [event.event if source else event for event in one.events]
     lanes = [
         (

@@ -142,7 +142,6 @@ def answer(
 
 
 def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
-    """Return the confusion matrix and the most confident errors."""
     classes, rows = findings.confusion_rows(predictions)
     matrix = {"classes": classes, "rows": rows}
     return {
@@ -199,7 +198,6 @@ def alike(args: BuildPage, predictions: pd.DataFrame, clips: Clips) -> dict[str,
 
 
 def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, object]:
-    """Return the data section: counts, skipped videos and warnings."""
     tables = [path for dataset in args.datasets for path in dataset.problems]
     problems = read_problems("build_manifest", *map(Path, tables))
     # Several stages may report the same damaged video.
@@ -226,7 +224,6 @@ def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, objec
 
 
 def few_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]:
-    """Return a note on classes with very few training clips in a split, if any."""
     few: dict[str, int] = {}
     for split in splits:
         counts = Counter(v.label for v in videos if v.roles.get(split) == "train" and v.label)
@@ -242,7 +239,6 @@ def few_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]
 
 
 def motionless(problems: Sequence[Problem]) -> list[str]:
-    """Return a note on clips without usable motion, if any."""
     details = {row.video_id: row.detail for row in problems if row.kind == "no-motion"}
     if not details:
         return []
@@ -251,7 +247,6 @@ def motionless(problems: Sequence[Problem]) -> list[str]:
 
 
 def next_steps(args: BuildPage, method: str, worst: findings.ClassResult) -> list[tuple[str, str]]:
-    """Return suggested next steps, each with its command."""
     root = args.datasets[0].root
     again = run_again(args.config_files, args.target, root, args.target)
     classify = "Classify new clips."

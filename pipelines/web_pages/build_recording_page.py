@@ -120,7 +120,6 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
 
 
 def timeline(root: Path, one: Tested) -> Timeline:
-    """Build an ethogram with each subject's annotated and detected events."""
     lanes = [
         (": ".join(filter(None, [subject, kind])), events)
         for subject, true, detected in one.by_subject()
@@ -130,7 +129,6 @@ def timeline(root: Path, one: Tested) -> Timeline:
 
 
 def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
-    """Return previews of a sample of false negatives and false positives."""
     missed, false_positives = [], []
     for one in tested:
         for _, true, scored in one.by_subject():

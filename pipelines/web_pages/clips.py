@@ -75,8 +75,6 @@ WIDEST = 16 / 9
 
 
 class DatasetConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A dataset and its files."""
-
     name: str
     root: str  # folder of its videos
     manifest: str
@@ -117,7 +115,6 @@ class Clips:
         self.size = round(math.sqrt(FRAME_AREA / shape)), round(math.sqrt(FRAME_AREA * shape))
 
     def shown(self, video_id: str, **more: object) -> dict[str, object]:
-        """Return a clip's preview, name and label for a template."""
         video = self.videos[video_id]
         return {"film": self._film(video_id), "name": _name(video), "label": video.label, **more}
 

@@ -30,7 +30,6 @@ class ClassResult(NamedTuple):
 
 
 def percent(value: float) -> str:
-    """Format a percentage as an integer, with a non-breaking space."""
     return f"{value:.0f}\u00a0%"
 
 
@@ -68,7 +67,6 @@ def confusion_rows(predictions: pd.DataFrame) -> tuple[list[str], list[tuple[str
 
 
 def most_confident_errors(predictions: pd.DataFrame, num: int) -> pd.DataFrame:
-    """Return the most confident errors, one per clip."""
     return _by_confidence(predictions[predictions["label"] != predictions["predicted"]]).head(num)
 
 
@@ -109,7 +107,6 @@ def caveats(chosen: Compared, chance: float) -> list[str]:
 
 
 def untested(classes: Collection[str], predictions: pd.DataFrame) -> list[str]:
-    """Return a note on classes without test clips, if any."""
     if not (names := sorted({*classes} - {*predictions["label"]})):
         return []
     return [
@@ -152,7 +149,6 @@ def lost_to_background(predictions: pd.DataFrame, recordings: Mapping[str, str])
 
 
 def why_chosen(methods: Sequence[Compared]) -> str:
-    """Return a clause that explains the selection of the method."""
     (chosen,) = (row for row in methods if row.chosen)
     if chosen.validation_top1 is None:
         return "it is the default, and there was no validation set to compare methods on"
@@ -207,11 +203,11 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
     from pipelines.clustering.kmeans import grouped, members
 
     clusters, distances = grouped(np.stack(embedded["embedding"].tolist()), count, SEED)
-    summaries = []
+    results = []
     for number, indices in enumerate(members(clusters, distances, num_shown)):
         classes = embedded["predicted"][clusters == number].value_counts()
         size = int(classes.sum())
-        summaries.append(
+        results.append(
             Group(
                 size,
                 [
@@ -222,4 +218,4 @@ def groups(embedded: pd.DataFrame, most: int, num_shown: int) -> list[Group]:
                 embedded["video_id"].iloc[indices].tolist(),
             )
         )
-    return summaries
+    return results

@@ -21,8 +21,6 @@ MIN_PREVIEW_SECONDS = 1.0
 
 
 class Timeline(NamedTuple):
-    """An ethogram of one recording: named lanes of events."""
-
     name: str
     video: Path
     seconds: float
@@ -31,12 +29,12 @@ class Timeline(NamedTuple):
 
 def shared_parts(timelines: Sequence[Timeline], classes: Sequence[str]) -> Mapping[str, Markup]:
     """Render the shared CSS and the ethograms, with user text escaped."""
-    content = {"classes": classes, "recordings": [_drawn(one, classes) for one in timelines]}
+    content = {"classes": classes, "recordings": [_ethogram(one, classes) for one in timelines]}
     templates = {"style": "recording_pages.css", "ethograms": "recording_timelines.html"}
     return {name: Markup(rendered(template, content)) for name, template in templates.items()}
 
 
-def _drawn(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:
+def _ethogram(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:
     times = ((np.arange(NUM_FRAMES) + 0.5) * timeline.seconds / NUM_FRAMES).tolist()
     frames = [still(timeline.video, min(STILL_SIZE), time) for time in times]
     black = np.zeros((*STILL_SIZE, 3), np.uint8)

@@ -65,12 +65,8 @@ def finder_with(num_columns: int | None) -> Method:
     def method(
         marked: Sequence[AnnotatedRecording],
     ) -> Callable[[AnnotatedRecording], Sequence[Event]]:
-        detector = learn(
-            [one._replace(step_features=one.step_features[:, :num_columns]) for one in marked]
-        )
-        return lambda one: [
-            found.event for found in detector.find(one.step_features, one.volume_of)
-        ]
+        detector = learn([one._replace(features=one.features[:, :num_columns]) for one in marked])
+        return lambda one: [found.event for found in detector.find(one.features, one.volume_of)]
 
     return method
 

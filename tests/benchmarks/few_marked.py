@@ -41,7 +41,7 @@ def main(args: argparse.Namespace) -> None:
         marked = [one for one in recordings if one.group in chosen]
         others = [one for one in recordings if one.group not in chosen]
         detector, tested = learn_and_test(marked, seed=0)
-        found = [detector.find(one.step_features, one.volume_of) for one in others]
+        found = [detector.find(one.features, one.volume_of) for one in others]
         promised, true = compared(marked, tested), compared(others, found)
         for name in ("events_found", "found_right"):
             expected, value = getattr(promised, name), getattr(true, name).value

@@ -42,9 +42,7 @@ def answered(
     length = question_seconds(event for one in marked for event in one.events)
     questions = Questions(detector, label, length)
     for number, one in enumerate(recordings):
-        questions.add(
-            str(number), "", one.step_features, one.events if number < len(marked) else ()
-        )
+        questions.add(str(number), "", one.features, one.events if number < len(marked) else ())
     answers = defaultdict(list)
     for _ in range(int(seconds / (max(length, POINT_SECONDS) + KEY_SECONDS))):
         for question in questions.likeliest(1):
@@ -64,9 +62,9 @@ def marked_at_random(
     film: Sequence[AnnotatedRecording], seconds: float, rng: np.random.Generator
 ) -> list[AnnotatedRecording]:
     stretches = [
-        (number, start, min(start + STRETCH_SECONDS, len(one.step_features) * STEP_SECONDS))
+        (number, start, min(start + STRETCH_SECONDS, len(one.features) * STEP_SECONDS))
         for number, one in enumerate(film)
-        for start in np.arange(0, len(one.step_features) * STEP_SECONDS, STRETCH_SECONDS).tolist()
+        for start in np.arange(0, len(one.features) * STEP_SECONDS, STRETCH_SECONDS).tolist()
     ]
     watched = defaultdict(list)
     for place in rng.permutation(len(stretches)):
@@ -110,7 +108,7 @@ def main(args: argparse.Namespace) -> None:
                 find = (detector if training is marked else learn(training)).find
                 num_events[name].append(sum(len(one.events) for one in training))
                 for one in (alone[place] for place in held):
-                    found = [event.event for event in find(one.step_features)]
+                    found = [event.event for event in find(one.features)]
                     tallies[name].append(metrics.tally(one.events, found, [label], one.annotated))
     for name, of_way in tallies.items():
         time_f1, event_f1, *_ = metrics.agreement(of_way)

@@ -40,9 +40,7 @@ def simple_finder(
     marked: Sequence[AnnotatedRecording], describe: Callable, is_svm: bool = False
 ) -> Callable[[AnnotatedRecording], list[Event]]:
     classes = sorted({event.label for one in marked for event in one.events})
-    features = np.concatenate(
-        [describe(one.step_features.astype("f4"))[::STRIDE] for one in marked]
-    )
+    features = np.concatenate([describe(one.features.astype("f4"))[::STRIDE] for one in marked])
     tiers = []
     for tier in exclusive_tiers([one.events for one in marked], classes):
         names = [classes[place] for place in tier]
@@ -61,9 +59,9 @@ def simple_finder(
     def find(recording: AnnotatedRecording) -> list[Event]:
         events = []
         for names, model, lengths in tiers:
-            votes = model.predict(describe(recording.step_features.astype("f4")))[
-                :, None
-            ] == np.arange(-1, len(names))
+            votes = model.predict(describe(recording.features.astype("f4")))[:, None] == np.arange(
+                -1, len(names)
+            )
             width = int(np.median(lengths) / 4) * 2 + 1
             path = median_filter(votes.astype(np.uint8), (width, 1), mode="nearest").argmax(1) - 1
             for first, end, place in runs(path):
@@ -77,7 +75,7 @@ def simple_finder(
 
 
 def _labels(recording: AnnotatedRecording, names: Sequence[str]) -> np.ndarray:
-    times = (np.arange(len(recording.step_features)) + 0.5) * STEP_SECONDS
+    times = (np.arange(len(recording.features)) + 0.5) * STEP_SECONDS
     labels = np.full(len(times), -1)
     for event in with_length(recording.events):
         if event.label in names:

@@ -126,7 +126,7 @@ def test_a_missing_clip_is_none_of_another_class_or_row(root, text):
     assert rows == [(text, False), ("point/2.mp4", True)]
 
 
-def test_clips_that_are_gone_from_a_drawn_table_stay_so(root):
+def test_clips_that_are_gone_from_a_generated_table_stay_so(root):
     (root / ".annotations.csv.drawn").touch()
 
     assert clips(root, "video,label\n1.mp4,wave\n") == [("1.mp4", False)]

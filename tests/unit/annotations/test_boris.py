@@ -67,7 +67,7 @@ def test_clocks_may_begin_at_the_dates_of_files(tmp_path, before):
     assert times(read(tmp_path, a=coded)) == [("part1.mp4", 1, 1), ("part2.mp4", 2, 2)]
 
 
-def test_the_film_may_be_in_the_second_player(tmp_path):
+def test_the_video_may_be_in_the_second_player(tmp_path):
     info = {"hasVideo": {"day1.wav": False}, "offset": {"2": 3.0}, "length": {"day1.mp4": 120.0}}
     files = {"1": ["day1.wav"], "2": ["day1.mp4"]}
     found = read(tmp_path, a=observation((10, "peck", ""), media_info=info, file=files))

@@ -75,7 +75,7 @@ def test_a_tier_without_any_text_is_a_class(tmp_path):
     assert ["notes" in remarks[0], "lost" in remarks[1]] == [True, True]
 
 
-def test_the_film_has_an_offset_of_its_own(tmp_path):
+def test_the_video_has_an_offset_of_its_own(tmp_path):
     path = tmp_path / "a.eaf"
     read(tmp_path, ("groom", "", timed("g", 0, 3)))
     path.write_text(path.read_text().replace('mkv"', 'mkv" TIME_ORIGIN="2000"'))
@@ -83,13 +83,13 @@ def test_the_film_has_an_offset_of_its_own(tmp_path):
     assert (mark.video, *mark.event[:2]) == ("/x/a 1.mkv", 2, 11)
 
 
-def test_a_file_without_a_film_is_about_the_one_called_alike(tmp_path):
+def test_a_file_without_media_refers_to_the_video_of_its_name(tmp_path):
     path = tmp_path / "day1.eaf"
     path.write_text("<ANNOTATION_DOCUMENT><HEADER/></ANNOTATION_DOCUMENT>")
     assert [one.video for one in read_annotations(path, 25).coded] == ["day1"]
 
 
-def test_elan_finds_a_film_with_blanks_and_umlauts(tmp_path):
+def test_elan_finds_a_video_with_spaces_and_umlauts(tmp_path):
     film = tmp_path / "Käfig 1.mp4"
     written = annotation_text(Observation(str(film)), "", {})
     # ELAN takes what stands behind the colon as it is.

@@ -1,4 +1,4 @@
-"""What was marked in other programs is read as the same events, whatever their clocks show."""
+"""Annotations from other programs give the same events, whatever their time offsets."""
 
 import csv
 import json
@@ -22,7 +22,7 @@ STATES = ("groom", "Schläge")
 
 
 class Session(NamedTuple):
-    """Videos that were marked together, with all times in milliseconds."""
+    """Videos that were annotated together, with all times in milliseconds."""
 
     lengths: list[int]
     offset: int  # what the program's clock shows at the first frame
@@ -107,7 +107,7 @@ def write_boris_table(path, session):
 
 
 def write_elan(path, session):
-    """Its clock shows annotations earlier than the film by the offset of the film."""
+    """Annotation times are video times minus the video's offset."""
     events = [Event(start / 1000, end / 1000, *names) for _, start, end, *names in session.events]
     document = ElementTree.fromstring(
         elan.annotation_text(Observation(session.videos[0], events), "", {})
@@ -198,7 +198,7 @@ def test_label_studio_counts_frames_from_1(tmp_path, name):
     check()
 
 
-def test_feral_may_have_videos_that_nobody_has_marked(tmp_path):
+def test_feral_may_have_unannotated_videos(tmp_path):
     path = tmp_path / "labels.json"
     labels = {
         "class_names": {"0": "other", "1": "groom"},

@@ -51,14 +51,14 @@ def detector():
 
 def test_events_of_another_recording_are_found(detector):
     other = marked(7)
-    found = detector.find(other.step_features)
+    found = detector.find(other.features)
     assert [event.label for event in found] == ["rise", "sink"]
     for event, true in zip(found, other.events, strict=True):
         assert event.start == pytest.approx(true.start, abs=0.6)
         assert event.end == pytest.approx(true.end, abs=0.6)
 
 
-def test_rest_is_found_where_the_picture_is_quite_still():
+def test_rest_is_detected_in_motionless_video():
     def resting(seed, amount):
         """Only flicker of that amount from 5 to 25 s."""
         steps = np.random.default_rng(seed).random((NUM_STEPS, 12, 16, 16)).astype(np.float32)
@@ -70,18 +70,18 @@ def test_rest_is_found_where_the_picture_is_quite_still():
         )
 
     detector = learn([resting(seed, 0.1) for seed in range(3)])
-    (rest,) = detector.find(resting(3, 0.0).step_features)
+    (rest,) = detector.find(resting(3, 0.0).features)
     assert overlap(Event(*rest[:3]), Event(5.0, 25.0, "rest")) > 0.6
 
 
 def test_where_nothing_happens_nothing_is_found(detector):
-    assert detector.find(recording(8, []).step_features) == []
+    assert detector.find(recording(8, []).features) == []
 
 
-def test_recordings_without_events_teach_what_nothing_looks_like():
+def test_recordings_without_events_are_background_training_data():
     quiet = recording(8, [])
     detector, found = learn_and_test([marked(0), quiet], seed=0)
-    assert [event.label for event in detector.find(marked(7).step_features)] == ["rise", "sink"]
+    assert [event.label for event in detector.find(marked(7).features)] == ["rise", "sink"]
     assert found == [[], []]
 
 
@@ -91,14 +91,14 @@ def test_recordings_of_one_animal_test_each_other():
     assert [len(events) for events in found] == [2, 2, 2, 0]
 
 
-def test_a_finder_survives_its_file(detector):
-    summary = marked(7).step_features
+def test_a_detector_survives_saving_and_loading(detector):
+    summary = marked(7).features
     arrays = safetensors.numpy.load(safetensors.numpy.save(detector.arrays()))
     assert EventDetector.restore(arrays, detector.classes).find(summary) == detector.find(summary)
 
 
 def repeated(seed, first):
-    """Jumps 1.2 s apart, each marked by its moment, while something else lasts."""
+    """Jumps 1.2 s apart, annotated as point events, during a state of another class."""
     rng = np.random.default_rng(seed)
     steps = rng.random((NUM_STEPS, 12, 16, 16)).astype(np.float32)
     jumps = [*range(first, first + 48, 6), *range(first + 75, first + 99, 6)]
@@ -118,14 +118,14 @@ def counter():
 
 def test_repetitions_are_counted(counter):
     other = repeated(5, 14)
-    found = [event for event in counter.find(other.step_features) if event.label == "jump"]
+    found = [event for event in counter.find(other.features) if event.label == "jump"]
     true = [event.start for event in other.events if event.label == "jump"]
     assert [event.start for event in found] == pytest.approx(true, abs=0.3)
     assert all(event.end == event.start for event in found)
 
 
-def test_found_moments_can_be_stored(counter):
-    moments = counter.find(repeated(5, 14).step_features)
+def test_detected_point_events_can_be_stored(counter):
+    moments = counter.find(repeated(5, 14).features)
     assert msgspec.json.decode(msgspec.json.encode(moments), type=list[DetectedEvent]) == moments
 
 
@@ -133,16 +133,14 @@ def test_found_moments_can_be_stored(counter):
 @pytest.mark.parametrize(("name", "day"), [("detector", marked(7)), ("counter", repeated(5, 14))])
 def test_a_recording_in_blocks_has_the_same_events(request, name, day, size):
     detector = request.getfixturevalue(name)
-    blocks = np.split(day.step_features, range(size, NUM_STEPS, size))
+    blocks = np.split(day.features, range(size, NUM_STEPS, size))
     search = StreamingDetector(detector)
     found = sorted(event for block in blocks for event in search.add(block, block is blocks[-1]))
-    assert [event[:3] for event in found] == [
-        event[:3] for event in detector.find(day.step_features)
-    ]
+    assert [event[:3] for event in found] == [event[:3] for event in detector.find(day.features)]
 
 
 @pytest.mark.parametrize("share", [0.25, 0.75])
-def test_events_are_as_sure_as_those_of_held_out_recordings_were_right(share):
+def test_confidence_is_calibrated_on_held_out_recordings(share):
     days, found = [marked(seed) for seed in range(40)], []
     for number, day in enumerate(days):
         start, end, label, _ = day.events[0]
@@ -156,7 +154,7 @@ def test_events_are_as_sure_as_those_of_held_out_recordings_were_right(share):
     assert 0.5 < fit_calibration(days[-1:], found[-1:])(score) < 0.7
 
 
-def test_a_missing_mark_says_nothing():
+def test_a_missing_annotation_is_no_evidence():
     summary = np.zeros((10, 1), np.float32)
     one = AnnotatedRecording(summary, "", [Event(0.4, 1.0, "rise")], [(1.4, 2.0)])
     found = per_step_targets(one, ["rise", "sink"], np.zeros(2))

@@ -1,4 +1,4 @@
-"""A small block that moves in the corner of a larger picture."""
+"""A small block that moves in the corner of a larger frame."""
 
 from functools import partial
 
@@ -55,7 +55,7 @@ def test_a_small_thing_fills_what_is_looked_at(recordings):
     (path, day), _ = recordings
     volumes = [event_volume(path, event.start, event.end) for event in day.events]
     shares = [volume[..., MOTION].sum(axis=(0, 1, 2)) for volume in volumes]
-    # It covers 1 % of the picture.
+    # It covers 1 % of the frame.
     for volume in volumes:
         assert (volume[..., MOTION].sum(axis=(0, 3)) > 0).mean() > 0.15
     # Rightward and leftward, then downward and upward.
@@ -90,7 +90,7 @@ def test_an_event_is_looked_at_once(recordings, tmp_path):
         cached_event_volume(tmp_path, path / "gone", *day.events[1][:2])
 
 
-def test_a_closer_look_names_events():
+def test_rescoring_classifies_events():
     """Both classes have the same motion in the recordings."""
     rng = np.random.default_rng(0)
 
@@ -113,7 +113,5 @@ def test_a_closer_look_names_events():
     detector = EventDetector.restore(arrays, detector.classes)
 
     for label in "ab":
-        found = detector.find(
-            marked(7).step_features, lambda start, end, label=label: volume_of(label)
-        )
+        found = detector.find(marked(7).features, lambda start, end, label=label: volume_of(label))
         assert [event.label for event in found] == [label, label]

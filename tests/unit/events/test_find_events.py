@@ -48,7 +48,7 @@ def test_what_was_found_can_be_read_and_corrected(tmp_path, ending):
     check_free(tmp_path / f"found.{ending}", asked)
 
 
-def test_classes_that_were_not_found_can_be_marked(tmp_path):
+def test_classes_that_were_not_detected_can_be_annotated(tmp_path):
     searched = [Searched(str(tmp_path / "day.mp4"), 20.0, 25.0, FOUND[1:])]
     classes = ["jump", "wave"]
 
@@ -69,7 +69,7 @@ def test_classes_that_were_not_found_can_be_marked(tmp_path):
         len(read_annotations(project, 25).records) == len(read_annotations(tiers, 25).records) == 3
     )
 
-    # Somebody marks a jump in its tier, and types nothing.
+    # The user adds an annotation without text to the tier of jump.
     missed = ElementTree.SubElement(document.find("TIER"), "ANNOTATION")
     times = {"TIME_SLOT_REF1": "ts1", "TIME_SLOT_REF2": "ts2"}
     ElementTree.SubElement(missed, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **times)
@@ -77,7 +77,7 @@ def test_classes_that_were_not_found_can_be_marked(tmp_path):
     assert Event(2.0, 5.2, "jump") in [mark.event for mark in read_annotations(tiers, 25).records]
 
 
-def test_other_programs_show_who_does_it_and_how_sure_that_is(tmp_path):
+def test_exports_show_subject_and_confidence(tmp_path):
     events = [
         DetectedEvent(1.0, 2.0, "wave", 0.9, "Ada"),
         DetectedEvent(1.5, 3.0, "wave", 0.4, "Bo"),
@@ -96,7 +96,7 @@ def test_other_programs_show_who_does_it_and_how_sure_that_is(tmp_path):
     assert [comment.text for comment in comments] == ["90 % sure", "40 % sure"]
 
 
-def test_a_time_budget_beside_recordings_is_not_taken_for_marks(tmp_path):
+def test_a_time_budget_beside_recordings_is_not_read_as_annotations(tmp_path):
     searched = [Searched("day.mp4", 20.0, 25.0, FOUND)]
     write_budget(tmp_path / "budget.csv", searched, ["wave"], bin_seconds=5)
     assert not is_event_file(tmp_path / "budget.csv")
@@ -117,7 +117,7 @@ def test_a_stopped_search_goes_on(tmp_path):
     assert not unfinished.path.exists()
 
 
-def test_sure_parts_of_one_class_are_one_event():
+def test_confident_windows_of_one_class_are_one_event():
     parts = [("a", 0.9), ("a", 0.8), ("b", 0.75), ("b", 0.5), ("b", 0.8), ("nothing", 0.9)]
     judged = (DetectedEvent(number, number + 1, *part) for number, part in enumerate(parts))
     found = [*joined_parts(judged)]

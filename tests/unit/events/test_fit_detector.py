@@ -1,4 +1,4 @@
-"""Made-up summaries in which one view alone tells the classes."""
+"""Synthetic per-step features in which only one feature set separates the classes."""
 
 import numpy as np
 import pytest
@@ -52,8 +52,8 @@ def fixed_camera():
     return learn([at_feeder(seed) for seed in range(3)])
 
 
-def test_with_a_fixed_camera_the_place_counts(fixed_camera):
-    (found,) = fixed_camera.find(at_feeder(9).step_features)
+def test_with_a_fixed_camera_position_is_used(fixed_camera):
+    (found,) = fixed_camera.find(at_feeder(9).features)
     assert metrics.overlap(found.event, FEED) > 0.8
     assert shares(fixed_camera, "detection_weight")["places"] > 0.5
 
@@ -63,43 +63,43 @@ def test_with_other_cameras_it_does_not():
     assert shares(detector, "detection_weight").get("places", 0) < 0.1
 
 
-def test_looks_name_what_moves_alike_and_survive_the_file():
+def test_appearance_separates_equal_motion_and_survives_saving():
     first = step_features.LOOKS.start
     days = [recording(seed, [first], [first + 1], (FEED, OTHER)) for seed in range(4)]
     detector = learn(days[:3])
     arrays = safetensors.numpy.load(safetensors.numpy.save(detector.arrays()))
 
-    found = EventDetector.restore(arrays, detector.classes).find(days[3].step_features)
+    found = EventDetector.restore(arrays, detector.classes).find(days[3].features)
 
     assert [event.label for event in found] == ["feed", "other"]
-    assert found == detector.find(days[3].step_features)
+    assert found == detector.find(days[3].features)
     assert shares(detector, "classification_weight")["looks"] > 0.5
 
 
-def test_motion_answers_for_views_that_see_something_new():
-    """The marked recordings allow any view, and the new one has another camera's noise."""
+def test_scores_fall_back_to_motion_on_novel_input():
+    """Every feature set fits the training data; the new recording has another camera's noise."""
     changes = [*range(step_features.PLACES.start, step_features.AMOUNTS.stop)]
     days = [recording(seed, changes) for seed in range(4)]
     for day in days:
-        day.step_features[steps_of(OTHER), :100] -= 5
-    days[3].step_features[:, changes] += 300
+        day.features[steps_of(OTHER), :100] -= 5
+    days[3].features[:, changes] += 300
     detector = learn(days[:3])
 
-    (found,) = detector.find(days[3].step_features)
+    (found,) = detector.find(days[3].features)
 
     assert shares(detector, "detection_weight")["motion"] < 0.5
     assert metrics.overlap(found.event, FEED) > 0.8
 
 
 def test_a_lost_animal_does_nothing(fixed_camera):
-    summary = at_feeder(9).step_features
+    summary = at_feeder(9).features
     summary[steps_of(FEED), step_features.ABSENT] = 1
     assert fixed_camera.find(summary) == []
 
 
-def test_sensitivity_trades_misses_for_inventions(fixed_camera):
+def test_sensitivity_trades_false_negatives_for_false_positives(fixed_camera):
     def seconds(factor):
-        found = fixed_camera.with_sensitivity(factor).find(at_feeder(9).step_features)
+        found = fixed_camera.with_sensitivity(factor).find(at_feeder(9).features)
         return sum(event.end - event.start for event in found)
 
     assert seconds(0.2) < seconds(1) < seconds(20)
@@ -107,11 +107,11 @@ def test_sensitivity_trades_misses_for_inventions(fixed_camera):
 
 @pytest.mark.parametrize(("steps", "num_events"), [(slice(120, 150), 0), (slice(30, 40), 1)])
 def test_neither_a_long_pause_nor_a_long_event_stays_in_memory(fixed_camera, steps, num_events):
-    block = np.tile(at_feeder(9).step_features[steps][-10:], (50, 1))
+    block = np.tile(at_feeder(9).features[steps][-10:], (50, 1))
     search, found = StreamingDetector(fixed_camera), []
     for number in range(12):
         found += search.add(block, is_last=number == 11)
-        assert len(search._step_features) < 2100
+        assert len(search._features) < 2100
     assert [event[:2] for event in found] == [(0, 1200)] * num_events
 
 
@@ -149,24 +149,24 @@ def test_recordings_with_answers_alone_never_test_but_stay_with_their_group():
     assert sorted(held_out_folds(days, 5)) == [[0, 3], [1]]
 
 
-def test_confirmed_stretches_join_each_other_but_no_mark():
+def test_confirmed_intervals_merge_with_each_other_but_not_with_annotations():
     confirmed = [Event(12, 14, "feed"), Event(14, 16, "feed"), Event(9, 11, "feed")]
     assert with_confirmed([FEED], confirmed) == [FEED, Event(12, 16, "feed")]
 
 
 def test_a_no_cures_a_false_alarm():
-    """No marked recording has the look-alike in it."""
+    """No annotated recording contains the hard negative."""
     place = step_features.PLACES.start
     marked = [recording(seed, [place]) for seed in range(3)]
     for day in marked:
-        day.step_features[steps_of(OTHER), :100] -= 5
+        day.features[steps_of(OTHER), :100] -= 5
     days = [recording(seed, [place], [place, place + 9, *range(8)]) for seed in (7, 8, 9)]
     detector = learn(marked)
-    assert len(detector.find(days[2].step_features)) == 2
+    assert len(detector.find(days[2].features)) == 2
 
     questions = Questions(detector, "feed", 2.0)
     for day in days[:2]:
-        questions.add(day.group, "", day.step_features, settled=[FEED])
+        questions.add(day.group, "", day.features, settled=[FEED])
     asked = questions.likeliest(2)
     questions.answers |= dict.fromkeys(asked, False)
     answered = [
@@ -178,4 +178,4 @@ def test_a_no_cures_a_false_alarm():
 
     assert all(OTHER.start <= event.start < event.end <= OTHER.end for _, event in asked)
     assert not {*asked} & {*questions.likeliest(100)}
-    assert len(learn([*marked, *answered]).find(days[2].step_features)) == 1
+    assert len(learn([*marked, *answered]).find(days[2].features)) == 1

@@ -15,7 +15,7 @@ from tests.unit.events.test_detector import marked
 
 @pytest.fixture
 def asked(monkeypatch):
-    """Closer looks that were taken: at the recording and from when to when."""
+    """The event volumes that were computed: recording, start and end."""
     found = []
 
     def volume_of(path, start, end, cut):
@@ -28,13 +28,13 @@ def asked(monkeypatch):
     return found
 
 
-def test_events_are_learned_tested_and_looked_at_once(tmp_path, monkeypatch, asked):
+def test_training_computes_each_event_volume_once(tmp_path, monkeypatch, asked):
     monkeypatch.chdir(tmp_path)
     days = {f"{seed}.mp4": marked(seed) for seed in range(4)}
     files = []
     monkeypatch.setattr(
         "pipelines.features.step_cache.read_step_features",
-        lambda path, *_: [days.pop(path.name).step_features[None]],
+        lambda path, *_: [days.pop(path.name).features[None]],
     )
     for name in days:
         video_id = f"days/{name[0]}"
@@ -63,7 +63,7 @@ def test_events_are_learned_tested_and_looked_at_once(tmp_path, monkeypatch, ask
     assert sum(tally.right_events.sum() for tally in tallies_of(tested)) == 8
     assert all(0.5 < event.probability < 1 for one in tested for event in one.found)
     assert len(asked) == len({*asked})
-    # A corrected mark.
+    # A corrected annotation.
     asked.clear()
     events["0.mp4"] = [events["0.mp4"][0]._replace(end=6.2), *events["0.mp4"][1:]]
     learn_from(events)

@@ -36,11 +36,11 @@ def test_few_recordings_say_little_about_others():
 
 
 @pytest.mark.parametrize(("time", "num"), [(5.0, 1), (5.4, 1), (5.6, 0)])
-def test_moments_are_right_within_half_a_second(time, num):
+def test_point_events_match_within_half_a_second(time, num):
     assert len(matches([Event(5, 5, "hop")], [Event(time, time, "hop")])) == num
 
 
-def test_parts_of_one_animals_film_say_nothing_about_others():
+def test_recordings_of_one_animal_are_not_independent():
     parts = [counted(TRUE), counted(TRUE), counted([])] * 4
     one, two = (agreement(by_group(parts, names)).recall for names in ("a" * 12, "a" * 6 + "b" * 6))
     assert one == pytest.approx((200 / 3, 0, 100))

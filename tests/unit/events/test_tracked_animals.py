@@ -1,4 +1,4 @@
-"""From drawn flies with tracks and marks to a model, and to the events of each fly."""
+"""Train on synthetic flies with tracks and annotations, and detect each fly's events."""
 
 import csv
 import shutil

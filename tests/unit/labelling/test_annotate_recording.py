@@ -73,7 +73,7 @@ def test_an_event_changes_and_all_others_stay(recording):
     assert sorted(events_in(table)) == [("eat", 2, 3), ("eat", 5, 5), ("sit", 1, 9)]
 
 
-def test_marks_are_of_the_tracked_animal_that_is_selected(tmp_path, served):
+def test_annotations_belong_to_the_selected_animal(tmp_path, served):
     video = tmp_path / "days/day.avi"
     write_clip(video, "down", seconds=6)
     rows = [f"{frame},<b>hen,20,30\n{frame},cock,60,45\n" for frame in range(30)]

@@ -40,7 +40,7 @@ def args(tmp_path, monkeypatch):
     return tmp_path / "model", root
 
 
-def test_answers_about_unmarked_film_become_marks(args, served, tmp_path):
+def test_answers_about_unannotated_video_become_training_data(args, served, tmp_path):
     asking = prepare(*args)
     asking.scan()
     with Browser(tmp_path / "profile") as browser:

@@ -83,7 +83,7 @@ def keys_of(labelling):
     return dict(zip(state["classes"], state["keys"], strict=True))
 
 
-def test_a_likely_slip_is_asked_about_until_it_is_answered(folder):
+def test_a_likely_typo_is_asked_about_until_it_is_answered(folder):
     labelling = Labelling(ClipFolder(folder))
     for clip, name in enumerate(("wave", "hug", "wave", "wvae")):
         labelling.give(clip, name)
@@ -109,7 +109,7 @@ def test_a_training_does_not_ask_again_about_a_class_that_was_confirmed(folder):
 
 def test_a_training_goes_on_with_typed_labels(folder):
     for number in range(6):
-        # As if started anew each time.
+        # As if restarted each time.
         ClipFolder(folder).write_label(number, ("down", "right")[number % 2])
     ClipFolder(folder).write_label(0, "")
     write_clip(folder / "new.avi", "down")
@@ -137,7 +137,7 @@ def test_clips_of_a_second_folder_are_labelled_for_the_same_model(folder):
     assert [path.name for path in more.iterdir()] == ["new.avi"]
 
 
-def test_marked_recordings_are_no_clips(tmp_path):
+def test_annotated_recordings_are_not_clips(tmp_path):
     write_clip(tmp_path / "day.avi", "down", 3)
     (tmp_path / "annotations.csv").write_text("video,start,end,label\nday.avi,1,2,sit\n")
 
@@ -145,7 +145,7 @@ def test_marked_recordings_are_no_clips(tmp_path):
         ClipFolder(tmp_path)
 
 
-def test_a_picture_is_no_recording(tmp_path):
+def test_an_image_is_not_a_recording(tmp_path):
     cv2.imwrite(str(tmp_path / "wave.png"), np.zeros((60, 80, 3), np.uint8))
 
     with pytest.raises(ConfigError, match=r"wave.png: expected"):

@@ -32,7 +32,7 @@ def deeplabcut_table(points):
         for coordinate in ("x", "y", "likelihood")
     ]
     points = np.concatenate([points, np.ones_like(points[:1])])
-    # What it has not seen has a place all the same.
+    # Occluded keypoints still have coordinates.
     likelihoods = np.where(np.isnan(points[..., :1]), 0.01, 0.9)
     values = np.concatenate([np.nan_to_num(points, nan=-1), likelihoods], axis=3).swapaxes(0, 1)
     levels = ["scorer", "individuals", "bodyparts", "coords"]
@@ -133,7 +133,7 @@ def written(folder, write, seed):
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("write", WRITERS)
-def test_every_program_gives_the_same_places(tmp_path, monkeypatch, write, seed):
+def test_every_program_gives_the_same_positions(tmp_path, monkeypatch, write, seed):
     for module in ("track_store", "track_tables"):
         monkeypatch.setattr(f"pipelines.tracks.{module}.CHUNK", 7)
     video, path, points = written(tmp_path, write, seed)

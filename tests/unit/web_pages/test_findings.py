@@ -20,7 +20,7 @@ from pipelines.web_pages.findings import (
 
 
 def predictions(*rows):
-    """Clip, class, prediction and how sure of it."""
+    """Clip, class, prediction and confidence."""
     frame = pd.DataFrame(rows, columns=["video_id", "label", "predicted", "sure"])
     return frame.assign(probabilities=[[sure, 1 - sure] for sure in frame["sure"]])
 
@@ -51,7 +51,7 @@ def test_rows_of_the_confusion_matrix_are_shares_of_a_class():
     assert rows == [("jump", 3, [50, 50]), ("run", 2, [50, 50])]
 
 
-def test_mistakes_come_surest_first_and_examples_are_always_right():
+def test_confident_errors_come_first_and_examples_are_always_right():
     assert most_confident_errors(FOUND, 2)["video_id"].tolist() == ["e", "c"]
     # One of each class before a second of any.
     assert examples(FOUND, 9)["video_id"].tolist() == ["d", "b"]

@@ -5,7 +5,7 @@ from tests.browser import Browser
 from tests.unit.labelling.conftest import write_clip
 
 
-def test_the_page_shows_ethogram_budget_and_the_least_sure_event_first(tmp_path):
+def test_the_page_shows_ethogram_budget_and_the_least_confident_event_first(tmp_path):
     video, page, label = tmp_path / "day.avi", tmp_path / "page.html", "<b>wave</b>"
     write_clip(video, "down", seconds=10)
     events = [DetectedEvent(1, 3, label, 0.9, "hen"), DetectedEvent(5, 5, "peck", 0.3, "cock")]

@@ -21,43 +21,39 @@ FOLDERS = {
     "motion": "flow",
     "page": "web_pages",
 }
+# (former package, current package) -> modules that moved between them and kept their names.
+SPLIT_OFF = {
+    ("annotations", "tracks"): "track_alignment track_files track_store track_tables tracks",
+    ("classifiers", "features"): "describe_looks describe_motion encode_videos fetch_encoder "
+    "frozen_encoder motion_grid motion_volume",
+    ("data", "data.own"): "annotation_files class_folders clip_columns event_labels "
+    "recording_summary recording_tracks recordings",
+    ("events", "tracks"): "aligned_tracks track_check",
+    ("events", "features"): "motion_windows",
+    ("inference", "runner"): "installation",
+    ("plan", "runner"): "clean explanations forecast legacy list_stale machine snakemake_run "
+    "start terminal",
+    ("web_pages", "labelling"): "ask_about_recordings choose_clips label_clips labelled_clips "
+    "local_server",
+}
 # Former module name -> current name, or several names if the module was split.
 MODULES = {
-    "annotations.track_alignment": "tracks.track_alignment",
-    "annotations.track_files": "tracks.track_files",
-    "annotations.track_store": "tracks.track_store",
-    "annotations.track_tables": "tracks.track_tables",
-    "annotations.tracks": "tracks.tracks",
-    "classifiers.describe_looks": "features.describe_looks",
-    "classifiers.describe_motion": "features.describe_motion",
-    "classifiers.encode_videos": "features.encode_videos",
-    "classifiers.fetch_encoder": "features.fetch_encoder",
-    "classifiers.frozen_encoder": "features.frozen_encoder",
     "classifiers.looks": "features.appearance",
     "classifiers.motion_cells": "features.flow_histograms",
-    "classifiers.motion_grid": "features.motion_grid",
-    "classifiers.motion_volume": "features.motion_volume",
     "classifiers.moving_part": "features.motion_crop",
     "clustering.assignment_store": "clustering.cluster_vectors",
     "clustering.cluster_store": "clustering.fit_clusters",
     "clustering.features_store": "io.features_store",
     "clustering.pseudolabel_store": "clustering.assign_pseudolabels",
     "data.action_box_store": "data.listing",
-    "data.annotation_files": "data.own.annotation_files",
     "data.annotations": "data.own.csv_adapter",
-    "data.class_folders": "data.own.class_folders",
     "data.class_keys": "data.own.class_shortcuts",
-    "data.clip_columns": "data.own.clip_columns",
     "data.copies": "data.own.duplicates",
     "data.drawn_record": "data.own.split_record",
     "data.drawn_splits": "data.own.random_splits",
-    "data.event_labels": "data.own.event_labels",
     "data.folder": "data.own.folder_adapter",
     "data.overlap_store": "data.report_overlap",
     "data.probe_videos": "video.probe_videos",
-    "data.recording_summary": "data.own.recording_summary",
-    "data.recording_tracks": "data.own.recording_tracks",
-    "data.recordings": "data.own.recordings",
     "data.source_store": "data.select_source",
     "data.synthetic_motion": "data.demo",
     "data.typed_labels": "data.own.manual_labels",
@@ -73,12 +69,9 @@ MODULES = {
     "evaluation.finetune": "training.finetune",
     "evaluation.finetune_detector": "action_boxes.finetune_detector",
     "evaluation.retrieval_store": "evaluation.prediction_store",
-    "events.aligned_tracks": "tracks.aligned_tracks",
     "events.cuts": "tracks.crops",
     "events.kept_summaries": "features.step_cache",
-    "events.motion_windows": "features.motion_windows",
     "events.summaries": "features.step_features",
-    "events.track_check": "tracks.track_check",
     "figures.figure_store": "figures.plotting",
     "flow.flow_image_store": "flow.export_flow",
     "flow.flow_store": "flow.extract_flow",
@@ -86,7 +79,6 @@ MODULES = {
     "inference.cli": "cli.main",
     "inference.command_line": "cli.arguments",
     "inference.download_command": "cli.download",
-    "inference.installation": "runner.installation",
     "inference.own_clips": "cli.train",
     "inference.recording_commands": "cli.recordings",
     "inference.results_store": "inference.predict_videos",
@@ -100,15 +92,6 @@ MODULES = {
     "objectives.instance_recognition": "pretraining.pretrain_instance_recognition",
     "objectives.local_aggregation": "pretraining.pretrain_local_aggregation",
     "objectives.multi_clip": "training.tasks",
-    "plan.clean": "runner.clean",
-    "plan.explanations": "runner.explanations",
-    "plan.forecast": "runner.forecast",
-    "plan.legacy": "runner.legacy",
-    "plan.list_stale": "runner.list_stale",
-    "plan.machine": "runner.machine",
-    "plan.snakemake_run": "runner.snakemake_run",
-    "plan.start": "runner.start",
-    "plan.terminal": "runner.terminal",
     "settings.backbones": "settings.values",
     "settings.clip_order": "settings.pretraining",
     "settings.demo_videos": "settings.datasets",
@@ -124,14 +107,13 @@ MODULES = {
     "trajectories.track_store": "trajectories.track_trajectories",
     "trajectories.vector_store": "trajectories.encode_fisher",
     "video.index_store": "video.frame_store",
-    "web_pages.ask_about_recordings": "labelling.ask_about_recordings",
-    "web_pages.choose_clips": "labelling.choose_clips",
     "web_pages.film_sheets": "labelling.sprite_sheets",
-    "web_pages.label_clips": "labelling.label_clips",
-    "web_pages.labelled_clips": "labelling.labelled_clips",
-    "web_pages.local_server": "labelling.local_server",
     "web_pages.mark_recording": "labelling.annotate_recording",
     "web_pages.quick_learning": "labelling.active_learning",
+} | {
+    f"{former}.{name}": f"{current}.{name}"
+    for (former, current), names in SPLIT_OFF.items()
+    for name in names.split()
 }
 
 
@@ -152,7 +134,6 @@ class MovedModules(MetaPathFinder):
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """Return the spec of an alias, or None if `name` has not moved."""
         package, _, rest = name.partition(".")
         if package != "pipelines" or not rest:
             return None
@@ -193,7 +174,6 @@ class _Alias(InspectLoader):
         return loader.get_code(self._name) if isinstance(loader, SourceFileLoader) else None
 
     def get_source(self, fullname: str) -> str | None:
-        """Return None: an alias has no source for tracebacks."""
         return None
 
 

@@ -193,7 +193,6 @@ def _is_model(path: str) -> bool:
 
 
 def _check_order(args: argparse.Namespace) -> None:
-    """Raise a ConfigError if the model was given after the videos."""
     for video in args.videos:
         if _is_model(video) and not _is_model(args.model):
             raise ConfigError(
@@ -289,7 +288,7 @@ def _export(args: argparse.Namespace) -> None:
     if args.format in BACKBONE_FORMATS:
         _export_backbone(args)
         return
-    from pipelines.inference.model_folder import CONFIG, ONNX, joined, load_model, write_model
+    from pipelines.inference.model_folder import ONNX, joined, load_model, write_model
     from pipelines.inference.trained_run import model_card, read_run, test_score
 
     if args.format == "onnx" or (args.format is None and str(args.out).endswith(".onnx")):
@@ -308,7 +307,7 @@ def _export(args: argparse.Namespace) -> None:
     if args.out is None:
         raise ConfigError("expected -o with the output folder")
     for model in args.models:
-        if (Path(model) / CONFIG).is_file():
+        if _is_model(model):
             raise ConfigError(f"{model} is already a model folder; copy it instead")
     runs = [read_run(Path(path)) for path in args.models]
     write_model(args.out, *joined(runs), model_card(args.out.name, runs, test_score(runs)))

@@ -165,7 +165,7 @@ def write_settings(clips: Path, unlabelled: Path | None, name: str | None) -> tu
         name = f"my_{name}"
     path = Path(f"{name}.yaml")
     written = _read_settings(path, name, clips)
-    settings = written or _settings(name, _root(clips))
+    settings = written or _initial_settings(name, _root(clips))
     source = settings.get("targets", {}).get(name, {}).get("source") or [name]
     if unlabelled:
         pool = f"{name}{POOL}"
@@ -192,8 +192,7 @@ def _check_folders(*folders: Path | None) -> None:
             raise ConfigError(f"{folder}: expected a folder of videos, found {actual}")
 
 
-def _settings(name: str, root: str) -> Section:
-    """Return the settings for a first training."""
+def _initial_settings(name: str, root: str) -> Section:
     return {"datasets": {name: {"root": root}}, "targets": {name: {"final_labels": "all"}}}
 
 
@@ -222,7 +221,7 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
     root = Path(written_root).expanduser()
     if root.is_dir() and root.samefile(clips):
         return written
-    if written != _settings(name, written_root) or Path(f"results/{name}.html").exists():
+    if written != _initial_settings(name, written_root) or Path(f"results/{name}.html").exists():
         raise ConfigError(
             f"{path} is for the clips in {root}, not {clips}; choose another name with --name or, "
             "if you have moved the clips, edit `root` in that file"

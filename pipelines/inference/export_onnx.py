@@ -36,7 +36,6 @@ class VideoClassifier(nn.Module):
         self._average = member.config.test.average
 
     def forward(self, frames: Tensor) -> tuple[Tensor, Tensor]:
-        """Map frames (R, T, H, W, 3) to probabilities (K,) and an embedding (D,)."""
         features = self.network.features(torch.cat([crop(frames) for crop in self.transforms]))
         probabilities = average_clips(self.network.classify(features), self._average)
         return probabilities, functional.normalize(features.mean(dim=0), dim=0)

@@ -126,8 +126,6 @@ class Part(NamedTuple):
 
 
 class FrameMotion(NamedTuple):
-    """The per-frame data of the motion member."""
-
     motion: FloatArray  # from the previous frame to this one
     grey: FrameArray | None  # the frame at `READ_SIZE`, for the motion crop
 
@@ -159,7 +157,6 @@ class Member(ABC):
         return self.score(part.frames if len(part.frames) > 1 else [*part.frames] * 2, part.fps)
 
     def score_file(self, path: Path) -> Score:
-        """Score a whole video."""
         with self.open(path) as reader:
             return self.score((self.to_buffered(frame) for frame in reader), reader.fps)
 

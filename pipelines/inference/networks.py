@@ -92,8 +92,6 @@ class Network(Member):
 
 
 class Encoder(FeatureMember):
-    """A frozen published encoder with a probe on its features."""
-
     def __init__(
         self, config: EncoderConfig, num_classes: int, arrays: Arrays, device: str | None
     ) -> None:

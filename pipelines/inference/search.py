@@ -45,7 +45,6 @@ def nearest(query: Prediction, indexed: Sequence[Prediction], num: int) -> list[
 
 
 def caption(video: Prediction) -> str:
-    """Format a video's path, time range and class."""
     interval = "" if video.start is None else f", {video.start:g} to {video.end:g} s"
     return f"{video.video}{interval} ({video.answer or video.remark})"
 

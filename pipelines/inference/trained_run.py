@@ -87,7 +87,6 @@ class TrainedRun:
 
     @property
     def method(self) -> str:
-        """The method's name in the comparison table."""
         return self.folder.parts[-3]
 
     @property
@@ -277,8 +276,6 @@ print(model.predict("clip.mp4"))
 
 
 class Speed(NamedTuple):
-    """Inference time for one clip."""
-
     clip_seconds: float
     core_seconds: float  # processor time on one core
 

@@ -54,3 +54,20 @@ def test_a_deleted_annotation_table_is_written_again_from_the_folders(workspace,
     work.make(manifest)
 
     assert len(pd.read_parquet(work.folder / manifest)) == len(CLIPS)
+
+
+def test_event_files_are_used_once_a_mistaken_table_of_clips_is_deleted(workspace):
+    work = workspace(datasets={"mine": {"root": "clips"}})
+    names = [f"{animal}{day}" for animal in "ab" for day in range(3)]
+    (work.folder / "clips").mkdir()
+    for start, name in enumerate(names):
+        write_recording(work.folder / f"clips/{name[0]}/{name}.avi", start, 10)
+    work.make("results/data/mine/manifest.parquet")
+    for animal in "ab":
+        rows = "".join(f"{name}.avi,5,10,run\n" for name in names if name[0] == animal)
+        (work.folder / f"clips/{animal}/events.csv").write_text(f"video,start,end,label\n{rows}")
+
+    for name in ("annotations.csv", ".annotations.csv.drawn"):
+        (work.folder / "clips" / name).unlink()
+
+    assert "learn_events" in work.counts("results/mine.html")

@@ -97,7 +97,7 @@ class RaftNetwork:
 
 
 def import_ptlflow() -> ModuleType:
-    """Import ptlflow with faiss hidden.
+    """Import ptlflow with faiss hidden; environments of releases up to 0.3 still contain it.
 
     ptlflow 0.4.2 accesses a GPU class of faiss on import and only catches ImportError, while
     faiss-cpu raises AttributeError. The import takes many seconds, so call this only to run RAFT.

@@ -17,7 +17,7 @@ DEMO = "results/data/demo_smoke"
 FIGURES = "results/figures"
 SOURCE = "demo_smoke.split1/seed0"
 TEACHER = "smoke/demo_smoke.split1.flow.seed0/demo_smoke.split1"
-# What the workflow is asked for. It makes all other kinds of files on the way.
+# Targets of the run; all other artifacts are built as their dependencies.
 FILES = (
     *(f"results/smoke{end}" for end in (".html", "_label_next.html", "_plan.csv", "_table3.html")),
     *(f"results/smoke_{end}" for end in ("table5.csv", "leaderboard.csv", "summary.md")),
@@ -30,7 +30,7 @@ FILES = (
     "results/motion/images/smoke/demo_smoke/shard-0000-of-0001.zip",
     "results/trajectories/tracks/smoke/demo_smoke/index.parquet",
     f"results/training/supervised/smoke/{SOURCE}/model.pt",
-    # These learn in their own ways; fine-tuning and testing them would be as for any other.
+    # Only pretraining differs between these methods, so they are not fine-tuned or tested.
     *(f"results/training/{name}/{TEACHER}/model.pt" for name in ("distillation", "self_training")),
     *(f"results/pretraining/smoke/{x}/{SOURCE}/model.pt" for x in ("modist", "video_la_idt_fixed")),
     f"{FIGURES}/training/evaluation/smoke/random/split1/seed0.png",
@@ -68,17 +68,17 @@ BASE = {
 
 @pytest.fixture(scope="session")
 def produced(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Folder that holds results/ with one of each artifact; not to be written to."""
+    """Return a read-only folder whose results/ has one of each artifact."""
     folder = tmp_path_factory.mktemp("produced")
     code = copied_code(folder / "code")
     (code / "workflow/tables/table3.yaml").write_text(yaml.safe_dump(TABLE))
     work = Workspace.create(folder / "work", BASE, code)
     work.make(f"{DEMO}/annotations.csv")
-    mark_recordings(work.folder / DEMO / "videos", work.folder / "days")
+    annotate_recordings(work.folder / DEMO / "videos", work.folder / "days")
     name = spoil(work.folder / DEMO)
     boxes = folder / "boxes.csv"
     boxes.write_text(f"video_id,frame,x1,y1,x2,y2,score\ndemo_smoke/{name},3,4,4,20,40,0.9\n")
-    # As if others had published them.
+    # Stand-ins for pretrained weights.
     weights, model = folder / "official.pt", build_classifier("r2plus1d-tiny", 3, 0, 0.0, seed=0)
     save_model(weights, ModelMeta("r2plus1d-tiny", "rgb", 0), model.state_dict(), {})
     published = {
@@ -103,8 +103,8 @@ def produced(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return work.folder
 
 
-def mark_recordings(videos: Path, folder: Path) -> None:
-    """Take some videos for recordings, in which something happens at the beginning."""
+def annotate_recordings(videos: Path, folder: Path) -> None:
+    """Copy some videos as recordings, each with one annotated event at its start."""
     folder.mkdir()
     rows = ["video,start,end,label"]
     for number, video in enumerate(sorted(videos.rglob("*.avi"))[:3]):

@@ -1,4 +1,4 @@
-"""The table of files in docs/artifacts.md, and which real files its rows describe."""
+"""The table of files in docs/artifacts.md, matched against the files of a real run."""
 
 import re
 from functools import cache
@@ -11,7 +11,7 @@ from tests.contract.write_artifacts import PAGE, ROOT, File
 ROW = r"^\| `(results/\S+)` \| (\S+) \| \[?([^]|]+)\S* \|$"
 FILES = [File(*row) for row in re.findall(ROW, PAGE.read_text(), re.MULTILINE)]
 WILDCARDS = wildcard_patterns([path.stem for path in ROOT.glob("workflow/tables/*.yaml")], [])
-# Some rules take only configured targets, and `smoke_label_next` is none.
+# Listed explicitly so that `smoke_label_next` does not match as a target.
 WILDCARDS["target"] = "action_smoke|days|smoke|rates-random-00"
 
 
@@ -22,7 +22,7 @@ def matches(file: File, path: str) -> bool:
 
 @cache
 def results(produced: Path) -> list[str]:
-    """The documented paths of all results; files in addressed folders count by their links."""
+    """List the documented paths of all results; content-hashed files count by their links."""
     files = (path for path in (produced / "results").rglob("*") if path.is_file())
     names = [path.relative_to(produced).as_posix() for path in files]
     undocumented = f"/videos/|/\\.|{ADDRESS.pattern}|/settings/|/(history|steps)\\.csv"

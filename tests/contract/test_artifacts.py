@@ -1,4 +1,4 @@
-"""Real artifacts against their declarations, and what their readers refuse."""
+"""Check real artifacts against their declarations, and that readers reject damaged files."""
 
 import csv
 import json
@@ -67,7 +67,7 @@ def of_format(*suffixes: str) -> list[pytest.param]:
 
 
 def declared(file: File) -> dict[str, str]:
-    """The type of each of a file's fields, as the page shows it."""
+    """Return the documented type of each field."""
     parts = [field_types(part, suffix_of(file)) for part in declarations(file.artifact)]
     return {name: kind for part in parts for name, kind in part.items()}
 
@@ -95,7 +95,7 @@ def read_tracks(path: Path) -> list[TrackBatch]:
 
 
 def read_datasets(path: Path, artifact: str) -> list[np.ndarray]:
-    """All that an artifact holds, also what no stage reads."""
+    """Read an artifact completely, including fields that no stage uses."""
     with open_checked(path, artifact, 1, "a rule") as source:
         return [values[:] for values in source.values()]
 
@@ -141,7 +141,7 @@ READERS: dict[str, Callable[[Path], object]] = {
 
 
 def made(produced: Path, file: File) -> Path:
-    """The largest of the files that a row of the page describes; smaller ones may be empty."""
+    """Return the largest file that matches a documented path; smaller ones may be empty."""
     return max(examples(produced, file), key=lambda path: path.stat().st_size)
 
 
@@ -286,7 +286,7 @@ def read_stamp(path: Path) -> dict[str, str]:
 
 @pytest.fixture
 def copied(produced, tmp_path) -> Callable[[File], Path]:
-    """Copies an artifact, to be spoiled."""
+    """Provide a function that copies an artifact, so that a test can damage it."""
 
     def copy(file: File) -> Path:
         original = made(produced, file)
@@ -296,13 +296,13 @@ def copied(produced, tmp_path) -> Callable[[File], Path]:
 
 
 def one_per_artifact(*suffixes: str) -> list[pytest.param]:
-    """The first file of each artifact; the rest have the same format and reader."""
+    """Select the first file of each artifact; the rest have the same format and reader."""
     first = {f.artifact: f for f in reversed(FILES) if suffix_of(f) in suffixes}
     return [pytest.param(f, id=name) for name, f in sorted(first.items())]
 
 
 def has_offsets(file: File) -> bool:
-    """Whether a file says where the rows of each video begin."""
+    """Return whether a file stores row offsets for its videos."""
     return any(name.endswith("offsets") for name in declared(file))
 
 
@@ -402,7 +402,7 @@ def test_a_flipped_bit_is_noticed(copied, file):
 
 
 def is_refused(file: File, path: Path) -> bool:
-    """Whether the reader raises a ContractError that names the file."""
+    """Return whether the reader raises a ContractError that names the file."""
     try:
         READERS[file.artifact](path)
     except ContractError as error:
@@ -411,7 +411,7 @@ def is_refused(file: File, path: Path) -> bool:
 
 
 def payload(path: Path) -> Iterator[tuple[str, int]]:
-    """A byte inside the stored values of each dataset, column or tensor."""
+    """Locate a byte inside the stored values of each dataset, column or tensor."""
     if path.suffix == ".h5":
         with h5py.File(path) as source:
             for name, values in source.items():

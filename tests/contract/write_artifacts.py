@@ -90,7 +90,7 @@ ARTIFACTS = {
     "annotations, as in labelling.md": ("generate_demo.annotations", ""),
     "list of its runs' files": ("learn_classifiers.out", ""),
     "weights": ("*.safetensors", ""),
-    "page to read": ("*.md *.html", ""),
+    "report": ("*.md *.html", ""),
 }
 # Planning writes this file, and no rule does.
 RECORDINGS = "results/{dataset}_recordings.csv"
@@ -101,16 +101,15 @@ INTRODUCTION = """\
 This page lists the files that the workflow writes and describes their contents.
 `python -m tests.contract.write_artifacts` writes it from the rules and the code.
 
-- Find videos by their `video_id`, which begins with the name of the dataset, never by their place.
-- Frame numbers count stored frames from 0, and ranges of frames include their end.
-- Offsets divide rows: entry i owns the rows `offsets[i]` to `offsets[i + 1]`, exclusive.
+- Identify videos by `video_id`, which begins with the dataset name, and never by row position.
+- Frame numbers are zero-based indices of stored frames. Frame ranges are inclusive.
+- Offsets index ragged arrays: entry i has the rows `offsets[i]` to `offsets[i + 1]`, exclusive.
 - Images are RGB. Flow is rightward, then downward, in px per stored frame at the stored size.
-- Files appear whole or not at all. Text is UTF-8.
-- HDF5 files, Parquet tables and models hold their [provenance](#provenance), and checksums that
-  reveal damage. Readers refuse another `artifact` or `version` in an HDF5 file or a model, and
-  other columns in a Parquet table.
-- Flow, edges and tracks are compressed: h5py needs `import hdf5plugin`. Parquet maps come as lists
-  of pairs.
+- Files are written atomically. Text is UTF-8.
+- HDF5 files, Parquet tables and models include their [provenance](#provenance) and checksums.
+  Readers reject an unexpected `artifact`, `version` or Parquet schema.
+- Flow, edges and tracks are compressed: h5py needs `import hdf5plugin`. Parquet maps are read as
+  lists of pairs.
 
 ```python
 import h5py, hdf5plugin
@@ -124,12 +123,12 @@ with h5py.File(path) as file:
 
 ## Files
 
-Paths in `results/evaluation/` are links. So are paths with `{preset}`, except for figures. The real
-files lie in a folder named after a digest of their settings, such as
-`results/frames/1a2b3c4d5e6f/`, whose `settings.json` lists these settings and the stages before.
+Paths in `results/evaluation/` are links. So are paths with `{preset}`, except for figures. The
+files are in a folder named after the content hash of their settings, such as
+`results/frames/1a2b3c4d5e6f/`, whose `settings.json` lists these settings and upstream stages.
 Equal settings share a folder. Rows of the papers' tables have no links;
-`results/{target}_{table}_runs.parquet` names their files. `motion clean` shows the folders that
-nothing refers to any more, and `motion clean --remove` removes them.
+`results/{target}_{table}_runs.parquet` names their files. `motion clean` lists the folders that
+are no longer referenced, and `motion clean --remove` removes them.
 
 `{labels}` is a name such as `demo.split1`, and `{source}` one or more of these, joined by `+`.
 `{teacher}` looks like `demo.split1.flow.seed0`, and `{shard}` like `0000-of-0004`. `{labelled}` is
@@ -141,14 +140,14 @@ Other files:
 - `results/data/{dataset}/videos/` holds the videos of the built-in datasets.
 - `results/settings/` holds the settings of results with a fixed path. A job runs again when its
   file here changes. To move a project, copy all of `results/` with its links and file times.
-- `results/.{target}_scores.json` holds what the page compares a result with: "92 % last time".
+- `results/.{target}_scores.json` holds the scores that the report shows as "92 % last time".
 - `history.csv`, `steps.csv` and `tensorboard/` beside a training's history are its
   [live curves](figures.md#training-curves).
-- `scratch/` holds the state of interrupted trainings, and `non_finite.json` with the step and the
-  videos where one met a NaN.
+- `scratch/` holds checkpoints of interrupted training jobs, and `non_finite.json` with the step
+  and the videos that produced a NaN.
 - `scratch/` also holds caches, which you can delete when nothing runs: `motion/` (0.15 MB a clip),
-  `looks/`, `encoded/`, `matches/`, `recordings/` (about 10 MB an hour) and `events/` (summaries of
-  recordings, and 0.1 MB for each event that got a closer look).
+  `looks/`, `encoded/`, `matches/`, `recordings/` (about 10 MB an hour) and `events/` (per-step
+  features of recordings, and 0.1 MB for each re-scored event).
 """
 
 
@@ -186,7 +185,7 @@ def version_of(artifact: str) -> str:
 
 
 def field_types(declaration: type, suffix: str) -> dict[str, str]:
-    """The type of each field in words, as a file with this suffix stores it."""
+    """Return the name of each field's type, as stored in a file with this suffix."""
     if suffix == ".parquet":
         return {field.name: arrow_type(field.type) for field in schema_of(declaration)}
     hints = get_type_hints(declaration, include_extras=True)
@@ -213,7 +212,7 @@ def arrow_type(kind: pa.DataType) -> str:
 
 
 def described(declaration: type, suffix: str) -> Iterator[str]:
-    """The lines of a class's docstring and table. A constant in backticks becomes its values."""
+    """Yield a class's docstring and field table, expanding constants in backticks."""
     meanings = {"video_id": "Id of the video."} | field_comments(declaration)
     constants = vars(sys.modules[declaration.__module__])
     yield from (inspect.getdoc(declaration), "", "| name | type | meaning |", "|---|---|---|")
@@ -247,7 +246,7 @@ def main(args: argparse.Namespace) -> None:
     if not args.check:
         write_text(PAGE, text)
     elif PAGE.read_text() != text:
-        raise ConfigError(f"{PAGE} is old; run python -m tests.contract.write_artifacts")
+        raise ConfigError(f"{PAGE} is out of date; run python -m tests.contract.write_artifacts")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 # Table 5 on the first nine classes of UCF101, without a GPU and without Kinetics:
 #   snakemake --cores all results/ucf101_table5.csv --configfile docs/examples/ucf101_laptop.yaml
 datasets:
-  ucf101: {classes: 9}
+  ucf101: {classes: 9, num_shards: 2} # one shard for each core
 targets:
   ucf101:
     preset: laptop

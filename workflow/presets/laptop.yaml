@@ -31,7 +31,7 @@ pretraining:
     batch_size: 4 # 36 clips
     optimizer: {learning_rate: 0.002}
     schedule: {length: 800, warmup: 80}
-    options: {motion: {source_px: 65}}
+    options: {motion: {source_px: 65, mask_ratio: [0.3, 0.5]}}
   modist:
     <<: &contrast
       clips_per_video: 2

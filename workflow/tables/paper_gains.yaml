@@ -1,0 +1,52 @@
+# Each method against its paper's baseline, by that paper's protocol, with the target's own training videos as the
+# source. The schedules suit the preset laptop. `paper_claims` compares the same networks by retrieval.
+title: each method's gain over its baseline
+source: [target]
+measures: [top1, gain]
+rows:
+  # All labels, fine-tuned (MotionFit, Table 5).
+  - {name: random, method: random, measures: [top1]}
+  - {name: random_longer, method: supervised, gain_over: random}
+  - {name: motionfit, method: motionfit, gain_over: random}
+  - {name: motionfit_equal_compute, method: motionfit, measures: [gain], gain_over: random_longer}
+  # The two teachers (MotionFit, Table 1).
+  - {name: rgb_teacher, method: appearance_teacher, measures: [top1]}
+  - {name: flow_teacher, method: motion_teacher, gain_over: rgb_teacher}
+  # Ten labels per class, fine-tuned (MotionFit, Table 8; MoSI, Table 3). The teacher has the same labels.
+  - name: random_few
+    method: random
+    measures: [top1]
+    changes: &few_from_scratch
+      evaluation.labels.per_class: 10
+      evaluation.finetuning.schedule: {length: 800, warmup: 80}
+      evaluation.finetuning.optimizer.learning_rate: 0.006
+  - {name: mosi_few, method: mosi, gain_over: random_few, changes: *few_from_scratch}
+  - name: motionfit_few
+    method: motionfit
+    gain_over: random_few
+    changes:
+      evaluation.labels.per_class: 10
+      evaluation.finetuning.schedule: {length: 200, warmup: 20}
+      evaluation.finetuning.optimizer.learning_rate: 0.002
+      training.motion_teacher.labels.per_class: 10
+      training.motion_teacher.schedule: {length: 800, warmup: 80}
+  # All labels, linear probe (MoDist, Table 3a).
+  - name: rgb_contrast_linear
+    method: rgb_contrast
+    measures: [top1]
+    changes: &linear_probe
+      evaluation.finetuning.trainable: linear_probe
+      evaluation.finetuning.optimizer.learning_rate: 0.03
+  - {name: modist_linear, method: modist, gain_over: rgb_contrast_linear, changes: *linear_probe}
+  # Ten labels per class, linear probe (Video LA + IDT, Table 2).
+  - name: video_la_few
+    method: video_la
+    measures: [top1]
+    changes: &few_linear
+      <<: *linear_probe
+      evaluation.labels.per_class: 10
+      evaluation.finetuning.schedule: {length: 200, warmup: 20}
+  - {name: video_la_idt_few, method: video_la_idt, gain_over: video_la_few, changes: *few_linear}
+  # References without a trained network, all labels.
+  - {name: idt_svm, method: idt_svm, measures: [top1]}
+  - {name: default_classifier, method: motion_and_looks, measures: [top1]}

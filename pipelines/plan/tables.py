@@ -20,7 +20,7 @@ from pipelines.plan.runs import check_target, check_videos, compared, declared, 
 from pipelines.plan.scope import rebuilt_by, table_scope
 from pipelines.plan.stage import Stage
 from pipelines.settings.datasets import parse_entry, with_share
-from pipelines.settings.methods import ENCODER_ROWS, METHODS, TEACHERS
+from pipelines.settings.methods import ENCODER_ROWS, LOOKS_ROWS, METHODS, TEACHERS
 from pipelines.settings.sections import Section, canonical
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.tables.build_plan import datasets_of
@@ -159,8 +159,9 @@ def _row_targets(plan: Plan, target: str, table: str, row: RowDefinition) -> tup
     values, preset = plan.settings.targets[target], plan.preset(target)
     base = definition(plan, table).presets.get(preset, preset)
     if not row.on_encoder:
-        methods = (*TEACHERS, *plan.settings.methods(base), *row.changes.get("weights", ()))
-        check_one_of("method", row.method, methods)
+        added = row.changes.get("weights", ())
+        methods = {*TEACHERS, *LOOKS_ROWS, *plan.settings.methods(base), *added}
+        check_one_of("method", row.method, sorted(methods))
     source = row.source and tuple(values["dataset"] if s == TARGET else s for s in row.source)
     if row.source_percent < 100:
         source = tuple(with_share(part, row.source_percent) for part in source or values["source"])

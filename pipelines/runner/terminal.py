@@ -37,7 +37,7 @@ _PHRASES = {
     "select_source": "select pretraining clips",
     "report_overlap": "check for duplicate clips",
     "fetch_encoder": "fetch DINOv2",
-    "describe_motion": "extract motion features",
+    "describe_motion": "compute flow histograms",
     "describe_looks": "extract appearance features",
     "compare_motion": "compute motion similarities",
     "learn_classifiers": "train and test classifiers",

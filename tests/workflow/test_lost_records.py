@@ -53,7 +53,7 @@ def test_damaged_lists_are_written_anew_and_partial_files_removed(mine, tmp_path
     assert not partial.exists()
 
 
-def test_damaged_annotations_of_generated_videos_are_mended(workspace):
+def test_damaged_annotations_of_generated_videos_are_repaired(workspace):
     work = workspace(datasets={"demo_smoke": {"demo_videos": TINY, "num_shards": 1}})
     folder = "results/data/demo_smoke"
     probed = f"{folder}/probed/shard-0000-of-0001.parquet"
@@ -62,6 +62,11 @@ def test_damaged_annotations_of_generated_videos_are_mended(workspace):
     text = annotations.read_text()
     annotations.write_text(text[:30])
 
-    assert work.plan(probed) == []
+    work.plan(probed)
+    assert annotations.read_text() == text[:30]  # A dry run changes nothing.
+    probed_at = (work.folder / probed).stat().st_mtime_ns
+
+    work.make(probed)
 
     assert annotations.read_text() == text
+    assert (work.folder / probed).stat().st_mtime_ns == probed_at

@@ -55,6 +55,8 @@ def test_a_damaged_file_raises_nothing_else(tmp_path, suffix):
     probe_file(path)
     rng = np.random.default_rng(20261217)
     num_refused = 0
+    # The peak belongs to the process, which may have loaded a large model in an earlier test.
+    limit_kb = max(2**21, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss)
     for number in range(NUM_COPIES):
         # A new name: Python's message of a failure then shows which copy it was.
         copy = tmp_path / f"{number}.{suffix}"
@@ -66,7 +68,7 @@ def test_a_damaged_file_raises_nothing_else(tmp_path, suffix):
                 num_refused += 1
 
     assert 0 < num_refused < 2 * NUM_COPIES
-    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss < 2**21
+    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss <= limit_kb
 
 
 def decode(path: Path) -> None:

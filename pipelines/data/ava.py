@@ -43,7 +43,7 @@ ORIGIN = (
     "Common Visual Data Foundation (CVDF)."
 )
 
-# An entry of the label map.
+# Matches the name and id of an action class in AVA's label map (.pbtxt).
 _CLASS = re.compile(r'name:\s*"([^"]*)"\s*(?:label_)?id:\s*(\d+)')
 
 
@@ -84,7 +84,7 @@ def list_boxes(root: Path, options: AvaOptions) -> list[listing.ActionBox]:
     classes = read_label_map(paths[4])
     train, val = ([*_read_rows(path, BOXES)] for path in paths[:2])
     for path in paths[5:]:
-        # The last column is a score here, not a person id.
+        # Detection files end in a score instead of a person id; use -1 (unknown person).
         train += [
             row._replace(numbers=[*row.numbers[:-1], -1])
             for row in _read_rows(path, DETECTED)
@@ -112,7 +112,7 @@ def read_label_map(path: Path) -> dict[int, str]:
 class _Row(NamedTuple):
     location: str  # file and line, for messages
     video: str
-    numbers: list[float]  # the other cells; 0 for an empty one
+    numbers: list[float]  # the cells after the video name; 0 for an empty cell
 
 
 def _read_rows(path: Path, columns: str) -> Iterator[_Row]:

@@ -25,7 +25,7 @@ from pipelines.video.probed_files import (
 )
 
 STAGE = "build_manifest"
-NUM_EXAMPLES = 5  # per kind of problem in the report
+NUM_EXAMPLES = 5  # examples shown in the report for each kind of problem
 
 # Byte-identical videos, each with the splits in which it leaks from training to test.
 Duplicates = Sequence[tuple[Problem, Sequence[str]]]
@@ -67,8 +67,8 @@ def render_report(
 def warning_lines(videos: Sequence[ProbedVideo], duplicates: Duplicates) -> list[str]:
     """Return warnings about leakage and about test classes without training videos.
 
-    A shared group counts as leakage only within a class: HMDB51's official splits keep a movie on
-    one side per class, but not across classes.
+    A recording group in both the training and the test set counts as leakage only within a class,
+    because HMDB51's official splits separate the source movies class by class.
     """
     lines, shared, untrained = [], [], []
     if leaking := [problem for problem, splits in duplicates if splits]:

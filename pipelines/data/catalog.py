@@ -1,4 +1,4 @@
-"""Dataset adapters, and the queries on datasets that planning needs.
+"""Dataset adapters, and the dataset queries needed to plan the workflow.
 
 A *stanza* is one entry of `datasets` in config.yaml, as a mapping.
 """
@@ -44,14 +44,14 @@ def options_of(name: str, stanza: Mapping[str, Any]) -> tuple[Adapter, DatasetOp
 
 
 def split_names(name: str, stanza: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return a dataset's split names. Official ones do not require its files."""
+    """Return a dataset's split names. Official splits are known without reading any file."""
     adapter, options = options_of(name, stanza)
     with explain_permission_error(name):
         return adapter.read_splits(options) if adapter.read_splits else adapter.splits
 
 
 def split_columns(name: str, stanza: Mapping[str, Any]) -> list[str]:
-    """Return the columns of a csv dataset's table that could be splits; otherwise empty."""
+    """Return the table columns that could define splits; empty unless the adapter is csv."""
     _, options = options_of(name, stanza)
     return csv_adapter.split_columns(options) if isinstance(options, CsvOptions) else []
 
@@ -110,9 +110,9 @@ def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
 
 
 def listing_digest(listing: Listing) -> str:
-    """Hash a listing to 16 hexadecimal digits.
+    """Hash a dataset's list of videos and problems to 16 hexadecimal digits.
 
-    The hash covers the text of the problems, so rewording one repeats jobs in finished projects.
+    The problem messages are hashed too, so rewording one reruns jobs in finished projects.
     """
     digest = hashlib.sha256()
     for item in (*listing.videos, *listing.problems):

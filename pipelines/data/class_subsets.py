@@ -20,9 +20,9 @@ def sorted_classes(listing: Listing) -> list[str]:
 
 
 def select_classes(listing: Listing, options: DatasetOptions, key_path: str) -> Listing:
-    """Move the videos of unselected classes to `omitted` and drop their problems.
+    """Move videos of unselected classes to `Listing.omitted` and stop reporting their problems.
 
-    Unlabelled videos are kept. `key_path` is the dataset's key, for messages.
+    Unlabelled videos are kept. `key_path` is the dataset's config key, for error messages.
     """
     wanted, excluded = options.classes, options.exclude_classes
     if wanted is None and not excluded:
@@ -68,7 +68,7 @@ def _match(names: Iterable[str | int], classes: Collection[str], key_path: str) 
 
 
 def subset_advice(listing: Listing, dataset: str) -> str:
-    """Return the setting that selects the classes with videos, or "" if no class is missing."""
+    """Suggest a `classes` setting that skips classes without videos; "" if there are none."""
     classes, present = sorted_classes(listing), {video.label for video in listing.videos}
     available = [label for label in classes if label in present]
     problem_ids = {problem.video_id for problem in listing.problems}

@@ -1,4 +1,4 @@
-"""Adapter demo: the plan, motions and annotation table of the synthetic videos.
+"""The `demo` dataset adapter: video list, sprite motions and annotations of synthetic videos.
 
 Each video has its own random generator, seeded by (seed, stream, class, index), so it is
 independent of the other videos. Labelled videos are grouped like real recordings: the videos of a
@@ -46,20 +46,20 @@ MIN_RADIUS_PX = 2.0
 
 @dataclass(frozen=True)
 class Pace:
-    """Motion parameters, sampled once per sprite. Each motion uses a subset."""
+    """Motion parameters, sampled once per sprite. Each motion type uses only some of them."""
 
     speed: float  # px per second
     frequency: float  # cycles per second
     amplitude: float  # px
     phase: float  # radians
     direction: float  # -1 or 1
-    span: float  # length of the active window in seconds
+    span: float  # duration of the movement in seconds
 
     def angle(self, time: Array) -> Array:
         return 2 * np.pi * self.frequency * time + self.phase
 
     def travel(self, time: Array) -> Array:
-        """Return the displacement in px at constant speed, zero at the middle of the window."""
+        """Return the displacement in px at constant speed, zero halfway through the movement."""
         return self.speed * (time - self.span / 2)
 
 
@@ -73,8 +73,8 @@ class Trajectory:
     radius: Array  # px
 
 
-# Each motion maps (time (T,) in seconds, pace, radius in pixels) to the keys it changes;
-# absent keys stay at rest (0, 0, 0, radius).
+# A motion maps (time (T,) in seconds, `Pace`, radius in px) to the `Trajectory` fields that it
+# changes. Omitted fields keep their resting values: x = y = rotation = 0, and the given radius.
 Motion = Callable[[Array, Pace, float], Mapping[str, Array]]
 
 
@@ -177,11 +177,11 @@ _UNLABELLED_STREAM, _SCENE_STREAM = 2, 3
 @dataclass(frozen=True)
 class PlannedVideo:
     video_id: str  # path below the dataset's root without its extension
-    label: str  # "" for the unlabelled source
+    label: str  # class name; "" for an unlabelled video
     group: str  # recording group such as "g01", or ""
     role: str  # "train", "test" or "unlabelled"
-    entropy: tuple[int, ...]  # seeds of the video's own generator
-    scene: tuple[int, ...]  # seeds of its background's generator, shared within a group
+    entropy: tuple[int, ...]  # seeds of the video's random number generator
+    scene: tuple[int, ...]  # random seeds of the background, shared within a recording group
 
     @property
     def path(self) -> str:
@@ -189,7 +189,7 @@ class PlannedVideo:
 
 
 def plan_videos(config: DemoConfig) -> list[PlannedVideo]:
-    """List the dataset's videos. Raising a count only appends videos within a class and role.
+    """List the dataset's videos. Increasing a video count leaves the existing videos unchanged.
 
     Training videos are spread over the first groups (from g01) and test videos over the following
     ones. Each unlabelled video has its own background.
@@ -220,7 +220,7 @@ def annotation_table(planned: Iterable[PlannedVideo]) -> str:
 
 
 def repair_annotations(path: Path, demo_videos: Mapping[str, Any]) -> None:
-    """Rewrite a damaged table, preserving its modification time so that no job reruns."""
+    """Rewrite a damaged annotation table, keeping its modification time so no job reruns."""
     table = annotation_table(plan_videos(msgspec.convert(demo_videos, DemoConfig))).encode()
     if path.is_file() and path.read_bytes() != table:
         before = path.stat()

@@ -31,8 +31,8 @@ def download(
 ) -> None:
     """Download the files of a dataset that are missing from `root`.
 
-    `command` is shown as the way to resume if the dataset is used while incomplete. `num_archives`
-    limits the archives taken from each of the source's lists.
+    `command` is the shell command that resumes the download, for error messages. `num_archives`
+    limits how many archives are downloaded from each URL list in `source.archive_lists`.
     """
     _check_rar_program([file for file in source.files if not _is_done(file, root)])
     listed = [file for urls in source.archive_lists for file in _read_list(urls)[:num_archives]]
@@ -100,7 +100,7 @@ def _check_rar_program(files: Sequence[RemoteFile]) -> None:
 
 
 def _read_list(urls: RemoteFile) -> list[RemoteFile]:
-    """Download a list of archives, which must all be on the list's own server."""
+    """Download a text file of archive URLs, which must point to the same server as that file."""
     with tempfile.TemporaryDirectory() as folder:
         fetch(urls.url, path := Path(folder, "list.txt"))
         lines = [line.strip() for line in path.read_text("utf-8", "replace").splitlines()]

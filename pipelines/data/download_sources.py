@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 # Subfolder of a dataset with partial downloads and a record of each unpacked archive.
 STATE = ".downloads"
-# File in STATE during a download, containing the command that resumes it.
+# Name of the marker file of an unfinished download; it contains the command that resumes it.
 UNFINISHED = "unfinished"
 
 
@@ -33,7 +33,7 @@ class Source(NamedTuple):
     page: str  # publisher's URL, with the terms of use
     files: tuple[RemoteFile, ...] = ()
     archive_lists: tuple[RemoteFile, ...] = ()  # text files with the URL of an archive on each line
-    is_part: bool = False  # whether only the first archives are downloaded
+    is_part: bool = False  # True for a subset made of the dataset's first few archives
 
 
 _SERRE_LAB = "https://serre-lab.clps.brown.edu"
@@ -96,7 +96,7 @@ SOURCES = {
         "kinetics",
         "data/kinetics400_part",
         _CVDF_PAGE,
-        # Filtered later to produce the subset's annotations/train.csv.
+        # The full training table, later filtered to the downloaded videos as annotations/train.csv.
         (_annotations(400, "train.csv")[0]._replace(folder="annotations/complete"),),
         (_archives(400, "train", "train"),),
         is_part=True,
@@ -113,7 +113,7 @@ SOURCES = {
 
 def download_command(dataset: str, adapter: str, root: Path) -> str:
     """Return the command that downloads a dataset of the configuration; "" if there is none."""
-    # These adapters imply the dataset, whatever its configured name.
+    # The ucf101 and hmdb51 adapters identify the dataset, whatever its name in the configuration.
     name = adapter if adapter in ("ucf101", "hmdb51") else dataset
     if name not in SOURCES or SOURCES[name].adapter != adapter:
         return ""

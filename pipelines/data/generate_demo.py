@@ -49,7 +49,7 @@ Vector = NDArray[np.float64]
 
 # Fraction of unlabelled videos that show a class motion; the rest show other motions.
 TARGET_MOTION_SHARE = 0.7
-# Maximum random offset of the camera within a group's shared background.
+# Maximum random camera offset in px, so that videos sharing a background show different crops.
 FRAMING_PX = 16
 DISTRACTOR_RADIUS_SHARE = 0.5
 NOISE_TILE_EXTRA_PX = 48
@@ -137,7 +137,7 @@ def _draw_sprites(motion: str, config: DemoConfig, rng: np.random.Generator) -> 
         active = rng.uniform(*difficulty.active_fraction)
         room = np.maximum(np.array([config.width, config.height]) / 2 - radius, 0)
         family = int(rng.integers(NUM_FAMILIES))
-        # At 0, consume no random number, which would change all later samples.
+        # Draw no random number if `typical_looks` is 0: that would change all later samples.
         if name in ACTIONS and config.typical_looks and rng.random() < config.typical_looks:
             family = ACTIONS.index(name)
         sprites.append(
@@ -195,7 +195,7 @@ def _regular(num_corners: int) -> NDArray[np.float64]:
     return _star(num_corners, 1.0)[::2]
 
 
-# Corners (x, y) within the unit circle, one outline for each family.
+# Sprite shapes, one per appearance family, as polygon vertices (x, y) within the unit circle.
 OUTLINES: tuple[NDArray[np.float64], ...] = (
     _regular(48),  # disc
     _regular(4),
@@ -320,7 +320,7 @@ def video_digest(config: DemoConfig) -> str:
     settings = msgspec.to_builtins(config)
     content = {key: value for key, value in settings.items() if not key.startswith("num_")}
     content["num_frames"] = config.num_frames
-    if not config.typical_looks:  # Keeps the hash of videos from before this setting.
+    if not config.typical_looks:  # Keep the hash of videos that predate `typical_looks`.
         del content["typical_looks"]
     text = msgspec.json.encode(content, order="sorted").decode() + results_version(MODULE)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
@@ -363,7 +363,7 @@ def _in_processes(
     if num_processes == 1:
         yield from map(make, videos)
         return
-    # Without `end_with`, workers would outlive a killed parent.
+    # `end_with` makes the worker processes exit if the parent is killed.
     with ProcessPoolExecutor(
         num_processes, multiprocessing.get_context("spawn"), end_with, (os.getpid(),)
     ) as pool:

@@ -21,7 +21,7 @@ from pipelines.settings.datasets import Hmdb51Options
 from pipelines.video.video_files import choose_in_class_folder, paths_by_name
 
 SPLITS = ("split1", "split2", "split3")
-LISTS = ("testTrainMulti_7030_splits", "annotations")  # the official folder, and mmaction2's
+LISTS = ("testTrainMulti_7030_splits", "annotations")  # split folder: official, mmaction2
 
 LAYOUT = """\
 {root}/

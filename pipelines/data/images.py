@@ -1,4 +1,4 @@
-"""Adapter images: still images in one folder per class, such as ImageNet.
+"""The `images` dataset adapter: still images in one folder per class, such as ImageNet.
 
 ImageNet's class folders are named by WordNet synset (n and 8 digits) and are found at any depth. If
 there are any, images outside them and the validation and test sets are ignored.

@@ -64,7 +64,7 @@ def required_paths(root: Path, options: KineticsOptions) -> list[Path]:
 
 
 def _annotation_files(root: Path) -> dict[str, Path]:
-    """Return each part's annotation file, or its default path if it is missing."""
+    """Return the train and val annotation files, or their default paths if they are missing."""
     tables = {}
     for part, names in FILES_OF_PART.items():
         usual = listing.first_present(*(root / "annotations" / name for name in names))

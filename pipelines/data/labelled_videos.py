@@ -14,9 +14,9 @@ from pipelines.data.splits import hold_out, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.settings.training import LabelsConfig
 
-# MoSI's Table 3 and Video LA's Table 2 use n videos per class; MoDist's Table 6 and MotionFit's
-# Table 8 use a fraction. Each class is sampled independently, based only on the split, `draw` and
-# its set of videos. For the same `draw`, smaller subsets are nested in larger ones.
+# Label-efficiency experiments train on n videos per class (MoSI Table 3, Video LA Table 2) or on a
+# fraction (MoDist Table 6, MotionFit Table 8). A class's sample depends only on its videos, the
+# split and the seed `labels.draw`. For the same seed, smaller subsets are nested in larger ones.
 
 
 def label_subset(
@@ -39,7 +39,7 @@ def label_subset(
         )
     selected: set[str] = set()
     for name, ids in members.items():
-        # Every subset is a prefix of this list.
+        # Subsets of any size are prefixes of this ordering, so they are nested.
         ordered = sorted(ids)
         if config.choice != "first":
             digest = hashlib.sha256(f"{split}\n{name}".encode()).digest()
@@ -80,8 +80,8 @@ def read_labelled_videos(
 ) -> LabelledVideos:
     """Read a split and hold out a fraction of its recording groups for validation.
 
-    The label subset is sampled from the remaining videos, so that no group is on both sides.
-    Validation labels are additional to it; for a strict label budget, disable validation
+    The labelled training subset is sampled from the other groups. Validation labels do not count
+    towards its size; for a strict label budget, disable validation
     (`checkpoint: last` and no plateau schedule).
     """
     all_videos = read_manifest(manifest, "select_split")

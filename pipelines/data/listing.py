@@ -11,7 +11,7 @@ from pipelines.io.parquet import read_rows, write_rows
 from pipelines.video.probed_files import Problem
 from pipelines.video.video_files import VIDEOS, Medium, find_video_files
 
-# The action of a person box without an action label.
+# Placeholder action name for a person box without an action label.
 NO_ACTION = ""
 
 
@@ -24,7 +24,7 @@ class ActionBox(NamedTuple):
 
     video_id: str
     timestamp: int  # Official timestamp: the annotated frame's second in the full movie.
-    at_seconds: float  # The same time in seconds since the first frame of the video file.
+    at_seconds: float  # Time of the annotated frame in seconds since the start of the video file.
     x1: float  # Left edge, as a fraction of the width.
     y1: float  # Top edge, as a fraction of the height.
     x2: float  # Right edge, as a fraction of the width.
@@ -42,7 +42,7 @@ def read_action_boxes(path: Path) -> list[ActionBox]:
     return read_rows(path, ActionBox, "list_action_boxes")
 
 
-# Do not reword the problems of a listing: see `catalog.listing_digest`.
+# Rewording this module's problem messages reruns jobs, since `catalog.listing_digest` hashes them.
 STAGE = "list_videos"
 
 
@@ -58,16 +58,16 @@ class Listing:
 
 @dataclass(frozen=True)
 class Adapter:
-    """One kind of dataset. Its functions take the dataset's root and its options."""
+    """Reader of one dataset format. Its functions take the dataset's root and its options."""
 
     list_videos: Callable[[Path, Any], Listing]
-    layout: str  # expected files as a small tree with `{root}`
+    layout: str  # expected directory tree, for error messages; `{root}` is a placeholder
     origin: str  # where to obtain the dataset
     # Whether every training and unlabelled video has a class, as the method `supervised` requires.
     # User tables do not guarantee that.
     has_labels: bool
     splits: tuple[str, ...] = ("split1",)
-    # Reads the split names if they are not fixed.
+    # Function that reads the split names, for datasets without official splits.
     read_splits: Callable[[Any], tuple[str, ...]] | None = None
     # Annotation files or folders that must exist.
     required_paths: Callable[[Path, Any], list[Path]] = lambda root, options: []
@@ -87,7 +87,7 @@ class Entry(NamedTuple):
     group: str | None  # recording group, if known
     roles: Mapping[str, str]  # split -> role
     expected: str  # expected file name, for messages
-    fault: str | None = None  # description of a conflict with the label
+    fault: str | None = None  # why the label is invalid, e.g. the file is in another class's folder
 
 
 def first_present(*candidates: Path) -> Path:
@@ -222,7 +222,7 @@ def _disagreement(mentions: Sequence[Entry]) -> str | None:
 
 
 def _uncontested(videos: Iterable[Video]) -> tuple[list[Video], list[Problem]]:
-    """Separate the videos whose file is also listed with another label or role."""
+    """Return the consistent videos, and problems for files with conflicting labels or roles."""
     claimants: dict[str, list[Video]] = defaultdict(list)
     for video in videos:
         claimants[video.path].append(video)

@@ -16,7 +16,7 @@ from pathlib import Path
 from pipelines.io.parquet import read_rows, write_rows
 from pipelines.video.probed_files import ProbedFile
 
-# Legacy (0.1): users' programs import these two from here.
+# Re-exported for user code written for version 0.1.
 from pipelines.video.probed_files import read_probed as read_probed
 from pipelines.video.probed_files import read_problems as read_problems
 
@@ -43,8 +43,8 @@ class Video:
 class ProbedVideo(ProbedFile, Video):
     """One row per video, sorted by id, with its annotations and file metadata.
 
-    Each dataset has a manifest, and each split has one with only its own roles. Training and
-    testing read the split's, so editing another split does not repeat them.
+    There is one manifest per dataset and one per split. Training and test jobs read the split's
+    manifest, so editing another split does not rerun them.
     """
 
 
@@ -78,7 +78,7 @@ def shard_of(video_id: str, num_shards: int) -> int:
 
 
 def write_manifest(path: Path, videos: Iterable[ProbedVideo], stamp: Mapping[str, str]) -> None:
-    """Write the videos of a dataset; equal videos and stamp give equal bytes."""
+    """Write a dataset's manifest as Parquet; the same arguments give a byte-identical file."""
     rows = (
         replace(video, roles=dict(sorted(video.roles.items()))) if len(video.roles) > 1 else video
         for video in videos

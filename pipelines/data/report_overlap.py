@@ -1,4 +1,4 @@
-"""Command: report a target's test videos that also occur in its training set or sources."""
+"""Command: report leakage of test videos into the training set or the pretraining data."""
 
 import logging
 from collections import defaultdict
@@ -14,12 +14,12 @@ from pipelines.settings.datasets import parse_entry
 
 RULE = "report_overlap"
 
-# Source name for the labelled training videos of the target's own split.
+# Value of the `source` column if a test video's duplicate is in the target's own training set.
 TRAINING = "training"
 
 
 class Overlap(NamedTuple):
-    """Test videos of a target that also occur in a source or in its own training set."""
+    """Test videos that also occur in a pretraining source or in the target's training set."""
 
     split: str  # The target's split.
     target_video_id: str  # Id of the test video.
@@ -38,7 +38,7 @@ def find_overlaps(
     sources: Mapping[str, Sequence[ProbedVideo]],
     excluded: Mapping[str, Collection[str]],
 ) -> list[Overlap]:
-    """Find the test videos of each split that a source would train on.
+    """Find the test videos of each split that also occur in a pretraining source.
 
     A source contributes the split chosen by `source_split`, without its `excluded` classes. Only
     byte-identical files are detected, not re-encoded copies.
@@ -70,7 +70,7 @@ def _matches(
 class ReportOverlap(Arguments):
     target: Path  # the target's manifest
     sources: Files  # the sources' manifests
-    names: tuple[str, ...]  # entry of the target's `source` for each manifest
+    names: tuple[str, ...]  # config name of each source, in the order of `sources`
     splits: tuple[str, ...]  # the target's splits
     excluded_classes: tuple[tuple[str, ...], ...]  # classes excluded from each source
     out: Output

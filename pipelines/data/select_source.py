@@ -1,6 +1,6 @@
-"""Command: list a source's videos, the training and unlabelled videos of the selected splits.
+"""Command: list the pretraining videos: the training and unlabelled videos of selected splits.
 
-A split's test videos are never included, nor are the classes that a view excludes. Training videos
+A split's test videos are never included, nor are classes in `exclude_classes`. Training videos
 can be excluded too. Labels are used only for class exclusion and the supervised baseline.
 """
 
@@ -48,12 +48,12 @@ def read_source(path: Path) -> dict[str, str | None]:
 
 
 class PartConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One dataset's contribution to the source."""
+    """Selection of one dataset's videos for the pretraining source."""
 
     split: str
     roles: tuple[str, ...] = SOURCE_ROLES  # roles to include
     exclude_classes: tuple[str, ...] = ()  # as in MotionFit, section 4.4
-    percent: Annotated[int, msgspec.Meta(ge=1, le=100)] = 100  # applied after excluding classes
+    percent: Annotated[int, msgspec.Meta(ge=1, le=100)] = 100  # percentage of videos to use
 
 
 class SelectSource(Arguments):

@@ -1,7 +1,7 @@
 """Command: write the manifest of one split, with its usable videos.
 
-Training and testing read this instead of the dataset's manifest, so that editing another split does
-not repeat them.
+Training and test jobs read it instead of the dataset's manifest, so that editing another split does
+not rerun them.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""Selection by role, nested subsets, and grouped hold-out and k-fold splitting."""
+"""Dataset splitting: train/test selection, nested subsets, grouped hold-out and group k-fold."""
 
 import hashlib
 import math
@@ -169,7 +169,7 @@ def _class_gain(
 def _total_gain(
     counts: ClassCounts, held: ClassCounts, targets: Mapping[str | None, float]
 ) -> float:
-    """Return the reduction in distance to the total target; 0 if a class is already full."""
+    """Return how much closer holding out a group brings the validation set to its target size."""
     if any(held[label] >= targets[label] for label in counts):
         return 0.0
     open_share = math.fsum(targets.values()) - held.total()

@@ -18,7 +18,7 @@ from pipelines.settings.datasets import Ucf101Options
 from pipelines.video.video_files import choose_in_class_folder, folded, paths_by_name
 
 SPLITS = ("split1", "split2", "split3")
-LISTS = ("ucfTrainTestlist", "annotations")  # the official folder, and mmaction2's
+LISTS = ("ucfTrainTestlist", "annotations")  # folder of the split files: official, mmaction2
 
 LAYOUT = """\
 {root}/

@@ -93,7 +93,7 @@ def _tar_members(archive: Path) -> Iterator[tuple[str, IO[bytes]]]:
 
 
 def _unpack_rar(archive: Path, folder: Path) -> None:
-    """Try each program in turn, since not all support every RAR compression method."""
+    """Unpack a RAR archive, trying each installed extractor: none supports every RAR method."""
     failures = []
     for name in rar_programs():
         arguments = [word.format(archive=archive.absolute()) for word in RAR_PROGRAMS[name][0]]

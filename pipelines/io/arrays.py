@@ -39,9 +39,9 @@ def gathered(arrays: Iterable[FloatArray], size: int) -> Iterator[FloatArray]:
 
 @cache
 def fill_buffer(product: Callable[[FloatArray, FloatArray], object]) -> None:
-    """Warm up OpenBLAS with one wide product, making narrow ones up to three times faster.
+    """Warm up OpenBLAS with one large matrix product, making small ones up to 3 times faster.
 
-    Observed on virtual machines: narrow products write only part of OpenBLAS's buffer but seem to
+    Observed on virtual machines: small products write only part of OpenBLAS's buffer but seem to
     prefetch from the rest, which is slow until its pages are mapped.
     """
     wide = np.ones((512, 512), np.float32)

@@ -31,7 +31,7 @@ LONGEST_NAME = 255
 
 
 def short_name(name: str) -> str:
-    """Shorten a name that exceeds the limit by replacing its middle with a hash."""
+    """Shorten a file name of over 255 bytes by replacing its middle with a hash."""
     if len(os.fsencode(name)) <= LONGEST_NAME:
         return name
     marker = f"~{hashlib.sha256(os.fsencode(name)).hexdigest()[:8]}~"
@@ -70,7 +70,7 @@ def atomic_path(final: Path) -> Iterator[Path]:
 
 
 def remove_partial_files(folder: Path) -> None:
-    """Remove temporary files of dead writers recursively. No other machine may be writing."""
+    """Remove temporary files left by dead processes. Unsafe while another machine writes here."""
     for partial in folder.rglob(".partial-[0-9]*"):
         if not _is_alive(int(partial.name.split("-")[1])):
             with suppress(OSError):

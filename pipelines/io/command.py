@@ -30,9 +30,9 @@ log = logging.getLogger("pipelines")
 # Options are named after the fields and override the settings file, which is either a stage's
 # settings.json (see `pipelines.plan.stage`) or a JSON object of fields.
 
-# An output file or folder. All other paths are inputs.
+# Type of a command argument that names an output file or folder. Plain `Path` arguments are inputs.
 Output = Annotated[Path, msgspec.Meta(description="written")]
-# Ordered input files.
+# Type of a command argument that lists several input files, in order.
 Files = tuple[Path, ...]
 
 
@@ -165,7 +165,7 @@ def run(
     """
     exit_quickly()
     if opencv := sys.modules.get("cv2"):
-        # The pipeline parallelises over processes instead.
+        # Disable OpenCV's threads, because the pipeline runs several processes in parallel.
         opencv.setNumThreads(1)
     if WORKFLOW_VARIABLE in os.environ:
         end_with(int(os.environ[WORKFLOW_VARIABLE]))

@@ -49,7 +49,7 @@ def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 
 
 
 def _adapt_cache(cache: Any) -> None:  # noqa: ANN401 - numba's own
-    """Invalidate the cache on edits to the shared files, and load it without the compiler.
+    """Make a numba cache depend on compiling.py and vectors.py, and load without the compiler.
 
     Before loading cached code, numba imports its whole compiler, which takes half a second per
     process. The cached code needs only numba's runtime.
@@ -74,7 +74,7 @@ class _DistinctArguments(Compiler):
     """A compiler that declares array arguments as noalias, for which numba has no option."""
 
     def define_pipelines(self) -> list[object]:
-        """Set the flag before numba lowers anything."""
+        """Set the `noalias` flag, then return numba's default compiler pipelines."""
         self.state.flags.noalias = True
         return cast(list[object], super().define_pipelines())  # type: ignore[no-untyped-call]
 

@@ -37,7 +37,7 @@ _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 
 
 class CsvRow(NamedTuple):
-    line: int  # in the file, from 1
+    line: int  # line number in the file, starting at 1
     values: dict[str, str]  # column -> stripped text; "" for an empty cell
 
 
@@ -49,7 +49,7 @@ class Form(NamedTuple):
     line_end: str = "\n"
     above: str = ""  # the lines above the header
     titles: Mapping[str, str] = {}  # column -> its spelling in the header
-    digest: str = ""  # of the file when read; see `atomic.check_unedited`
+    digest: str = ""  # hash of the file when it was read, to detect concurrent edits
     below: Sequence[Mapping[str, str]] = ()  # footer rows
 
 
@@ -64,9 +64,9 @@ class Table(NamedTuple):
 class _Header(NamedTuple):
     """The header's line and delimiter."""
 
-    line: int  # from 0
+    line: int  # zero-based line index
     separator: str
-    # Second delimiter, if a spreadsheet put each whole line in one cell and added columns to it.
+    # The spreadsheet's own delimiter, if it imported each CSV line as one cell; otherwise "".
     outer: str = ""
 
 
@@ -221,7 +221,7 @@ def encoded(text: str, encoding: str = "utf-8") -> bytes:
 
 
 def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _Header:
-    """Find the first row with all needed columns, else with some, else the first row."""
+    """Find the header: the first row with all needed columns, else with some, else row 1."""
     stated = re.match(r"\"?sep=(.)", lines[0], re.IGNORECASE) if lines else None
     separators = dict.fromkeys([*(stated[1] if stated else ""), *SEPARATORS])
 
@@ -267,7 +267,7 @@ def _read_cells(
         return
     titles = _split(next(reader)[0], header.separator)
     yield header.line + reader.line_num, titles
-    # The spreadsheet showed each line in its first column, so the user typed into the second.
+    # The spreadsheet put each whole CSV line in column A, so read the user's entries from column B.
     index = names(titles).index(needed[-1])
     for first, *beside in reader:
         line = header.line + reader.line_num

@@ -136,7 +136,7 @@ _NO_MEMORY = re.compile(
     r"alloc\w+ (memory|failed)|Resource temporarily unavailable|can't start new thread"
 )
 
-# More than the memory needed to decode one frame of any supported size.
+# Size of the test allocation that detects low memory; enough to decode any supported frame.
 _SPARE_BYTES = 2**28
 
 

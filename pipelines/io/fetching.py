@@ -69,7 +69,7 @@ def fetch(
 
 
 def checksum_mismatch(path: Path, checksum: str) -> str:
-    """Describe how a file's checksum differs from "ALGORITHM:HEX"; "" if it doesn't, or for ""."""
+    """Verify a file against an optional "ALGORITHM:HEX" checksum; return an error text or ""."""
     if not checksum:
         return ""
     algorithm, expected = checksum.split(":")

@@ -12,7 +12,7 @@ from functools import cache
 from pathlib import Path
 from typing import IO
 
-# Number of jobs that may share a GPU (config key compute.jobs_per_gpu).
+# Environment variable with the number of jobs that may share a GPU (compute.jobs_per_gpu).
 VARIABLE = "PIPELINE_JOBS_PER_GPU"
 DRIVER = Path("/proc/driver/nvidia/gpus")
 POLL_SECONDS = 1.0

@@ -49,21 +49,21 @@ def create(
                 target.attrs["stamp"] = fixed_length_text(json.dumps(dict(stamp)))
                 yield target
         except RuntimeError as error:
-            # This is how h5py reports a full disk when it closes a file.
+            # h5py raises RuntimeError if the disk is full when it closes a file.
             if number := error_number(error):
                 raise OSError(number, os.strerror(number)) from error
             raise
 
 
 class ArtifactWriter:
-    """Context manager that writes the rows of many videos, and their index on exit."""
+    """Context manager that writes per-video rows to HDF5, and the video offsets on exit."""
 
     _offsets = "offsets"
 
     def __init__(self, path: Path, artifact: str, version: int, stamp: Mapping[str, str]) -> None:
         self._file = ExitStack()
         self._target = self._file.enter_context(create(path, artifact, version, stamp))
-        self._num_rows: dict[str, int] = {}  # by video id
+        self._num_rows: dict[str, int] = {}  # number of rows written for each video id
 
     def __enter__(self) -> Self:
         return self

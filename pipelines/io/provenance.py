@@ -22,15 +22,15 @@ class Stamp(TypedDict):
     """A file's `stamp` records its provenance.
 
     It is JSON, stored in an HDF5 attribute, Parquet metadata, a model's key or a PNG text chunk.
-    The files of probe_videos and list_action_boxes have only the first three fields, so that equal
-    content gives equal bytes.
+    The outputs of probe_videos and list_action_boxes record only `module`, `code` and `config`, so
+    that reruns give byte-identical files.
     """
 
     module: str  # The command that wrote the file.
     code: str  # The command and the version of its results.
-    config: str  # Its settings, as JSON.
-    inputs: str  # Its input files, as a JSON list.
-    seed: str  # Its random seed; empty without one.
+    config: str  # The command's settings, as JSON.
+    inputs: str  # The command's input files, as a JSON list.
+    seed: str  # The command's random seed; empty if it has none.
     git: str  # The git commit, with "+" if there were uncommitted changes.
     versions: str  # Versions of Python and of libraries, as JSON.
 
@@ -87,7 +87,7 @@ def module_of(args: object) -> str:
     """Return the module name of the command with these arguments, even if it is `__main__`."""
     module = type(args).__module__
     program = sys.modules["__main__"].__spec__
-    # Legacy (0.1): the command may have been started under its former name.
+    # Map module names from version 0.1 to their current names.
     return names_today(program.name if module == "__main__" and program else module)[0]
 
 

@@ -20,9 +20,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-# `motion train` requests a server with the first variable; the second gives jobs its socket.
+# Environment variables: WANTED enables the fork server, and ADDRESS holds its socket path.
 WANTED, ADDRESS = "PIPELINE_SHARE_IMPORTS", "PIPELINE_IMPORT_SERVER"
-# Network training is excluded, since it is long and may use several processes.
+# Packages whose jobs use the fork server. Network training is long and may be multi-process.
 PACKAGES = "video data features classifiers events tables inference web_pages labelling"
 # Linux limits a socket's path to 107 bytes, so this path is relative.
 SOCKET = Path(".snakemake/imports.socket")
@@ -96,7 +96,7 @@ def _serve(listener: socket.socket) -> list[str]:
         with listener.accept()[0] as client, client.makefile("rb") as lines:
             streams = socket.recv_fds(client, 1, len(STREAMS))[1]
             command, environment, waiting_process = json.loads(lines.readline())
-            # The job will hit the same import error and log it.
+            # Ignore import errors here: the forked job imports the module again and logs them.
             with suppress(Exception):
                 importlib.import_module(command[0])
             gc.freeze()

@@ -20,7 +20,7 @@ from pipelines.io.errors import PipelineError
 log = logging.getLogger("pipelines")
 
 
-Result = TypeVar("Result", bound=Any)  # a structure with a `video`
+Result = TypeVar("Result", bound=Any)  # a result record with a `video` field (its path)
 
 
 class Unfinished(Generic[Result]):
@@ -57,7 +57,7 @@ class Unfinished(Generic[Result]):
             )
 
     def begin(self, videos: Sequence[str], **about: object) -> dict[str, list[Result]]:
-        """Return the saved results that are still valid, by video."""
+        """Return the saved results by video, unless the settings or the video file changed."""
         self._file.seek(0)
         finished, valid_lines = defaultdict[str, list[Result]](list), [json.dumps(about)]
         lines = self._file.readlines()

@@ -21,7 +21,7 @@ from numba import extending, types
 from numba.core import cgutils, errors
 
 _intrinsic: Any = extending.intrinsic
-_Index = Any  # a column, or a row and a column; each an int or a `Value`
+_Index = Any  # array index: column or (row, column), each an int or a `Value`
 
 
 def _operator(name: str) -> Callable[["Value", "Value | float"], "Value"]:

@@ -323,7 +323,7 @@ class VideoContainer:
         return self._shown.seconds >= min_seconds or self._longest_stream() >= min_seconds
 
     def _declared(self) -> tuple[float, float]:
-        """Return the declared (start, duration) in seconds; the duration may include the start."""
+        """Return the header's (start, duration) in seconds; the duration may be an end time."""
         if self._file.frames:
             return 0.0, self.num_listed / self.fps
         if self._stream.duration and self._stream.time_base:

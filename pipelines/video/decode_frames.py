@@ -18,7 +18,7 @@ def main(args: DecodeFrames) -> None:
     config = args.frames
 
     def add(writer: FrameShardWriter, video: ProbedFile) -> None:
-        # The probe accepts single frames only in image datasets.
+        # Allow one-frame videos: probe_videos has already rejected them, except in image datasets.
         with open_video(args.root / video.path, config, min(2, video.num_frames)) as reader:
             writer.add(video.video_id, reader.fps, reader.timed())
 

@@ -130,7 +130,7 @@ class VideoReader:
         return self._converter.picture(self._last, size)
 
     def stored_size(self) -> tuple[int, int]:
-        """Return the (height, width) that trackers use: rotated, without aspect correction."""
+        """Return (height, width) as animal trackers see it: rotated, pixel aspect uncorrected."""
         return self._converter.stored_size(self._last)
 
     def _convert(self, frame: av.VideoFrame) -> FrameArray:

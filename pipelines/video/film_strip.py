@@ -14,7 +14,7 @@ from pipelines.io.errors import UnreadableVideoError
 from pipelines.video.decoding import FrameArray, TimedFrame, VideoReader, resized
 
 NUM_FRAMES = 12
-# Longer videos are truncated.
+# Maximum duration covered by a preview; longer videos are truncated.
 MAX_SECONDS = 8.0
 READ_FPS = 12.5
 QUALITY = 60

@@ -14,9 +14,9 @@ from pathlib import Path
 from pipelines.io.atomic import decoded
 from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
 
-# Fewer numbered images are treated as photos.
+# Minimum number of numbered JPEG files for a folder to count as a video rather than as photos.
 MIN_FRAMES = 8
-# JPEG files have no frame rate. This file sets it for folders up to three levels below.
+# An fps.txt file sets the frame rate of the JPEG frame folders up to three levels below it.
 RATE_FILE, RATE_LEVELS = "fps.txt", 3
 DEFAULT_FPS = 25.0
 
@@ -75,7 +75,7 @@ def fingerprint(folder: Path) -> str:
 
 
 class JoinedFrames(io.RawIOBase):
-    """The files of a folder's frames as one seekable file: a raw Motion JPEG stream."""
+    """A seekable file object that concatenates a folder's JPEG frames into an MJPEG stream."""
 
     def __init__(self, folder: Path) -> None:
         self._folder, self._frames = folder, frames_in(folder)

@@ -68,7 +68,7 @@ class JpegFrames:
 
 
 class FrameShardWriter(ShardWriter):
-    """Writer of a frame shard. `size` is (height, width) or the shorter side."""
+    """Writer of a frame shard. `size` is the frames' (height, width) or shorter side in px."""
 
     def __init__(self, path: Path, size: Size, jpeg_quality: int, stamp: Mapping[str, str]) -> None:
         self._jpeg_quality = jpeg_quality
@@ -153,7 +153,7 @@ class FrameStore(ShardReader):
             return np.asarray(file["seconds"][first : first + count], np.float64)
 
     def _open_datasets(self, shard: int) -> dict[str, Any]:
-        """Also load all JPEG offsets, which would be too slow to read per clip."""
+        """Open a shard and preload its JPEG byte offsets, which are too slow to read per clip."""
         opened = super()._open_datasets(shard)
         with self.damage(shard):
             return opened | {"jpeg_offsets": opened["file"]["jpeg_offsets"][:]}

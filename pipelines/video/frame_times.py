@@ -46,7 +46,7 @@ class FrameTimes(NamedTuple):
         return np.asarray(np.maximum(following - 1, 0))
 
     def first_from(self, seconds: ArrayLike) -> IntArray:
-        """Return the first frames of intervals that start at these times, to half a frame.
+        """Return the index of the first frame at or after each time, with half a frame's slack.
 
         The result is `num_frames` after the last frame, so it also serves as an exclusive end.
         """

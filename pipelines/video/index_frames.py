@@ -7,7 +7,7 @@ from pipelines.video.shards import IndexArguments, index_shards
 
 
 class IndexFrames(IndexArguments):
-    """Frame shards."""
+    """Arguments of the command that indexes a dataset's frame shards."""
 
 
 def main(args: IndexFrames) -> None:

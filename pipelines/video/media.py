@@ -24,7 +24,7 @@ from av.stream import Disposition
 from pipelines.io.errors import PipelineError, UnreadableVideoError, raise_machine_error
 from pipelines.video.frame_folders import JoinedFrames
 
-# Without these limits, a crafted file of a few kB can exhaust memory.
+# Limits on frame size and memory use: a crafted file of a few kB could otherwise exhaust memory.
 MAX_FRAME_PIXELS = 2**26  # twice 8K
 MAX_OPENING_BYTES = 2**30
 
@@ -81,7 +81,7 @@ class MediaFile:
         self.seek(0)
         start, suffix = self.read(21), self._path.suffix.lower()
         is_animated = start[8:16] == b"WEBPVP8X" and start[20] & 2
-        if suffix == ".webp" and is_animated:  # FFmpeg cannot decode these.
+        if suffix == ".webp" and is_animated:  # FFmpeg cannot decode animated WebP.
             source = self._transcoded = self._transcoded or _transcode_webp(self._path)
         source.seek(0)
         # FFmpeg's format detection rejects photos with minor flaws that viewers tolerate.
@@ -178,7 +178,7 @@ def _transcode_webp(path: Path) -> io.BytesIO:
                 frame.pts, frame.time_base = now, _MILLISECOND
                 container.mux(stream.encode(frame))
                 duration_ms = int(animation.info["duration"])
-                # ms; browsers play very short frames for 100 ms
+                # Like browsers, show frames of 10 ms or less for 100 ms.
                 now += duration_ms if duration_ms > 10 else 100
             container.mux(stream.encode())
     except (OSError, SyntaxError, EOFError, ValueError) as error:

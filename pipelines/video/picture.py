@@ -21,7 +21,7 @@ from numpy.typing import NDArray
 
 FrameArray = NDArray[np.uint8]
 
-# Bit-exact across SIMD instruction sets.
+# FFmpeg scaler flags: area averaging that is bit-exact across SIMD instruction sets.
 SCALING = Interpolation.AREA | Interpolation.ACCURATE_RND | Interpolation.BITEXACT
 # Unscaled frames use the default conversion of OpenCV and PyAV, which is needed to reproduce
 # published dense trajectories.
@@ -30,8 +30,8 @@ _CONVERSION = Interpolation.BILINEAR
 _LUMA_FORMATS = {"yuv420p", "yuv422p", "yuv444p"}
 
 UNSPECIFIED = 2  # AVCOL_SPC_UNSPECIFIED
-SD_COLOURS = (UNSPECIFIED, 5, 6)  # and AVCOL_SPC_BT470BG, AVCOL_SPC_SMPTE170M
-# Larger untagged frames are assumed to be BT.709, as in mpv.
+SD_COLOURS = (UNSPECIFIED, 5, 6)  # BT.601: 5 is AVCOL_SPC_BT470BG, 6 is AVCOL_SPC_SMPTE170M
+# Largest SD (height, width). Larger frames without a colour space tag are BT.709, as in mpv.
 SD_SIZE = (576, 1279)
 # Ignore pixel aspect ratios near 1 (rounded sizes) and extreme ones (corrupt metadata).
 NEARLY_SQUARE = 0.02
@@ -166,7 +166,7 @@ def _luma(frame: av.VideoFrame) -> FrameArray:
 
 
 def _plane(frame: av.VideoFrame, number: int) -> FrameArray:
-    plane: Any = frame.planes[number]  # The stubs lack the buffer protocol.
+    plane: Any = frame.planes[number]  # PyAV's type stubs omit the buffer protocol.
     return np.frombuffer(plane, np.uint8).reshape(-1, plane.line_size)[:, : frame.width]
 
 
@@ -197,7 +197,7 @@ def used_range(frames: Iterable[av.VideoFrame]) -> tuple[int, int]:
     for frame in frames:
         values = frame.reformat(format="gray16le").to_ndarray()
         counts += np.bincount(values.ravel(), minlength=2**16)
-    # Cameras use these values for invalid measurements.
+    # Ignore 0 and 65535, which thermal and depth cameras use for invalid measurements.
     counts[[0, -1]] = 0
     cumulative = np.cumsum(counts)
     limits = np.array([CLIPPED_SHARE, 1 - CLIPPED_SHARE]) * cumulative[-1]

@@ -18,13 +18,13 @@ PROBLEM_KINDS = (
     *("one-frame", "short", "small", "no-tracks", "not-finite", "no-motion"),  # content
     *("duplicate", "mislabelled", "unlisted"),  # annotation problems
 )
-# These lose no video that was meant to be used, so they never fail a stage.
+# Kinds of problem that remove no needed video, so they do not count towards the skip limit.
 HARMLESS_KINDS = ("duplicate", "unlisted", "no-motion")
 
 NUM_NAMED = 5
 
-# The limit is passed in the environment rather than in the settings, because it affects no result
-# and changing it must not rerun jobs.
+# Environment variable with the maximum fraction of skipped videos. It is not a job setting,
+# because it affects no result and changing it must not rerun jobs.
 VARIABLE = "PIPELINE_MAX_SKIPPED_FRACTION"
 
 Row = TypeVar("Row")
@@ -88,7 +88,7 @@ def read_list(path: Path, kind: type[Row]) -> list[Row]:
 
 
 def write_probed(path: Path, files: Iterable[ProbedFile], stamp: Mapping[str, str]) -> None:
-    """Write a probed shard; equal files and stamp give equal bytes."""
+    """Write a shard's video metadata as Parquet; the same arguments give a byte-identical file."""
     write_rows(path, files, ProbedFile, stamp)
 
 
@@ -154,7 +154,7 @@ def named_counts(counts: Counter[str]) -> str:
 def are_too_many(num_skipped: int, num_videos: int, limit: float) -> bool:
     """Return whether the number of skipped videos exceeds the limit.
 
-    A small dataset may skip as many videos as a dataset of 100, but at most a fifth.
+    `limit` is a fraction. Datasets of under 100 videos may skip ``100 * limit``, up to a fifth.
 
     >>> are_too_many(3, 30, 0.05), are_too_many(3, 10, 0.05), are_too_many(1, 30, 0)
     (False, True, True)

@@ -122,7 +122,7 @@ def write_shard_features(
                 remarks.append(Problem(video.video_id, stage, "no-motion", text))
             times = np.arange(len(features))
             yield VideoFeatures(video.video_id, times, times, features)
-        # Raising inside the generator prevents the shard from being published.
+        # Check inside the generator, so that an error aborts the atomic write of the shard.
         check_skipped_share(skipped, len(videos) - len(skipped))
 
     write_features(args.out, described(), num_features, stamp, kind)
@@ -132,7 +132,7 @@ def write_shard_features(
 class IndexArguments(ShardArguments, kw_only=True):
     """Arguments of a command that indexes a dataset's shards."""
 
-    shards: Files  # in order
+    shards: Files  # shard files, ordered by shard index
     skipped_tables: Files  # each shard's table of skipped videos
 
 

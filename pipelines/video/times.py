@@ -64,7 +64,7 @@ class ShownFrames:
     Args:
         fps: Nominal frame rate.
         unit: Time base of the packets in seconds.
-        has_jumps: See `Clock`.
+        has_jumps: Whether the format allows timestamp discontinuities, as MPEG streams do.
         has_fields: Whether each interlaced field has a separate packet.
 
     Attributes:
@@ -135,7 +135,7 @@ class ShownFrames:
             yield clock.seconds(None if stamp is None else stamp * self._unit)
 
     def _first_fields(self, times: Iterable[float]) -> Iterator[float]:
-        """Drop the time of each second field, which comes half a frame after the first."""
+        """Yield one time per frame of interlaced video, skipping each frame's second field."""
         last = -math.inf
         for now in times:
             is_second = self._has_fields and now - last < 0.75 / self._fps

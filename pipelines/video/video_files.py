@@ -22,7 +22,7 @@ class Medium(NamedTuple):
 
     name: str  # for messages
     extensions: frozenset[str]  # in lower case, with the dot
-    min_frames: int  # minimum for a usable file
+    min_frames: int  # minimum number of frames in a usable file
     # Also accept other extensions if FFmpeg finds a video stream.
     probe_other_extensions: bool = False
 
@@ -30,7 +30,7 @@ class Medium(NamedTuple):
 USUAL = frozenset(
     {".avi", ".flv", ".m4v", ".mkv", ".mov", ".mp4", ".mpeg", ".mpg", ".webm", ".wmv"}
 )
-# Camcorders, phones, discs, broadcasts, camera traps and raw streams.
+# Less common video extensions: camcorders, phones, discs, broadcasts, camera traps, raw streams.
 RARE = """
     .264 .265 .3g2 .3gp .asf .avc .divx .dv .f4v .gif .h264 .h265 .hevc .m1v .m2p .m2t .m2ts .m2v
     .mjpeg .mjpg .mod .mpe .mts .mxf .ogm .ogv .qt .rm .rmvb .tod .ts .vob .wtv
@@ -41,9 +41,9 @@ SIDECAR_EXTENSIONS = frozenset(
     {".bak", ".crdownload", ".download", ".lrf", ".lrv", ".old", ".part", ".thm", ".tmp"}
     | {".icloud", ".nextcloud", ".owncloud"}  # cloud placeholders
 )
-# Names of previews: Insta360's prefix, or a suffix on the original's stem (the group).
+# Matches low-resolution preview files: Insta360's lrv_*, or <original stem>_proxy and the like.
 _PREVIEW = re.compile(r"(?:pro_)?lrv_\d.*|(.+)[ _-](?:thm|proxy|preview|lowres)")
-# Trackers render their results onto a copy of the video. Group 1 is the original's stem.
+# Matches video copies with a tracker's results drawn on them, capturing the original's file stem.
 _DEEPLABCUT_OVERLAY = re.compile(
     r"(.+?)_?(?:dlc_|deepcut_|superanimal_).*_(?:labeled|full)(?:_(?:before|after)_adapt)?"
 )
@@ -63,7 +63,7 @@ _REMEDIES = {
     (".tif", ".tiff"): "convert TIFF stacks to videos (in Fiji: File > Save As > AVI)",
     (".icloud", ".nextcloud", ".owncloud"): "download the online-only files",
 }
-# Stop probing an extension after this many files turned out not to be videos.
+# Stop opening files of an unknown extension with FFmpeg after this many were not videos.
 NUM_OPENED = 10
 # Extensions shared by videos and other files, which are always probed.
 MIXED = frozenset({"", ".webp"})
@@ -334,15 +334,15 @@ def path_below(root: Path, text: str) -> str:
 
 
 def path_cell(path: str) -> str:
-    """Format a path as a table cell; `./` protects spaces and special leading characters."""
+    """Format a path for a CSV cell, adding `./` if it could be stripped or read as a formula."""
     return path if path[0] not in "~'\"=+-@" and path == path.strip() else f"./{path}"
 
 
 def path_from(root: Path, path: str) -> str:
-    """Return a file's path for a table: relative to `root` if the two move together.
+    """Return the path to store in an annotation table, relative to `root` where that is portable.
 
-    That holds for files below the root, and if both are in the working directory. Other paths are
-    absolute.
+    It is relative if the file is below `root`, or if the file and `root` are both below the working
+    directory. Otherwise it is absolute.
     """
     here, folder, absolute = os.getcwd(), os.path.abspath(root), os.path.abspath(path)
     if absolute.startswith(f"{folder}/"):

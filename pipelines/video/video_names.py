@@ -28,7 +28,7 @@ _CONVERTED = re.compile(
     r"downsampled|rotated-?\d*|[hx]\.?26[45]|\d{3,4}p)$"
 )
 _SEPARATORS = re.compile(r"[\s_.,;()\[\]{}'\"&-]+")
-# Spreadsheets turn 0001 into 1 and pandas turns it into 1.0; both keep 15 digits.
+# Numeric video names: spreadsheets turn 0001 into 1, pandas into 1.0; only 15 digits survive.
 _NUMBER = re.compile(r"0*(\d+)(?:[.,]0+)?")
 _MAX_DIGITS = 15
 # Spreadsheets show long numbers as 2.02504E+13: five decimals, without trailing zeros.
@@ -91,7 +91,7 @@ class Fit(NamedTuple):
 
     path: str
     form: int = 0  # index of the first normalisation in `_FORMS` that matches
-    is_elsewhere: bool = False  # the folders in the name differ from the video's
+    is_elsewhere: bool = False  # the annotated path has different parent folders than the video
 
 
 class VideoNames:
@@ -112,7 +112,7 @@ class VideoNames:
         best: dict[str, Fit] = {}
         for fit in fits.values():
             best[fit.path] = min(fit, best.get(fit.path, fit))
-        # If cam1/day.mp4 matches exactly, cam2/day.mp4 refers to another video.
+        # Keep only each video's best-matching names: cam1/day.mp4 matching rules out cam2/day.mp4.
         return {name: fit.path for name, fit in fits.items() if fit == best[fit.path]}
 
     def nearest(self, name: str, file: Path, root: Path) -> Fit | None:
@@ -231,7 +231,7 @@ def _folders(folder: Path, root: Path) -> Sequence[str]:
 def _nearest(
     by_folders: ByFolders, written: str, folder: Sequence[str]
 ) -> tuple[Sequence[str], bool]:
-    """Return the videos whose folders best match `written`, and whether the match is partial.
+    """Return (videos whose folders best match the path `written`, whether the match is partial).
 
     The path may be relative to the root, the annotation file's folder or any folder between them,
     and may come from another disk.

@@ -18,7 +18,7 @@ USUAL_TABLE = CsvOptions(root=".").annotations
 OUTPUT_FOLDERS = ("results", "scratch", "logs", "benchmarks")
 # Files copied together have nearly equal modification times, in an arbitrary order.
 SAME_TIME_SECONDS = 2.0
-# Project files, which are preferred to tables exported from them.
+# BORIS and ELAN project files, which are preferred to tables exported from them.
 _PROJECTS = frozenset({".boris", ".eaf"})
 
 

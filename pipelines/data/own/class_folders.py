@@ -1,4 +1,4 @@
-"""Inference of the classes, recordings and roles of clips from their folders."""
+"""Inference of each clip's class, recording and train/test role from its folder names."""
 
 import calendar
 import os
@@ -52,7 +52,7 @@ _HOLDERS = {"clips", "videos", "recordings", "data", "dataset"}
 class FolderClips(NamedTuple):
     """The clips of a folder, as inferred from their paths."""
 
-    rows: Rows  # without splits
+    rows: Rows  # annotation table rows by clip path, without split columns
     remarks: list[str]  # messages about skipped clips and ambiguities
     class_folder: int  # depth of the class folder; 1 is the outermost
 
@@ -129,7 +129,7 @@ def why_no_clips(root: Path, files: Collection[str], folder: FolderClips) -> str
 
 
 def check_is_not_above(root: Path, files: Iterable[str]) -> list[str]:
-    """Check whether the user gave the parent of the intended folder.
+    """Check whether `root` is one level too high: the parent of the folder of class folders.
 
     Raises a ConfigError if that is certain, and returns a warning if it is possible.
     """
@@ -156,7 +156,7 @@ def check_is_not_above(root: Path, files: Iterable[str]) -> list[str]:
 
 
 def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]:
-    """Apply the `recording` pattern to each clip's path without its extension."""
+    """Extract each clip's recording name from its path with the `recording` regex setting."""
     if not options.recording:
         return {}
     try:
@@ -249,7 +249,7 @@ def _is_series(names: Collection[str]) -> bool:
 def _partitions(tops: Collection[str]) -> dict[str, str]:
     """Return the role of each top folder if they are partitions such as `train` and `test`."""
     keys = {role_key(name) for name in tops} - UNLABELLED
-    # Other folders are allowed if there are both a training and a test folder.
+    # Folders not named train, val or test are allowed if both train and test (or val) exist.
     is_divided = keys <= TRAINING | VALIDATION | TEST or keys & (TEST | VALIDATION)
     folder_roles = roles_of(tops) if keys & TRAINING and is_divided else {}
     return {name: role for name, role in folder_roles.items() if role in ("train", "test")}

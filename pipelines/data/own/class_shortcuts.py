@@ -11,17 +11,17 @@ import msgspec
 
 from pipelines.io.atomic import write_bytes
 
-# y and n are reserved for yes/no questions.
+# Shortcut keys in order of assignment; y and n are reserved for yes/no questions.
 KEYS = "1234567890abcdefghijklmopqrstuvwxz"
 
 
 class _Stored(msgspec.Struct):
-    classes: list[str] = []  # in the order of KEYS
+    classes: list[str] = []  # class names; the i-th has the shortcut KEYS[i]
     different: list[tuple[str, str]] = []
 
 
 class ClassKeys:
-    """Persistent class shortcuts. `usual` classes are available before any clip has them."""
+    """Persistent keyboard shortcuts of classes. Classes in `usual` get a key even if unused."""
 
     def __init__(self, table: Path, usual: Sequence[str] = (), labels: Iterable[str] = ()) -> None:
         self._path = table.with_name(f".{table.name}.keys")
@@ -58,7 +58,7 @@ class ClassKeys:
         return not {(one, other), (other, one)}.isdisjoint(self._stored.different)
 
     def _read(self) -> None:
-        """Reload: another browser tab may have changed the file."""
+        """Reload the stored shortcuts, which another browser tab may have changed."""
         try:
             self._stored = msgspec.json.decode(self._path.read_bytes(), type=_Stored)
         except (OSError, msgspec.DecodeError):

@@ -1,6 +1,6 @@
 """Interpretation of extra columns in a table of clips: subjects, folds and times.
 
-A column that could affect the evaluation is either used or raised with the user.
+If such a column could affect the evaluation but is ambiguous, the user is asked to clarify it.
 """
 
 import re
@@ -16,7 +16,7 @@ from pipelines.annotations.timed_events import parse_seconds
 from pipelines.io.errors import DatasetError, listed
 
 MAX_FOLDS = 20
-# Fold -1 is never tested.
+# Matches a cross-validation fold such as "3" or "fold_3". Fold -1 means training only.
 _FOLD = re.compile(r"(?:(?:fold|split)[ _-]*)?(-?\d{1,3})(?:\.0)?", re.IGNORECASE)
 # A column with only these values is a flag, not a subject id.
 _YES_AND_NO = frozenset(
@@ -105,7 +105,7 @@ def animals(table: AnnotationTable) -> tuple[str, Mapping[str, str]]:
     if columns["unclear"]:
         raise _which_animal(table, [*columns["unclear"]])
     labels = {row.clip: row.values["label"] for row in table.rows}
-    # An id that determines the label is a class id.
+    # Ignore id columns whose value determines the label: they identify classes, not animals.
     ids = {name: texts for name, texts in columns["id"].items() if not _determines(texts, labels)}
     return next(iter(ids.items()), ("", {}))
 
@@ -119,7 +119,7 @@ def _animal_kind(column: Title) -> str:
 
 
 def _determines(texts: Mapping[str, str], outcomes: Mapping[str, str]) -> bool:
-    """Return whether clips with equal `texts` always have equal `outcomes`."""
+    """Return whether a clip's value in one column (`texts`) determines its value in another."""
     return len({(text, outcomes.get(clip)) for clip, text in texts.items()}) == len(
         {*texts.values()}
     )

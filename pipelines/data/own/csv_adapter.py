@@ -1,4 +1,4 @@
-"""Adapter csv: the user's labelled videos, with an annotation table.
+"""The `csv` dataset adapter: the user's labelled videos, with an annotation table.
 
 The columns are `video` (a path relative to the root, absolute, or with ~), `label`, an optional
 `group` (recording, scene or person), and one per split with the values train, test, unlabelled or

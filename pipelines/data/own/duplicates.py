@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pipelines.video.frame_folders import frames_in
 
-BEGINNING = 1 << 16  # bytes
+BEGINNING = 1 << 16  # number of leading bytes compared to find candidate duplicates
 
 
 def pairs_of_copies(root: Path, paths: Iterable[str]) -> list[tuple[str, str]]:

@@ -66,7 +66,7 @@ def _is_joined(one: Event, other: Event) -> bool:
 
 
 def _times(event: Event, table: Table) -> Values:
-    """Format times with the table's decimal separator: next to 2,5, 28.683 means 28683."""
+    """Format an event's start and end with the table's decimal separator (comma or point)."""
     marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
     mark = "," if "," in marks else "."
     times = {"start": event.start, "end": event.end}

@@ -1,4 +1,4 @@
-"""Adapter folder: the user's unlabelled videos, anywhere below the root."""
+"""The `folder` dataset adapter: the user's unlabelled videos, anywhere below the root."""
 
 from pathlib import Path
 

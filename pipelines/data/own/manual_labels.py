@@ -68,7 +68,7 @@ def set_label(root: Path, path: Path, clip: str, label: str) -> None:
 
 
 def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) -> None:
-    """Write labels and update the clips' roles.
+    """Write labels to the annotation table and update the clips' train/test assignment.
 
     In a generated table, roles are cleared for reassignment unless the clip is in a test set. In a
     user-written table, the clips become training clips.
@@ -96,7 +96,7 @@ def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) 
 def _checked_labels(
     labels: Path, root: Path, classes: Collection[str], may_look_alike: bool
 ) -> tuple[dict[str, str], list[str]]:
-    """Return the labels by clip, spelled like the existing classes, and warnings."""
+    """Return (manual label by clip, warnings); labels adopt the spelling of existing classes."""
     rows = [row for row in _read(labels, root) if is_class(row.values["label"])]
     if not rows:
         raise DatasetError(f"{labels}: expected labels in column label, found none")

@@ -57,12 +57,12 @@ from pipelines.video.video_files import path_cell
 class Draft:
     """A pending update of an annotation table."""
 
-    messages: list[str]  # for the user
+    messages: list[str]  # status messages and warnings for the user
     columns: Sequence[str] = ()
-    rows: Rows | None = None  # by clip; None means no change
+    rows: Rows | None = None  # updated rows by clip path; None if the table is unchanged
     record: split_record.SplitRecord | None = None  # None for a user-written table
-    # Written before the table, in case the run is killed in between: a table without a record would
-    # count as user-written, and the labels of missing clips would be lost.
+    # Interim split record, written before the table. Otherwise a crash could leave a table without
+    # a record, which would count as user-written, and the labels of missing clips would be lost.
     record_before: split_record.SplitRecord | None = None
 
 
@@ -113,7 +113,7 @@ def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None =
 
 
 def _write(path: Path, table: AnnotationTable | None, draft: Draft) -> None:
-    """Write a table and its record, unless the table has changed since it was read."""
+    """Write the annotation table and its split record, unless the table was edited meanwhile."""
     if draft.rows is None:
         return
     check_unedited(path, table.form.digest if table else "")
@@ -129,7 +129,7 @@ def _write(path: Path, table: AnnotationTable | None, draft: Draft) -> None:
 
 
 def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
-    """Add random splits to a user-written table without any, or to its new rows."""
+    """Add random splits to a user-written table, or assign its new rows to existing splits."""
     rows = table.by_clip()
     present = {row.clip: rows[row.clip] for row in table.rows if row.is_there}
     messages = [*joined_names(table.classes), *joined_names(table.groups)]
@@ -208,7 +208,7 @@ def _unassigned_clips(table: AnnotationTable, present: Rows) -> list[str]:
 
 
 class _TableSync:
-    """Reconciliation of a generated (or not yet created) table with its record and folder.
+    """Synchronisation of a generated annotation table with its split record and the clips on disk.
 
     Attributes:
         table: The current rows; empty if there is no table.
@@ -254,7 +254,7 @@ class _TableSync:
         self.record.add(self.table, self.gone, gone="yes")
 
     def _repair_record(self) -> None:
-        """Repair the record after the table was deleted or a run was killed."""
+        """Repair the split record after the annotation table was deleted or a run was killed."""
         record, clips = self.record, self.folder.rows
         if not self.table and not all(row[split_record.GONE] for row in record.rows.values()):
             # Keep manual labels: folder names can't restore them.
@@ -271,7 +271,7 @@ class _TableSync:
             record.add(self.table, self.table)
 
     def _returned_clips(self, recordings: Collection[str | None]) -> Rows:
-        """Return the rows of clips that reappeared; clear roles if their group is in the table."""
+        """Restore the rows of clips whose files reappeared, to be split again with their group."""
         returned = {
             key: row
             for key, row in self.record.rows.items()
@@ -293,25 +293,25 @@ class _TableSync:
             row, clip = rows[key], clips[key]
             row[ROLE] = clip[ROLE]
             if not self.record.rows.get(key, {}).get("group"):
-                # A recording folder becomes a group only once a second one exists.
+                # Fill in the group of older clips: a lone recording folder did not count as one.
                 row["group"] = row.get("group") or clip["group"]
             table_labels = names[clip["label"]]
             is_first = key in new and key not in self.record.rows
             if is_first and clip["label"] and len(table_labels) > 1 and len(set(table_labels)) == 1:
-                # The class was renamed in the table.
+                # The user renamed this folder's class in the table, so new clips get the new name.
                 row["label"] = table_labels[0]
             if key in new:
                 row["label"] = usual.get(class_key(row["label"]), row["label"])
 
     @property
     def own_splits(self) -> list[str]:
-        """The splits that the user added."""
+        """Names of the split columns that the user added to the generated table."""
         named = named_splits(self.columns, self.options)
         return [name for name in named if name in self.columns and name not in self.record.splits]
 
     @property
     def splits(self) -> list[str]:
-        """The splits in which new clips are assigned roles."""
+        """Names of the generated split columns, or of the user's if there are none."""
         return [name for name in self.record.splits if name in self.columns] or self.own_splits
 
     def draft(self) -> Draft:
@@ -413,7 +413,7 @@ class _TableSync:
         return len(self.splits) > 1 and self.splits != self.own_splits and roles == {"train"}
 
     def _assign_roles(self, unassigned: Collection[str]) -> list[str]:
-        """Assign roles to new clips. In user splits they follow their group, or else train."""
+        """Assign new clips to train or test; user-defined splits use the group's set, or train."""
         rows, user_splits = self.rows, self.own_splits
         _assign_groups(rows, unassigned, self.options)
         if self.splits != user_splits:
@@ -484,7 +484,7 @@ def _assign_groups(rows: Rows, to: Iterable[str], options: CsvOptions) -> None:
 
 
 def _other_tables(root: Path, path: Path, options: CsvOptions) -> list[str]:
-    """Return hints about other tables of these clips, for when the configured one is missing."""
+    """Suggest other annotation tables of the clips in `root` if the configured one is missing."""
     folders_to_search = {path.parent, root, Path(options.annotations).expanduser().parent}
     files = sorted(
         file for location in folders_to_search if location.is_dir() for file in location.iterdir()
@@ -586,7 +586,7 @@ def _summary(path: Path, rows: Rows, splits: Sequence[str], is_own: bool = True)
 
 
 def _untested(rows: Rows, splits: Sequence[str], among: Rows) -> list[str]:
-    """Return a warning about classes of the clips `among` that no split tests."""
+    """Return a warning about classes that are in no test set, checking only those in `among`."""
     tested = {row["label"] for row in rows.values() for s in splits if row.get(s) == "test"}
     counts = Counter(row["label"] for row in rows.values())
     untested = sorted({row["label"] for row in among.values()} - tested - {""})

@@ -26,7 +26,7 @@ class SummaryRow(NamedTuple):
     recording: str  # The video file, relative to the dataset's root.
     events: int  # Number of annotated events.
     first: str  # Start of the first event, as h:mm:ss or as a frame number.
-    last: str  # End of the last event, in the same form, or "end".
+    last: str  # End of the last event, as h:mm:ss, a frame number, or "end" of the recording.
     subjects: str  # Subjects of the events, separated by commas.
     file: str  # The annotation file.
     remark: str  # What was skipped, and why.

@@ -1,4 +1,4 @@
-"""Matching of annotated subjects to tracks, which determines the crops of a recording."""
+"""Matching of annotated subjects to animal tracks, which determines how a recording is cropped."""
 
 import hashlib
 from collections.abc import Mapping, Sequence
@@ -15,8 +15,8 @@ from pipelines.tracks.tracks import Alignment
 class Tracked(NamedTuple):
     """The tracks of an annotated recording."""
 
-    path: str  # relative to the root, or absolute
-    digest: str  # of the tracks' content and alignment
+    path: str  # track file, relative to the dataset's root or absolute
+    digest: str  # hash of the track files and of their alignment to the video
     # Track name by annotated subject; empty if one crop covers all animals.
     names: Mapping[str, str]
     subjects: tuple[str, ...]  # tracks used for training, each with its own crop

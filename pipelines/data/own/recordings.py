@@ -40,20 +40,20 @@ log = logging.getLogger(__name__)
 SPLIT = "split1"
 # Tolerance for event times past the end: times are rounded, and final frames may be lost.
 SLACK_SECONDS = 2.0
-# Resolution of modification times. A more recent file could change unnoticed, so it is not cached.
+# Resolution of file modification times. Younger files could change unnoticed and are not cached.
 TICK_SECONDS = 2.0
 
 
 class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
     """A recording and its annotations."""
 
-    path: str  # relative to the root, or absolute
+    path: str  # video file, relative to the dataset's root or absolute
     group: str  # cross-validation group: an animal, or the recording itself
     events: tuple[Event, ...]
     # Fully annotated intervals as (start, end); None is the end of the recording.
     marked: tuple[tuple[float, float | None], ...]
     counts_frames: bool = False  # times are frame numbers instead of seconds
-    answers: tuple[Answer, ...] = ()  # from `motion ask`, always in seconds
+    answers: tuple[Answer, ...] = ()  # yes/no answers from `motion ask`; times are in seconds
     tracks: Tracked | None = None  # if set, subjects of events and answers are track names
     # Intervals in which each subject was observed for all behaviours, as (subject, start, end) in
     # seconds; the subject "" means all subjects. None if all were observed throughout.
@@ -116,7 +116,7 @@ def read_annotated(root: Path, options: CsvOptions, table: Path) -> AnnotatedDat
     videos = tuple(nameable_files(root)[0])
     is_settled = max(file.nanoseconds for file in files) / 1e9 < time.time() - TICK_SECONDS
     read = _read if is_settled else _read.__wrapped__
-    # Recordings have no splits.
+    # The `splits` option does not apply to recordings, so keep it out of the cache key.
     options = msgspec.structs.replace(options, splits=None)
     return read(root, options, table, tuple(files), videos)
 
@@ -236,7 +236,7 @@ def _open_ended(span: Span) -> tuple[float, float | None]:
 def _observed(
     observations: Sequence[Observation],
 ) -> tuple[tuple[str, float, float | None], ...] | None:
-    """Return `Recording.observed`. Outside these intervals, no event does not mean background."""
+    """Return (subject, start, end) of each observed interval; None if all time was observed."""
     if all(list(observation.intervals) == [ALWAYS] for observation in observations):
         return None
     spans: dict[str, list[Span]] = {}
@@ -244,7 +244,7 @@ def _observed(
         observed_spans = observed_time(observations, subject, label)
         spans[subject] = shared(spans.get(subject, [ALWAYS]), observed_spans)
     spans[""] = reduce(shared, spans.values(), observed_time(observations, None, None))
-    # If these intervals are empty, fall back to all observed time for background examples.
+    # If no interval was observed for every behaviour, use those observed for any behaviour.
     return tuple(
         (subject, *_open_ended(span))
         for subject in sorted(spans)
@@ -255,7 +255,7 @@ def _observed(
 def _with_answers(
     root: Path, recordings: Sequence[Recording], tables: Sequence[Path], names: VideoNames
 ) -> tuple[list[Recording], list[str]]:
-    """Attach the answers about annotated classes to the recordings; also return messages."""
+    """Attach the yes/no answers from `motion ask` to the recordings; also return messages."""
     classes = {class_key(event.label): event.label for one in recordings for event in one.events}
     labels = {event.label for one in recordings for event in one.events}
     answers, remarks = defaultdict(list), []

@@ -1,4 +1,4 @@
-"""Random assignment of cross-validation roles, and the hidden record of a generated table."""
+"""Random cross-validation splits, and a hidden file that records the table as it was generated."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -21,7 +21,7 @@ from pipelines.io.csv_rows import read_table, write_csv_rows
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
 
-# Columns that only the record has.
+# Columns of the hidden split record that the user's annotation table does not have.
 GONE, RECORDING, CLASS_FOLDER = "gone", "recording_pattern", "class_folder"
 
 
@@ -30,7 +30,7 @@ class SplitRecord:
     splits: Sequence[str] = ()  # names of the splits
     # The table's rows; the column `gone` flags missing clips.
     rows: Rows = field(default_factory=dict)
-    recording: str = ""  # the `recording` setting at generation
+    recording: str = ""  # the `recording` regex in effect when the table was generated
     class_folder: int | None = None  # Depth of the class folder; None if unknown.
 
     def add(self, rows: Rows, clips: Iterable[str], gone: str = "") -> None:
@@ -69,7 +69,7 @@ def write_record(table: Path, record: SplitRecord, columns: Iterable[str]) -> No
 
 
 NUM_FOLDS = 5
-# Above this, one split is enough: its 400 test clips give top-1 accuracy to within 5 points.
+# Larger datasets get one split, not k-fold: 400 test clips give top-1 accuracy to within 5 points.
 MANY_CLIPS = 2000
 SEED = 0
 
@@ -124,10 +124,10 @@ def num_folds_of(rows: Rows) -> int:
 
 
 def _fold(row: dict[str, str], splits: Sequence[str], num_folds: int, number: int) -> int | None:
-    """Recover a clip's fold from its roles, as far as possible."""
+    """Infer a clip's cross-validation fold from the split that has it in its test set."""
     tested = [fold for fold, split in enumerate(splits) if row.get(split) == "test"]
     if tested:
         return tested[0]
-    # Untested folds are interchangeable.
+    # Spread training-only clips evenly over the folds that are no split's test set.
     num_untested = num_folds - len(splits)
     return len(splits) + number % num_untested if num_untested else None

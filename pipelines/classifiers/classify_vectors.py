@@ -47,7 +47,7 @@ def main(args: ClassifyVectors) -> None:
     """Fit on the split's training videos and predict the videos of `role`.
 
     The videos are the same as for the networks. Training videos without a vector are dropped;
-    evaluated ones get the zero vector, so that table rows stay comparable.
+    test or validation videos without one get the zero vector, so that table rows stay comparable.
     """
     source = open_clip_source(args.index)
     videos = read_labelled_videos(

@@ -28,10 +28,10 @@ class ClassifyVideos(Arguments):
     manifest: Path
     split: str
     role: ScoredRole
-    method: str  # Name of the method.
+    method: str  # A key of `FEATURE_METHODS`.
     validation: ValidationConfig
     labels: LabelsConfig
-    encoder: str  # Empty for motion volumes.
+    encoder: str  # Name of the frozen encoder; "" if the features are motion volumes.
     seed: int
     out: Output
     model: Output
@@ -40,9 +40,9 @@ class ClassifyVideos(Arguments):
     # The encoder's input size, which the exported model must reproduce.
     encoder_frames: int | None = None
     encoder_px: int | None = None
-    motion_height: int = LEGACY_MOTION_HEIGHT  # As in `DescribeMotion`.
+    motion_height: int = LEGACY_MOTION_HEIGHT  # Frame height for optical flow, in px.
     looks: Files = ()  # Appearance features of the labelled videos, if the method uses them.
-    looks_encoder: Path | None = None  # Their encoder, which is included in the model.
+    looks_encoder: Path | None = None  # Appearance encoder, which is included in the model.
     matches: Path | None = None  # Output of `compare_motion`.
 
 
@@ -69,7 +69,7 @@ def main(
     )
     unlabelled: dict[str, NDArray[np.float32]] = {}
     if args.source and (pool := set(read_source(args.source)) - set(groups)):
-        # A labelled clip may still have a copy among the unlabelled ones.
+        # Exclude unlabelled videos that are duplicates of labelled ones.
         labelled = {digest_of(volume.tobytes()) for volume in volumes.values()}
         unlabelled = {
             video.video_id: video.features.reshape(-1, *SHAPE)
@@ -110,7 +110,7 @@ def main(
 
 
 def _read_matches(path: Path, wanted: Sequence[str]) -> NDArray[np.float32]:
-    """Read the pairwise matches among the `wanted` videos; see `TrainingVideos.matches`."""
+    """Read the pairwise motion similarities of the `wanted` videos from `compare_motion`."""
     by_video = {video.video_id: video.features for video in read_features(path)}
     columns = {key: column for column, key in enumerate(by_video)}
     indices = [columns[key] for key in wanted]

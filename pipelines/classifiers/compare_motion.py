@@ -1,4 +1,4 @@
-"""Command: precompute the pairwise motion matches of videos, for reuse across runs."""
+"""Command: precompute the pairwise motion similarities of videos, for reuse across runs."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -13,7 +13,7 @@ from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import VideoFeatures, cached_arrays, read_features, write_features
 from pipelines.io.progress import Progress
 
-# Matches do not depend on labels, so relabelling reuses this cache.
+# Similarities do not depend on labels, so relabelling reuses this cache.
 CACHE = Path("scratch/matches")
 
 
@@ -23,7 +23,7 @@ class CompareMotion(Arguments):
 
 
 def main(args: CompareMotion) -> None:
-    """Write a matrix for each video, with one row per comparison and one column per video."""
+    """Write each video's similarities to all videos, one row per similarity measure."""
     volumes = {
         video.video_id: video.features.reshape(-1, *SHAPE)
         for video in read_features(*args.features)
@@ -43,9 +43,9 @@ def main(args: CompareMotion) -> None:
 
 
 def all_matches(videos: Sequence[FloatArray]) -> FloatArray:
-    """Return the matches without and then with mirroring, (2 (C - 1), V, V).
+    """Return 4 cross-correlations of V videos, without and with mirroring; shape (8, V, V).
 
-    If the videos have a motion crop, its matches follow those of the full frame.
+    If the videos have a motion crop, its 8 matrices follow those of the full frame.
     """
     if not videos:
         return np.empty((0, 0, 0), np.float32)

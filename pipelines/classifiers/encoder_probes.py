@@ -91,7 +91,7 @@ class AttentiveProbe(nn.Module):
         return probe.eval()
 
 
-# By method name.
+# Probe class by method name.
 PROBES: Mapping[str, type[FeatureClassifier]] = {
     "encoder_linear": LinearProbe,
     "encoder_attentive": AttentiveProbe,

@@ -18,20 +18,19 @@ from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
 # Target false rejection rate for videos of known classes.
 MAX_REJECTED = 0.05
-# If this fraction of the held-out classes' videos scores lower still, the threshold moves to the
-# middle of the gap, which reduces false rejections.
+# If this fraction of the videos of held-out classes scores below the threshold, it is lowered to
+# halfway between known and novel videos, which reduces false rejections.
 NOVEL_RECALL = 0.95
-# With fewer held-out videos, no threshold is set.
+# With fewer held-out videos, no novelty threshold is set.
 MIN_VIDEOS = 10
 # Maximum number of leave-one-class-out folds.
 MAX_CLASS_FOLDS = 10
 # Keeps rounding differences between CPUs from moving a video across the threshold.
 MARGIN = 1e-3
-# Mean DINOv2 features of unrelated footage mostly have a cosine similarity below this. The limit is
-# fixed because the same behaviour at a new location scores above it, but far below the training
-# videos.
+# A scene is novel if its mean DINOv2 features have a cosine similarity below this to every training
+# video. The limit is fixed so that known behaviour at a new location is accepted.
 MIN_SCENE_COSINE = 0.4
-# For diverse training sets, the limit is lowered to reject at most this fraction of them.
+# `MIN_SCENE_COSINE` is lowered if it would reject more than this fraction of the training videos.
 MAX_REJECTED_BY_SCENE = 0.01
 
 
@@ -57,9 +56,9 @@ class Scenes(NamedTuple):
 class HeldOut(NamedTuple):
     """Out-of-fold scores, each of shape (V, K), with NaN for videos that were never held out."""
 
-    logits: DoubleArray  # with the video's recording held out
-    familiarity: DoubleArray  # with the video's recording held out
-    novel_familiarity: DoubleArray  # with the video's whole class held out
+    logits: DoubleArray  # class logits, with the video's recording held out
+    familiarity: DoubleArray  # negated novelty scores, with the video's recording held out
+    novel_familiarity: DoubleArray  # negated novelty scores, with the video's class held out
 
     def scaled(self, factor: float) -> "HeldOut":
         """Multiply all scores by an inverse temperature."""
@@ -76,8 +75,8 @@ def class_folds(labels: IntArray) -> list[tuple[IntArray, IntArray]]:
 def least_familiarity(familiarity: DoubleArray, novel_parts: Iterable[DoubleArray]) -> float | None:
     """Return the rejection threshold, or None if too few videos were held out.
 
-    Both arguments hold scores (V, K), summed over the model's members. `novel_parts` yields those
-    of held-out classes, and is consumed only while it can still change the threshold.
+    `familiarity` holds out-of-fold class scores (V, K), high for known classes. `novel_parts`
+    yields the scores of each leave-one-class-out fold, and is read only as far as needed.
     """
     in_distribution = _highest(familiarity)
     if len(in_distribution) < MIN_VIDEOS:

@@ -28,7 +28,7 @@ class Score(NamedTuple):
 
     probabilities: FloatArray  # (K,)
     embedding: FloatArray  # L2-normalised, for cosine similarity
-    familiarity: DoubleArray | None = None  # (K,), see `pipelines.classifiers.familiarity`
+    familiarity: DoubleArray | None = None  # negated novelty score per class, (K,)
 
 
 class FeaturePair(NamedTuple):
@@ -48,7 +48,7 @@ class TrainingVideos(NamedTuple):
     seed: int
     unlabelled: Sequence[FloatArray] = ()  # features of unlabelled videos
     looks: NDArray[np.floating] | None = None  # appearance of the labelled videos, (V, P, D)
-    # Precomputed matches of the labelled, then the unlabelled videos; see `motion_match.Compared`.
+    # Precomputed pairwise motion similarities of the labelled, then the unlabelled videos.
     matches: FloatArray | None = None
     is_full_band: bool = False  # Legacy (0.1): also compare high spatial frequencies.
 

@@ -1,7 +1,7 @@
 """Command: train and test all feature classifiers of a small dataset in one process.
 
-Each run takes less time than starting Python. It writes the same files as a `classify_videos` job;
-the list of these files is written last.
+Training one classifier takes less time than starting Python. Each writes the same files as a
+`classify_videos` job; a list of all prediction files is written last.
 """
 
 from functools import cache
@@ -30,7 +30,7 @@ class LearnClassifiers(Arguments, kw_only=True):
     runs: tuple[Run, ...]
     overlap_settings: dict[str, Any]  # Arguments of `ReportOverlap`.
     manifest: Path
-    source_manifests: Files  # One for each entry of the target's source.
+    source_manifests: Files  # One manifest per dataset of unlabelled videos.
     features: Files
     source_features: Files = ()
     looks: Files = ()

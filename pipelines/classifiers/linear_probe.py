@@ -27,7 +27,7 @@ class LinearProbe:
     mean: FloatArray  # mean pooled features of the training videos, (S,)
     weights: FloatArray  # (K, S)
     bias: FloatArray  # (K,); minus infinity for classes without training videos
-    num_frames: int = 0  # frames that the P cells span; 0 uses only mean pooling
+    num_frames: int = 0  # frames in the feature grid; 0 pools by the mean only
     scenes: Scenes | None = None  # None disables the detection of novel scenes
 
     @classmethod
@@ -39,7 +39,7 @@ class LinearProbe:
     def fit_pooled(
         cls, pooled_videos: FloatArray, labels: IntArray, num_classes: int, num_frames: int
     ) -> "LinearProbe":
-        """Fit to the output of `pool_features`, which folds can share."""
+        """Fit to the output of `pool_features`, which cross-validation computes only once."""
         from sklearn.linear_model import LogisticRegression
 
         mean, vectors = _vectors(pooled_videos)
@@ -57,7 +57,7 @@ class LinearProbe:
         return cls(mean, weights, bias, num_frames)
 
     def score(self, features: Features) -> Score:
-        # Older models use only the first pooling statistics.
+        # Models of earlier releases were trained on fewer pooling statistics; drop the rest.
         pooled = _pool(features, self.num_frames)[: len(self.mean) // features.shape[1]]
         logits = self.logits(pooled)
         is_novel = self.scenes is not None and self.scenes.is_novel(pooled[0])
@@ -147,7 +147,7 @@ def pool_features(features: Features, num_frames: int = 0) -> FloatArray:
 
 
 def _vectors(pooled_videos: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """Return the mean of the pooled features (S,), and each video's `_vector` (V, S)."""
+    """Return the mean (S,) of pooled features, and their centred, normalised vectors (V, S)."""
     mean = pooled_videos.mean(axis=0).ravel()
     return mean, np.stack([_vector(pooled, mean) for pooled in pooled_videos])
 

@@ -43,13 +43,13 @@ log = logging.getLogger(__name__)
 DEFAULT_FACTOR = 0.5
 # Appearance is used only if its accuracy exceeds chance by this many standard deviations.
 MIN_Z_SCORE = 1.0
-# Default exponent of the averaged probabilities, which are underconfident.
+# Default inverse temperature of the ensemble, whose averaged probabilities are underconfident.
 DEFAULT_POWER = 2.0
 
 
 @dataclass(frozen=True)
 class MotionAndLooks:
-    """Two classifiers whose probabilities are averaged and raised to a power."""
+    """Ensemble of a motion and an appearance classifier, with inverse temperature `power`."""
 
     motion: PriorIfMotionless
     looks: LinearProbe
@@ -109,7 +109,7 @@ class MotionAndLooks:
 
 
 def is_at_chance(logits: DoubleArray, labels: IntArray) -> bool:
-    """Return whether the accuracy of logits (V, K) is within chance, given their marginals."""
+    """Return whether logits (V, K) do no better than guessing their own class frequencies."""
     if not len(labels):
         return True
     predictions = logits.argmax(axis=1)

@@ -36,10 +36,10 @@ class Comparison(NamedTuple):
     columns: int
 
 
-# Each gives two similarities: without a shift, and at the best shift.
+# Flow and edge histograms each give two correlations: unshifted, and at the best spatial shift.
 COMPARISONS = (Comparison(MOTION, 4, 6), Comparison(EDGES, 2, 3))
 MOTION_MOVED = 1
-# Distance between mixtures at which their similarity is 0.
+# Distance between two videos' flow direction autocorrelations at which their similarity is 0.
 MIXTURE_SCALE = 0.4
 # Temporal crops to try, as (start, end) fractions of the duration.
 CROPS = ((0.0, 1.0), (0.1, 1.0), (0.0, 0.9), (-0.08, 1.08))
@@ -59,13 +59,13 @@ CHUNK, BLOCK = 8, 128
 class References(NamedTuple):
     """Precomputed spectra of the reference videos."""
 
-    waves: Sequence[FloatArray]  # per comparison, real and imaginary parts, (F, 2 S, N)
-    mixture: FloatArray  # (N, 4), see `mixture`
+    waves: Sequence[FloatArray]  # flow and edge spectra, real then imaginary parts, (F, 2 S, N)
+    mixture: FloatArray  # autocorrelation over flow directions, (N, 4)
     is_full_band: bool
 
 
 def references_of(parts: FloatArray, mixture: FloatArray, is_full_band: bool = False) -> References:
-    """Build references from uncropped `in_parts` (N, 8, 12, 16, 16) and their `mixture`.
+    """Compute the spectra of reference volumes (N, 8, 12, 16, 16), as resampled by `in_parts`.
 
     Legacy (0.1): `is_full_band` disables the low-pass filter.
     """
@@ -78,7 +78,7 @@ class Compared:
     """Pairwise similarities of videos, computed on demand unless `matches` is given.
 
     Each video has P views: the full frame and optionally the motion crop, with C similarities each.
-    `matches` holds all best matches without and with mirroring, (P, 2, C - 1, V, V).
+    `matches` holds precomputed correlations without and with mirroring, (P, 2, C - 1, V, V).
     """
 
     def __init__(
@@ -119,7 +119,7 @@ def by_view(videos: Sequence[FloatArray]) -> list[list[FloatArray]]:
 
 
 def both_matches(volumes: Sequence[FloatArray], references: References) -> FloatArray:
-    """Return the best matches without and with mirroring, (2, C - 1, V, N)."""
+    """Return peak cross-correlations (2, C - 1, V, N), without and with horizontal mirroring."""
     plain, mirrored_ones = (best_matches(volumes, references, flag) for flag in (False, True))
     return np.stack([plain, np.maximum(plain, mirrored_ones)])
 
@@ -138,9 +138,9 @@ def similarities(
 
 
 def with_mixture(matches: FloatArray, mixtures: FloatArray, references: FloatArray) -> FloatArray:
-    """Append the mixture similarity to the best matches (C - 1, V, N); shape (C, V, N)."""
+    """Append the similarity of flow direction autocorrelations to `matches`; shape (C, V, N)."""
     distances = np.linalg.norm(mixtures[:, None] - references, axis=2) / MIXTURE_SCALE
-    # The classifier's exponential kernel turns this into a Gaussian.
+    # The classifier's exponential kernel turns this into a Gaussian of the distance.
     return np.concatenate([matches, (1 - distances**2)[None]])
 
 
@@ -179,7 +179,7 @@ def in_parts(volumes: FloatArray, crops: Sequence[tuple[float, float]] = CROPS[:
 def best_matches(
     volumes: Sequence[FloatArray], references: References, is_mirrored: bool = False
 ) -> FloatArray:
-    """Return correlations (C - 1, V, N): for each comparison unshifted, then at the best shift.
+    """Return correlations (C - 1, V, N): of flow and edges, unshifted and at the best shift.
 
     With `is_mirrored`, only the horizontally flipped volumes are matched.
     """
@@ -196,7 +196,7 @@ def best_matches(
 
 
 def _spectra(parts: FloatArray, is_full_band: bool) -> list[NDArray[np.complex64]]:
-    """Return each comparison's spatial spectra (F, S, V) of the Hellinger-normalised histograms."""
+    """Return spatial spectra (F, S, V) of the Hellinger-normalised flow and edge histograms."""
     spectra = []
     for comparison in COMPARISONS:
         motion = parts[..., comparison.channels]
@@ -255,7 +255,7 @@ def _shifts(rows: int, columns: int, is_full_band: bool) -> FloatArray:
     row, column = np.array(sorted(shifts, key=lambda shift: shift != (0, 0))).T[..., None]
     down, right = np.indices(NUM_FREQUENCIES).reshape(2, -1)[:, _frequencies(is_full_band)]
     phase = 2 * np.pi * (row * down / height + column * right / width)
-    # The real DFT omits the conjugate half, so these frequencies count twice.
+    # The real DFT omits the conjugate half, so columns other than DC and Nyquist count twice.
     times = np.where((right == 0) | (right == width // 2), 1, 2) / (height * width)
     waves = np.stack([np.cos(phase) * times, -np.sin(phase) * times], axis=2)
     return waves.reshape(len(shifts), -1).astype(np.float32)

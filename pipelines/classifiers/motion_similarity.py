@@ -47,9 +47,9 @@ NUM_ROUNDS = 3
 MAX_VIDEOS = 1000
 # Bounds the prediction time for large training sets.
 MAX_REFERENCES = 512
-# Weight of the nearest reference's similarity in a class's familiarity score.
+# In novelty detection, the weight of a video's similarity to the nearest reference of a class.
 NEAREST_WEIGHT = 2.0
-# Relative distance below which a video is identified with a reference.
+# Relative L2 distance below which a video counts as a duplicate of a stored training video.
 SAME_VIDEO = 0.05
 
 
@@ -66,7 +66,7 @@ class SupervisedRidge(NamedTuple):
     """Ridge regression fitted only to labelled videos, before self-training."""
 
     weights: DoubleArray  # (C, N, K), for the labelled references
-    shares: DoubleArray  # see `Choice`
+    shares: DoubleArray  # weights of the similarity measures, (C,)
     labels: IntArray  # classes of the references
 
     def scores(self, kernels: DoubleArray) -> DoubleArray:
@@ -82,7 +82,7 @@ class SupervisedRidge(NamedTuple):
 
 
 class Labelled(NamedTuple):
-    """Labelled videos and their kernels to the references among them."""
+    """Labelled videos, and their kernel values to the subset that serves as references."""
 
     kernels: DoubleArray  # (2, C, V, N), without and with mirroring
     references: IntArray  # indices of the references
@@ -115,13 +115,13 @@ class Labelled(NamedTuple):
 class SimilarityClassifier:
     """Ridge regression of the classes on a video's similarity to each reference."""
 
-    volumes: NDArray[np.float16]  # `in_parts` of the references, (N, P, 8, 12, 16, 16)
-    mixtures: FloatArray  # (N, P, 4)
+    volumes: NDArray[np.float16]  # resampled reference volumes, (N, P, 8, 12, 16, 16)
+    mixtures: FloatArray  # autocorrelations over flow directions, (N, P, 4)
     weights: FloatArray  # (P * C, N, K)
     is_mirrored: bool
     logit_scale: float
     is_full_band: bool = False
-    # Legacy (0.1, 0.2): models lack the following fields.
+    # Legacy: models of versions 0.1 and 0.2 lack the following fields.
     supervised: SupervisedRidge | None = None  # for novelty detection
     threshold: float | None = None  # novelty threshold when used without appearance
     # Out-of-fold scores (U, K) of the last U references, which are unlabelled. Scoring them
@@ -203,7 +203,7 @@ class SimilarityClassifier:
             similarities([view], references, self.is_mirrored)
             for view, references in zip(views, self._references, strict=False)
         ]
-        # Legacy (0.1): models have no weights for the mixture similarity.
+        # Legacy (0.1): models have no weights for the last similarity (direction co-occurrence).
         kernels = _kernel(np.concatenate(similar))[: len(self.weights)]
         scores, parts = _scores(kernels, self.weights), in_parts(views[:1])[0, 0]
         if self.unlabelled_scores is not None:
@@ -352,7 +352,7 @@ def hold_out(videos: Labelled, choice: Choice) -> HeldOut | None:
     """Return out-of-fold scores, or None if no video can be held out.
 
     Logits use nested cross-validation, because hyperparameters are optimistic on the videos that
-    selected them. Familiarity uses `choice`, so that it has the final model's scale.
+    selected them. Novelty scores use `choice`, so that they have the final model's scale.
     """
     folds = videos.folds()
     if not folds:

@@ -104,7 +104,7 @@ def _pooling_matrix(size: int, num: int) -> FloatArray:
 def open_frames(path: Path, part_seconds: float | None = None) -> VideoReader:
     """Open a video for appearance features.
 
-    If it is classified in windows of `part_seconds`, only the frames that a window needs are read.
+    For classification in windows of `part_seconds`, only the frames that a window needs are read.
     """
     needed = NUM_FRAMES / part_seconds if part_seconds else FRAMES_PER_SECOND
     return VideoReader(path, SIDE_PX, min(needed, FRAMES_PER_SECOND), min_frames=1)

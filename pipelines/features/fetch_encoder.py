@@ -15,7 +15,7 @@ from pipelines.io.progress import Progress
 from pipelines.models.encoder_files import fetched, licence, read_config, size_to_fetch, unavailable
 
 WEIGHTS = "model.safetensors"
-# Only used in pretraining.
+# The mask token is only used in pretraining, so it is not stored.
 UNUSED = "embeddings.mask_token"
 
 
@@ -53,7 +53,7 @@ def _weights(encoder: str) -> Path:
         with Progress(f"download {encoder}", round(size / 1e6), "MB") as progress:
 
             class Bar(tqdm):  # type: ignore[misc]
-                """Reports megabytes instead of drawing. The hub may create two for one file."""
+                """Forward tqdm updates to `progress`. The hub may create two bars for one file."""
 
                 def __init__(self, *args: Any, **kwargs: Any) -> None:  # noqa: ANN401 - tqdm's
                     super().__init__(*args, **{**kwargs, "disable": True})

@@ -43,10 +43,10 @@ class Flow(NamedTuple):
     iterations: int  # per level
     window_px: int  # side of the averaging window
     poly_radius: int  # neighbourhood of the polynomial expansion, in px
-    poly_sigma: float  # its Gaussian weighting, in px
+    poly_sigma: float  # standard deviation of that neighbourhood's Gaussian weights, in px
 
 
-# By frame height in px. The smaller size takes a third of the time.
+# Farneback parameters by frame height in px. 60 px takes a third of the time of 120 px.
 FLOWS = {120: Flow(2, 3, 13, 7, 1.5), 60: Flow(1, 2, 7, 5, 1.1)}
 
 
@@ -66,7 +66,7 @@ def cell_motion(frames: GreyFrames, fps: float) -> FloatArray:
 
 
 def _flow(frames: GreyFrames) -> FloatArray:
-    """Return the flow between consecutive frames in px, in the layout of `refine`."""
+    """Return the flow between consecutive frames in px, (T - 1, H, 2, padded width)."""
     height, width = frames.shape[1:]
     parameters = FLOWS[height]
     levels = [Level(height >> n, width >> n, 2.0**n) for n in range(parameters.num_levels)]
@@ -174,7 +174,7 @@ def _edges(
     across: FloatArray,
     along: FloatArray,
 ) -> None:
-    """Compute a row's image gradients, weighted by `moves`."""
+    """Compute a row's image gradients, weighted by the flow magnitudes `moves`."""
     one, two = np.uint64(1), np.uint64(2)
     for x in range(np.uint64(len(moves) // VECTORS * VECTORS)):
         across[x] = (here[x + two] - here[x]) * np.float32(0.5) * moves[x]
@@ -220,7 +220,7 @@ def _add(
     start: int,
     cells: FloatArray,
 ) -> None:
-    """Add a row's magnitudes to its cells' histograms, whose bins begin at `start`."""
+    """Add one pixel row to the direction histograms of its grid cells, from bin `start` on."""
     last = np.uint64(cells.shape[1] // 2 - 1)
     for first in range(cell_px):
         # Iterate over cells innermost, so that consecutive additions are independent.

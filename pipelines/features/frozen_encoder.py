@@ -26,7 +26,7 @@ from pipelines.models.encoder_files import (
 from pipelines.models.published_encoder import encoder_backbone, load_encoder
 from pipelines.video.decoding import FrameArray, VideoReader
 
-# Decoding more is wasted: encoders take 8 to 64 frames per clip.
+# A higher frame rate would be wasted: encoders take 8 to 64 frames per clip.
 FRAMES_PER_SECOND = 15.0
 # Pooling grid in time, height and width. For V-JEPA 2 (ViT-L), it reduces 16 MB to 256 kB.
 GRID = (8, 4, 4)

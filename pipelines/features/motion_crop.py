@@ -44,7 +44,7 @@ WHOLE = CropRegion((0.0, 1.0), (0.0, 1.0))
 
 
 def read_both(path: Path) -> FloatArray:
-    """Return `both_volumes` of a video file."""
+    """Return the motion volumes of a video file's full frame and of its motion crop."""
     with open_motion(path, frame_size(MOTION_HEIGHT)) as reader:
         return both_volumes(path, reader)
 

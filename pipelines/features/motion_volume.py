@@ -30,13 +30,13 @@ FRAMES_PER_SECOND = 15.0
 FAST = 60.0
 # Range of frame rates after subsampling videos of 10 to 60 frames per second.
 USUAL_FPS = (10.0, 22.5)
-# Minimum for an action to be visible.
+# Minimum number of sampled frames in which an action is recognisable.
 LEAST_FRAMES = 4
 # Frame pairs per batch.
 CHUNK = 16
 # Beyond this many frames (about 4 minutes), consecutive histograms are averaged.
 MAX_STEPS = 4096
-# Fraction of the total motion that is trimmed from each end.
+# Fraction of a clip's total flow magnitude that is trimmed from its start and from its end.
 STILL_SHARE = 0.03
 
 

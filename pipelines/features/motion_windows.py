@@ -44,11 +44,11 @@ WINDOWS = (
 )
 # Temporal bins per event.
 NUM_PARTS = 4
-# The centroid is smoothed over this many steps on each side.
+# The motion's centroid is smoothed over this many steps on each side.
 STEADY_STEPS = 5
-# Rows and columns of the centred grid, and the size of its bins in histogram cells.
+# Rows and columns of the grid centred on the motion, and its bin size in flow histogram cells.
 CENTRED_GRID, BIN_CELLS = (4, 6), (2.5, 2.0)
-# Flow and edge histograms of the full frame, then of the centred grid.
+# Shapes of the flow and edge histograms: of the full frame, then of the motion-centred grid.
 SHAPES = ((1, 1, 8), (1, 1, 8), (*CENTRED_GRID, 8), (*CENTRED_GRID, 8))
 SIZES = [int(np.prod(shape)) for shape in SHAPES]
 NUM_SUMMARY = sum(SIZES)
@@ -161,7 +161,7 @@ def motion_features(means: FloatArray) -> FloatArray:
 
 
 def parts_of(features: FloatArray) -> list[FloatArray]:
-    """Split features (N, F) into an array for each of SHAPES and each window."""
+    """Split features (N, F) into one array per histogram type (`SHAPES`) and temporal window."""
     sizes = [size for size in SIZES for _ in range(features.shape[1] // NUM_SUMMARY)]
     return np.split(features, np.cumsum(sizes)[:-1], axis=1)
 

@@ -15,7 +15,7 @@ from pipelines.io.provenance import sampled_digest
 from pipelines.models.dinov2 import Dinov2
 from pipelines.tracks.crops import TrackCrop
 
-# Increase the number when per-step features or the features for re-scoring change.
+# Increase the version suffix when the per-step features or those for re-scoring events change.
 CACHE = Path("scratch/events/summaries-1")
 
 

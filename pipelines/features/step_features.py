@@ -43,22 +43,22 @@ LEVELS = (3, 6, 12, 24, 48)
 # Layout of the feature columns. The appearance columns are empty without an encoder.
 MOTION = slice(0, motion_windows.NUM_SUMMARY)
 ABSENT = MOTION.stop  # 1 if the tracker lost the animal; other columns are then invalid
-PLACES = slice(ABSENT + 1, ABSENT + 1 + GRID[0] * GRID[1])  # mean difference per cell
-# Percentage of pixels above each threshold: between frames, then across the whole step.
+PLACES = slice(ABSENT + 1, ABSENT + 1 + GRID[0] * GRID[1])  # mean frame difference per cell
+# Percentage of pixels that change by each of LEVELS: between frames, then across the whole step.
 AMOUNTS = slice(PLACES.stop, PLACES.stop + 2 * len(LEVELS))
-LOOKS = slice(AMOUNTS.stop, None)  # mean patch features, then the change-weighted mean
+LOOKS = slice(AMOUNTS.stop, None)  # patch features: mean, then mean weighted by frame difference
 
 
 class _Frame(NamedTuple):
     number: int  # frame index in the recording
-    small: GrayArray  # of MOTION_SIZE
-    large: GrayArray  # of CHANGE_SIZE, or full resolution if it will be cropped
+    small: GrayArray  # grey frame for optical flow, of MOTION_SIZE
+    large: GrayArray  # grey frame of CHANGE_SIZE, or at full resolution if it will be cropped
     colour: FrameArray | None  # only for frames that are encoded
 
 
 class _Step(NamedTuple):
     cells: FloatArray  # flow and edge histograms, (12, 16, 16)
-    changes: FloatArray  # the columns from ABSENT to AMOUNTS
+    changes: FloatArray  # lost-track flag and frame difference features (ABSENT to AMOUNTS)
     appearance: FloatArray | None  # None repeats the previous step's features
 
 
@@ -206,7 +206,7 @@ def _mean_motion(frames: Sequence[GrayArray], fps: float) -> FloatArray:
 
 
 def _pool_patches(patches: FloatArray, change: np.ndarray) -> FloatArray:
-    """Concatenate the mean and the change-weighted mean of patches (H, W, D); shape (2 D,)."""
+    """Pool patches (H, W, D) into their mean and their mean weighted by frame difference."""
     clear = np.maximum(change.astype(np.float32) - LEVELS[1], 0)
     weights = cv2.resize(clear, patches.shape[1::-1], interpolation=cv2.INTER_AREA) + 1e-3
     changing = np.tensordot(weights / weights.sum(), patches, 2)

@@ -92,8 +92,8 @@ def channels_last(module: nn.Module) -> None:
             parameter.data = parameter.data.contiguous(memory_format=layout)
 
 
-# The setting compute.compile_networks. Only `Backbone.forward_map` is compiled; objectives and
-# hooks run eagerly. docs/speed.md has the speed-up.
+# Environment variable for the setting compute.compile_networks. Only `Backbone.forward_map` is
+# compiled; objectives and hooks run eagerly. docs/speed.md has the speed-up.
 VARIABLE = "PIPELINE_COMPILE_NETWORKS"
 COMPILERS = ("gcc", "clang", "cc")
 
@@ -106,8 +106,8 @@ def is_chosen() -> bool:
 def compile_backbones(task: nn.Module) -> None:
     """Wrap each backbone of a task in `torch.compile`, if compilation is enabled.
 
-    Parameter names do not change. Shapes are static, because training uses only one and dynamic
-    kernels are slower.
+    Parameter names do not change. Shapes are static, because training uses one input shape and
+    dynamic kernels are slower.
     """
     if not is_chosen():
         return

@@ -150,7 +150,7 @@ class Dinov2:
 
 @compiled_loops
 def _gelu(values: FloatArray) -> None:
-    """Apply GELU to values (V,) in index."""
+    """Apply GELU to values (V,) in place."""
     f = np.float32
     for index in range(len(values)):
         value = values[index]

@@ -26,7 +26,7 @@ NUM_IMAGES = 8
 PROCESSORS = ("video_preprocessor_config.json", "preprocessor_config.json")
 # V-JEPA 2 accepts any number of frames; its authors fine-tune with this many.
 TRAINED_FRAMES = 16
-# Assumed for stored frames.
+# Width / height of the frames that are stored for fine-tuning an encoder.
 ASPECT_RATIO = 4 / 3
 
 
@@ -41,7 +41,7 @@ class EncoderInput(NamedTuple):
         return cls(*map(settings.get, cls._fields))
 
     def settings(self) -> dict[str, int]:
-        """Return the values that are set, so that jobs without any keep their content hash."""
+        """Return only the overrides that are set, so that defaults change no content hash."""
         return {name: value for name, value in self._asdict().items() if value}
 
 

@@ -186,7 +186,7 @@ S3D_STAGES = {
     "layer3": range(7, 13),
     "layer4": range(13, 16),
 }
-# Smallest input: it is halved four times, rounding up, and then pooled, rounding down.
+# Smallest input side of S3D, which halves it four times (rounding up) and then pools it by 2.
 MIN_PX = 17
 MIN_FRAMES_SLOW, MIN_FRAMES = 3, 5
 

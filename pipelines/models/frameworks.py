@@ -22,7 +22,7 @@ Renames = tuple[tuple[str, str], ...]
 class Counterpart(NamedTuple):
     build: Mapping[str, Any]  # how the library builds the network; written to the JSON file
     renames: Renames = ()
-    shapes: Mapping[str, tuple[int, ...]] = {}  # shapes that differ, by name suffix
+    shapes: Mapping[str, tuple[int, ...]] = {}  # the library's tensor shape, by name suffix
 
     def state_dict(self, state: Mapping[str, torch.Tensor]) -> dict[str, torch.Tensor]:
         """Convert the state dict of a `Backbone`."""
@@ -108,7 +108,7 @@ COUNTERPARTS: dict[str, dict[str, Counterpart]] = {
         "swin3d-t": Counterpart(
             {"type": "SwinTransformer3D", "arch": "tiny", "pretrained2d": False},
             _MMACTION2_SWIN,
-            # A window has 8 x 7 x 7 positions.
+            # Swin's attention window has 8 x 7 x 7 positions.
             {"relative_position_index": (392, 392)},
         ),
     },

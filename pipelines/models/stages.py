@@ -40,7 +40,7 @@ def he_fan_out(layer: nn.Module, generator: torch.Generator) -> None:
 
 
 def he_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
-    """Initialise convolutions He normal (fan-in), as in video_cluster; else `he_fan_out`."""
+    """Initialise convolutions He normal (fan-in), as in Video LA; others by `he_fan_out`."""
     if isinstance(layer, nn.Conv3d):
         nn.init.kaiming_normal_(layer.weight, nonlinearity="relu", generator=generator)
     else:
@@ -48,7 +48,7 @@ def he_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
 
 
 def uniform_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
-    """Initialise convolutions uniformly within 1 / sqrt(fan-in); else `he_fan_out`.
+    """Initialise convolutions uniformly within 1 / sqrt(fan-in); others by `he_fan_out`.
 
     This is PyTorch's default, used by VCOP, TAdaConv (INITIALIZATION unset) and torchvision's S3D.
     """
@@ -61,7 +61,7 @@ def uniform_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
 
 
 def narrow_normal(layer: nn.Module, generator: torch.Generator) -> None:
-    """Initialise convolutions normal with std 0.01, as in CoCLR's S3D-G; else `he_fan_out`."""
+    """Initialise convolutions normal with std 0.01, as in CoCLR; others by `he_fan_out`."""
     if isinstance(layer, nn.Conv3d):
         nn.init.normal_(layer.weight, 0.0, 0.01, generator=generator)
     else:

@@ -31,7 +31,7 @@ class TokenStem(nn.Module):
         self.pos_encoding = pos_encoding
 
     def forward(self, clips: torch.Tensor) -> Tokens:
-        """(N, C, T, H, W) -> tokens."""
+        """Embed clips (N, C, T, H, W); return the tokens and the size of their grid."""
         patches: torch.Tensor = self.conv_proj(clips)
         time, height, width = patches.shape[2:]
         return self.pos_encoding(patches.flatten(2).transpose(1, 2)), (time, height, width)

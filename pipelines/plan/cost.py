@@ -27,7 +27,7 @@ MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_spl
 
 
 def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
-    """Group the jobs that do the same work. A job with several kinds of work is in several."""
+    """Group the jobs that do the same work. A job can be in one group per kind of work."""
     groups: dict[tuple[str, Work | None, tuple[Videos, ...], bool], list[Job]] = {}
     for job in jobs:
         if job.name not in MANIFEST_RULES:
@@ -43,7 +43,7 @@ def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
 
 
 def _repeats(jobs: Iterable[Job]) -> int | float:
-    """Return how often jobs go through their videos; a shard ``0001-of-0004`` counts a quarter."""
+    """Count the jobs' passes over a dataset; a job on one of four shards counts as 0.25."""
     total = sum(Fraction(1, int(job.wildcards.get("shard", "1")[-4:])) for job in jobs)
     return int(total) if total.denominator == 1 else float(total)
 
@@ -95,7 +95,7 @@ def _training(plan: Plan, stage: Stage) -> costs.Training:
 
 
 def _extra_work(plan: Plan, stage: Stage) -> Work | None:
-    """Return a pretraining's work beside its RGB network: MoDist's motion network, or K-means."""
+    """Return the additional work of a pretraining job: MoDist's motion network, or K-means."""
     if "edges" not in stage.made_from:
         return _clustering(plan, stage)
     if not (motion := stage.settings["recipe"]["options"].get("motion")):
@@ -139,7 +139,7 @@ def _maps(plan: Plan, stage: Stage) -> Work | None:
 
 
 def _flow_effort(flow: Section) -> float:
-    """Return the time of TV-L1 relative to its defaults, by the pixels of all warps and scales.
+    """Return TV-L1's run time relative to its default parameters, from the pixels processed.
 
     The iteration limits matter little, since `epsilon` ends most loops earlier.
     """
@@ -207,7 +207,7 @@ def _tera_operations(
 
 
 def _clustering(plan: Plan, stage: Stage) -> costs.Clustering | None:
-    """Return the K-means work on Fisher vectors, or that of a pretraining in all its epochs."""
+    """Return the K-means work of a stage: on Fisher vectors, or in each pretraining epoch."""
     kmeans, recipe = stage.settings.get("clustering"), stage.settings.get("recipe", {})
     options, size, times = recipe.get("options", {}), 0, 1
     if kmeans is None:

@@ -1,7 +1,7 @@
 """Videos, splits, shards and sources, as listed before any job runs.
 
-Paths name a source by its parts, ``kinetics400.all+ucf101.split1``, and labels by their dataset and
-split, ``ucf101.split1``.
+A source is the set of pretraining videos. In paths it is a list of DATASET.SPLIT, such as
+``kinetics400.all+ucf101.split1``; a set of labels is named like ``ucf101.split1``.
 """
 
 import itertools
@@ -54,7 +54,7 @@ def blaming(place: str) -> Iterator[None]:
 def choose_shard_count(dataset: str, num_videos: int, results: Path) -> int:
     """Return the number of shards for a dataset without `num_shards`.
 
-    An existing count is preferred, since changing it repeats all jobs.
+    The number of shards already on disk is preferred, since changing it reruns all jobs.
     """
     few = min(NUM_CORES, math.ceil(num_videos / VIDEOS_PER_SMALL_SHARD))
     wanted = max(1, few, math.ceil(num_videos / VIDEOS_PER_SHARD))
@@ -78,7 +78,7 @@ def check_shard_count(dataset: str, num_shards: int, results: Path, num_videos: 
     probed = results / "data" / dataset / "probed"
     shards = probed.glob(f"shard-????-of-{counts[-1]:04d}.parquet")
     if num_videos and num_videos > 2 * sum(len(read_probed(path)) for path in shards):
-        return  # After a trial on a few classes, every shard changes anyway.
+        return  # The dataset has more than doubled, so every shard is recomputed anyway.
     stale = sorted(results.rglob(f"{dataset}/shard-*-of-{counts[-1]:04d}.h5"))
     size = sum(path.stat().st_size for path in stale) / 1e9
     raise ConfigError(
@@ -103,7 +103,7 @@ class PlannedLists(NamedTuple):
 
     files: list[str]  # One list of files per shard, without labels and splits.
     splits: dict[str, str]  # One list of videos per split.
-    digest: str  # Of all annotations and file names.
+    digest: str  # Hash of all annotations and file names.
     roles: Counter[tuple[str, str]]  # Number of videos by split and role.
 
 
@@ -275,7 +275,7 @@ class Datasets:
         return min(counts, default=0)
 
     def check_roles(self, place: str, labels: str, roles: Iterable[str]) -> None:
-        """Raise a DatasetError unless a split, named as in ``ucf101.split1``, has such videos."""
+        """Raise a DatasetError unless a split such as ``ucf101.split1`` has videos in `roles`."""
         dataset, split = self.of_labels(labels)
         counts = self.lists(dataset).roles
         for role in roles:
@@ -288,7 +288,7 @@ class Datasets:
                 )
 
     def dataset_of_view(self, name: str) -> str:
-        """Return a view's dataset; a dataset name is returned unchanged."""
+        """Return the dataset of a named subset (`views`); a dataset name is returned unchanged."""
         views = self._settings.views
         return str(views[name]["dataset"]) if name in views else name
 
@@ -315,7 +315,7 @@ class Datasets:
 
     @cache
     def source(self, target: str, split: str) -> str:
-        """Return the name in paths of a target's source for one split."""
+        """Return the path component that names a target's pretraining videos for one split."""
         named = []
         for text in self._settings.targets[target]["source"]:
             entry = parse_entry(text)

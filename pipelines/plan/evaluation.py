@@ -20,7 +20,7 @@ def run_file(address: str, method: str, split: str, seed: int, name: str) -> str
 
 
 def teacher_of(plan: Plan, target: str, split: str, seed: int, modality: str) -> str:
-    """Return the name of the teacher for a target's split."""
+    """Return the name of a split's teacher network, such as ``demo.split1.flow.seed0``."""
     labels = plan.settings.targets[target]["teacher_labels"]
     dataset, name = labels["dataset"], split if labels["split"] == "same" else labels["split"]
     plan.datasets.check_split(f"targets.{target}.splits", plan.dataset(target), split)

@@ -92,7 +92,7 @@ def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -
 
 
 def _recipe(plan: Plan, preset: str, recipe: str) -> tuple[str, str]:
-    """Return a preset and recipe; the arguments may instead name a table and its row."""
+    """Validate a preset and recipe, or look them up if given a table and one of its rows."""
     if preset not in plan.settings.presets:
         preset, recipe = pretrained_row(plan, preset, recipe)
     recipe_of(plan, preset, recipe)
@@ -109,7 +109,7 @@ def draw_retrieval(plan: Plan, target: str, row: str, split: str, seed: int) -> 
 
 
 def _check_row(plan: Plan, target: str, row: str, without: tuple[str, ...] = ()) -> None:
-    """Raise a ConfigError unless a target has a row that can be measured, none of `without`."""
+    """Raise a ConfigError unless method `row` can be run on a target and is not in `without`."""
     check_target(plan, target)
     rows = plan.settings.methods(plan.preset(target))
     check_one_of(f"targets.{target}, row", row, [name for name in rows if name not in without])

@@ -59,7 +59,7 @@ def weights_digest(plan: Plan, preset: str, *methods: str) -> str:
 def clip_stores(
     plan: Plan, preset: str, dataset: str | list[str], modalities: Sequence[str], clips: str
 ) -> Section:
-    """Return the hashes of the frame index and of the RGB, flow or edge stores for some clips."""
+    """Return the content hashes of the frame index and of each modality's store."""
     if "flow" in modalities:
         _check_flow_clips(f"presets.{preset}.{clips}", plan.setting(preset, clips))
     frames = frames_for(plan, preset, clips, "flow" in modalities)

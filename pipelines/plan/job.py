@@ -9,7 +9,7 @@ from pipelines.plan.stage import Stage
 # Snakemake has no types for its wildcards, rules and workflow.
 Snakemake = Any
 Wildcards = Mapping[str, Any]
-# Takes the plan, then the wildcards that its parameters are named after.
+# A function of the plan and of wildcard values, which are matched to its parameters by name.
 PlanFunction = Callable[..., Any]
 
 

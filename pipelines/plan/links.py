@@ -1,4 +1,4 @@
-"""Documented paths such as results/frames/PRESET/... are symlinks into hashed folders."""
+"""Readable symlinks, such as results/frames/PRESET/..., into folders named by content hash."""
 
 import os
 from collections.abc import Iterable, Iterator
@@ -23,7 +23,7 @@ def leads_to(path: Path, target: Path) -> bool:
 
 
 def documented(stages: Stages, address: str, file: Path) -> Iterator[Path]:
-    """Yield the documented paths of a stage's file. Variants (names with a dash) have none."""
+    """Yield a file's symlink paths, one per preset or target, except derived ones (with a dash)."""
     folder = Path(stages[address].folder)
     for name in stages.names[address]:
         if "-" not in name:

@@ -26,7 +26,7 @@ class Workflow(Protocol):
 
 
 class Plan:
-    """The first argument of every stage function."""
+    """The configuration, datasets and stages from which each job's settings are computed."""
 
     rules: Workflow  # Set once Snakemake reads the rules.
 
@@ -43,7 +43,7 @@ class Plan:
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
         self.stages = Stages()
-        self.missing_rows: dict[str, list[str]] = {}  # Rows by "table: reason".
+        self.missing_rows: dict[str, list[str]] = {}  # Unmeasurable rows, by "table: reason".
 
     @property
     def is_dry(self) -> bool:

@@ -45,7 +45,7 @@ def stopping() -> Iterator[None]:
 def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str, str]:
     """Return the regular expression of every wildcard."""
     tables = [*tables]
-    # `x_idt_table1` is the table idt_table1 of target x, never table1 of a target x_idt.
+    # Disambiguate file names: `x_idt_table1` is table idt_table1 of target x, not table1 of x_idt.
     ends = [(name, f"_{last}") for name in tables for last in (*tables, "table5")]
     starts = {name.removesuffix(end) for name, end in ends if name.endswith(end)}
     endings = sorted({*tables, *PAGES, "plan", "sweep"} | starts)
@@ -104,15 +104,15 @@ class Rules:
     def uncompared(self, function: PlanFunction) -> Callable[[Wildcards, object], Any]:
         """Make a parameter that can change without re-running its job.
 
-        The unused argument `output` does that: Snakemake ignores changes of such parameters.
+        The wrapper takes `output`, because Snakemake ignores changes of parameters that do.
         """
         return lambda wildcards, output: self.computed(function)(wildcards)
 
     def settings_of(self, function: PlanFunction) -> Callable[[Wildcards], str]:
         """Return a function that gives the path of a job's settings file.
 
-        `function` computes the settings and is named like the rule. A hashed stage has the file in
-        its folder. Any other job has it as an input, and runs again when it changes.
+        `function` computes the settings and is named like the rule. A content-addressed stage keeps
+        the file in its folder; any other job has it as an input, and reruns if it changes.
         """
 
         def path(wildcards: Wildcards) -> str:
@@ -164,7 +164,7 @@ class Rules:
 
     @cache
     def _without_address(self, function: PlanFunction, *arguments: str | int) -> Stage:
-        # Each file has a folder: Snakemake would miss a new file in one that it has listed.
+        # One folder per settings file: Snakemake caches folder listings and would miss a new file.
         folder = SETTINGS_FOLDER.joinpath(function.__name__, *map(str, arguments))
         if not self._workflow.is_main_process:
             return Stage.read(folder / SETTINGS)
@@ -224,7 +224,7 @@ class Rules:
         return [*reversed(jobs)]
 
     def resolved(self, path: str) -> str:
-        """Resolve a documented path such as results/frames/PRESET/...; "" for any other path."""
+        """Return the hashed path behind a symlink such as results/frames/PRESET/..., or ""."""
         link = self.job_of(path)
         if link is None or link.name != "link_result":
             return ""
@@ -232,7 +232,7 @@ class Rules:
         pattern = "results/{folder}/{{}}/{file}".format_map(link.wildcards)
         job = self.job_of(pattern.format(ANY_ADDRESS))
         if job is not None and job.function is None:
-            # An index shares the stage of its shards.
+            # The rule of a store's index has no settings; use those of the store's shards.
             job = self.job_of(str(Path(job.outputs[0]).with_name("shard-0000-of-0001.h5")))
         if job is None or job.function is None:
             return ""

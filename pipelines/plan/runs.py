@@ -41,7 +41,7 @@ def check_target(plan: Plan, target: str) -> None:
 
 
 def check_videos(plan: Plan, target: str, planned: Sequence[RunConfig], *roles: str) -> None:
-    """Raise a DatasetError where a split of some runs has no videos to train or to test on."""
+    """Raise a DatasetError if a planned run's split has no training or no test videos."""
     dataset, place = plan.dataset(target), f"targets.{target}"
     needed = {(f"{place}.splits", f"{dataset}.{run.split}", roles) for run in planned}
     labels = {run.teacher_labels for run in planned} - {""}
@@ -118,7 +118,7 @@ def _run(plan: Plan, target: str, method: str, split: str, seed: int, role: str)
 
 
 def compared_methods(plan: Plan, target: str) -> list[str]:
-    """Return the methods to compare; without appearance features, their motion-only variant."""
+    """Return the methods to compare; without DINOv2, motion_and_looks becomes motion-only."""
     values, preset = plan.settings.targets[target], plan.preset(target)
     methods = values["compare"] or plan.setting(preset, "compare")
     keeps_method = not values["compare"] and plan.settings.legacy_motion
@@ -205,7 +205,7 @@ def learned(plan: Plan, target: str, name: str = "classifiers.txt") -> str:
 
 
 def declared(plan: Plan, target: str, paths: Iterable[str]) -> list[str]:
-    """Map files of runs to declared rule outputs: `learn_classifiers` has one for all its runs."""
+    """Map run files to Snakemake outputs; runs batched in `learn_classifiers` share one output."""
 
     def output(path: str) -> str:
         is_small = any(f"/{row}/" in path for row in FEATURE_ROWS)

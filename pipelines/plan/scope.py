@@ -17,7 +17,7 @@ PAPER_PRESETS = ("paper", "modist", "modist_ava", "modist_ssv2")
 PAPER_TARGETS, PAPER_SOURCE = ("ucf101", "hmdb51", "ssv2", "ava"), "kinetics400"
 # Preset sections that affect no score.
 UNSCORED = ("compare", "figures", "looks")
-# Sizes by adapter and split, to notice official lists that were shortened.
+# Official dataset sizes by adapter and split, to detect shortened split files.
 OFFICIAL = {
     ("ucf101", "split1"): Coverage(101, 9537, 3783),
     ("ucf101", "split2"): Coverage(101, 9586, 3734),
@@ -32,7 +32,7 @@ COMPLETE_SOURCE = 0.9
 def table_scope(
     plan: Plan, target: str, preset: str, first_split_only: bool = False, uses_source: bool = True
 ) -> Scope:
-    """Return the scope of a target's table whose rows start from `preset`."""
+    """Describe how the data and the preset of a target's table differ from the papers'."""
     dataset, count = plan.dataset(target), 1 if first_split_only else None
     splits, all_splits = plan.splits(target)[:count], plan.datasets.splits(dataset)[:count]
     listing, adapter = plan.datasets.videos(dataset), plan.settings.datasets[dataset]["adapter"]
@@ -54,7 +54,7 @@ def table_scope(
 
 
 def rebuilt_by(scope: Scope, has_published: bool) -> Section:
-    """Return the `content` of a table's stage, if the scope changes how to read its scores.
+    """Return a value to hash with a table if its data or settings differ from the papers'.
 
     `scope` itself is not hashed, so that other finished tables stay up to date.
     """

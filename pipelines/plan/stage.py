@@ -25,7 +25,7 @@ SETTINGS = "settings.json"
 # Settings of results with a fixed path, such as tables.
 SETTINGS_FOLDER = Path("results/settings")
 LAST_ADDRESSES = SETTINGS_FOLDER / "addresses.json"
-# Parents of the hashed folders; filled by `addressed`.
+# Folders such as results/frames that hold one subfolder per content hash; `addressed` adds them.
 FOLDERS: set[str] = set()
 
 _CLIP_SECTIONS = ("clips", "recipe.clips", "jobs.work.clips", "papers.jobs.work.clips")
@@ -49,7 +49,7 @@ NEW_SETTINGS: Mapping[str, object] = {
     "recipe.zero_init_residual": False,
     "runs.settings.motion_height": LEGACY_MOTION_HEIGHT,
 }
-# Remarks in reports and tables, never hashed. For `scope` see `pipelines.plan.scope.rebuilt_by`.
+# Settings that only add remarks to reports and tables, and are left out of the content hash.
 UNHASHED = {"without_looks", "scope", "table.scope", "table5.scope", "leaderboard.scope"}
 # Dataset roots are not hashed either, so that moving a dataset repeats nothing.
 _ROOT = re.compile(r'"root":"(?:[^"\\]|\\.)*"')
@@ -125,7 +125,7 @@ class Stages(dict[str, Stage]):
 
     def __init__(self) -> None:
         super().__init__()
-        # Hashes by call of a stage function, such as "extract_flow demo": of this and earlier runs.
+        # Content hashes of this run and of earlier runs, by call, such as "extract_flow demo".
         self.planned: dict[str, str] = {}
         self.last: dict[str, str] = {}
         if LAST_ADDRESSES.exists():
@@ -160,7 +160,7 @@ class Stages(dict[str, Stage]):
             self._saved.add(unsaved)
 
     def remember(self) -> None:
-        """Store this plan's hashes for frozen runs."""
+        """Store this plan's content hashes, which runs with the profile `frozen` reuse."""
         if self.planned:
             write_if_changed(LAST_ADDRESSES, json.dumps(self.last | self.planned, indent=1))
 

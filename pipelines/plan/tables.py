@@ -36,7 +36,7 @@ from pipelines.tables.publication import WITHOUT_SOURCE, labels_remark
 
 # Measures that need retrieval or detection runs instead of classification.
 ROLES = {"recall": "retrieval", "map": "detections"}
-# Name of a target's published encoder, as an entry of a preset's `weights` and as a row.
+# Key of the target's pretrained encoder in a preset's `weights`, and its method name in tables.
 ENCODER = "encoder"
 
 
@@ -317,7 +317,7 @@ def _tables_of_papers(plan: Plan, target: str) -> dict[str, list[str]]:
     papers: dict[str, list[str]] = {"MotionFit": [f"{target}_table5"]}
     for table in plan.tables:
         about = definition(plan, table)
-        # A table without printed values works on any dataset.
+        # A table without published values works on any dataset.
         datasets = {name for row in about.rows for name in row.columns} or {plan.dataset(target)}
         fitting = [name for name in (target, *sorted(datasets)) if _is_about(plan, name, datasets)]
         if about.paper and fitting:

@@ -48,7 +48,7 @@ def encode_fisher(plan: Plan, preset: str, source: str) -> Stage:
 
 
 def vectors_of(plan: Plan, preset: str, source: str) -> Section:
-    """Return the Fisher vectors of the whole source, so that its subsets share the tracking."""
+    """Return the hash of the full source's Fisher vectors, which all its subsets reuse."""
     whole = whole_source(source)
     return {"vectors": encode_fisher(plan, preset, whole), "whole_source": whole}
 

@@ -22,7 +22,7 @@ def frames_for(plan: Plan, preset: str, clips: str = "clips", with_flow: bool = 
     default_size = plan.setting(preset, "frames.size")
     size = plan.setting(preset, clips)["frame_size"] or default_size
     if with_flow and isinstance(size, int):
-        size = size, round(size * 4 / 3)  # Flow has one size for all videos.
+        size = size, round(size * 4 / 3)  # Flow needs one frame size for all videos.
     if size != default_size:
         preset = plan.settings.presets.variant(preset, {"frames.size": size})
     return decode_frames(plan, preset)

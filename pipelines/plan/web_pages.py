@@ -17,7 +17,7 @@ from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.methods import FEATURE_ROWS, LOOKS_ROWS
 from pipelines.settings.sections import Section
 
-# Shards are random samples, so a few suffice to show the embedding.
+# Shards to show in a report's embedding plot. Each is a random sample, so a few suffice.
 EMBEDDED_SHARDS = 4
 
 

@@ -22,7 +22,7 @@ def unused_folders() -> list[Path]:
     stages = {p.parent for p in RESULTS.rglob(SETTINGS) if SETTINGS_FOLDER not in p.parents}
     folders = {folder.name: folder for folder in stages if ADDRESS.fullmatch(folder.name)}
     texts = [path.read_text() for path in SETTINGS_FOLDER.rglob(SETTINGS)]
-    # A frozen run would reuse the last hashes.
+    # Keep the folders that a run with the profile `frozen` would reuse.
     texts += [LAST_ADDRESSES.read_text()] if LAST_ADDRESSES.exists() else []
     texts += [str(path.readlink()) for path in RESULTS.rglob("*") if path.is_symlink()]
     for text in texts:

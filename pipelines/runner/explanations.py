@@ -22,7 +22,7 @@ from pipelines.plan.stage import Stages
 from pipelines.runner.terminal import duration
 from pipelines.tables.scope import shared_remarks, without_remarks
 
-# The terminal leaves out columns with longer cells.
+# When a table is printed, minor columns with a cell of more characters than this are omitted.
 LONGEST_CELL = 16
 MAX_FILES = 5
 MAX_NAMED_ROWS = 8
@@ -77,7 +77,7 @@ def _description(page: Path) -> str:
 
 
 def _remarks(table: CsvTable) -> list[str]:
-    """Return the column `reason` as lines, each text once with the rows that have it."""
+    """Return one line per distinct remark in the column `reason`, with the rows it applies to."""
     if not {"status", "reason"} <= {*table.columns}:
         return []
     rows = [row.values for row in table.rows]
@@ -167,7 +167,7 @@ def explain(
     """Explain why no rule makes a file, with the valid choices and the closest match.
 
     `patterns` are the outputs of all rules. `names` lists the values of the wildcards that have a
-    fixed set, such as all tables for `page`. `targets` leaves out those that table rows derive.
+    fixed set, such as all tables for `page`. `targets` lists the configured targets.
     """
     if path.startswith("/"):
         return f"{path}: expected a path relative to the working folder, such as results/NAME.csv"

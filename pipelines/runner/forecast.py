@@ -25,19 +25,19 @@ from pipelines.settings.sections import Section
 from pipelines.tables import build_plan as costs
 from pipelines.tables.build_plan import Total, TypicalVideo
 
-# A run that takes longer gets a warning.
+# Warn if a run is estimated to take longer than this.
 LONG_SECONDS = 7 * 86_400
 SMALL_PRESET, FEW_CLASSES = "laptop", 9
 # The headers of this many videos of a dataset are read.
 NUM_SAMPLED = 16
-# A job that asks a cluster for at most this many minutes costs only its start-up.
+# A job without a cost model is assumed to be instant if it requests at most this many minutes.
 QUICK_MINUTES = 60
 # Rules whose time is negligible compared with their upstream jobs.
 SMALL_RULES = (
     *("probe_videos", "fit_clusters", "assign_pseudolabels", "fit_encoder", "classify_vectors"),
     *("learn_classifiers", "classify_videos", "compare_motion", "predict_videos"),
 )
-# Seconds of one core for each video of a job, and for each second of these videos.
+# CPU seconds by rule, as (per video, per second of video).
 SECONDS_BY_VIDEO = {
     "describe_motion": (0.05, 0.05),
     "describe_looks": (0.3, 0.01),
@@ -50,15 +50,15 @@ class Demand(NamedTuple):
 
     threads: int
     minutes: float
-    dependencies: Collection[Job]  # Unfinished ones only.
+    dependencies: Collection[Job]  # Upstream jobs that have yet to run.
 
 
 class Forecast(NamedTuple):
-    seconds: float  # Of the whole run on this machine.
-    seconds_by_rule: Mapping[str, float]  # Mean of one job, without its start-up.
-    unmeasured: Sequence[str]  # Rules that `seconds` leaves out.
+    seconds: float  # Duration of the whole run on this machine.
+    seconds_by_rule: Mapping[str, float]  # Mean duration of a job, without start-up.
+    unmeasured: Sequence[str]  # Rules without a time estimate, not counted in `seconds`.
     hardware: str
-    total: Total  # On the reference GPU.
+    total: Total  # Compute hours and disk space if the reference GPU were used.
     free_gb: float
 
     def __str__(self) -> str:
@@ -121,7 +121,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
 
 
 def _elapsed(work: float, loading: float, threads: int, compute: Section, is_on_gpu: bool) -> float:
-    """Return the elapsed time of a job from its time on one device and that of loading clips."""
+    """Return a job's wall time, given its compute time and data loading time on one device."""
     processes = min(threads, compute["num_processes"])
     loaders = min(threads - 1, processes * compute["num_workers"])
     if is_on_gpu:
@@ -145,9 +145,9 @@ def makespan(jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], num_cores
 
 @functools.cache
 def slowness() -> float:
-    """Return how much slower a core is than the one that the speeds were measured on, at least 1.
+    """Return this CPU's slowdown (at least 1) on a matrix product, against the reference CPU.
 
-    Faster matrix products don't count: units such as Apple's AMX speed up little else.
+    A speed-up is ignored, because units such as Apple's AMX speed up little else.
     """
     size = 512
     matrix = np.ones((size, size), np.float32)
@@ -200,7 +200,7 @@ def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
 
 
 def dry_run_lines(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Iterator[str]:
-    """Yield the end of a dry run: its cost here and on a GPU, and the rows that tables lack."""
+    """Yield a dry run's summary: estimated cost, and the table rows that can't be measured."""
     tables = [job for job in jobs if job.name.startswith(("build_table", "build_leaderboard"))]
     if any(job.name in cost.WORK or job.name in SECONDS_BY_VIDEO for job in jobs):
         estimate = forecast(plan, jobs, num_cores)

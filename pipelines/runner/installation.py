@@ -9,7 +9,7 @@ from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import PACKAGE
 from pipelines.runner.launch import missing_packages
 
-# Imports within functions are indented, and they are optional.
+# Matches top-level imports only; imports inside functions are optional.
 IMPORT = re.compile(r"^(?:import ([\w.]+)|from ([\w.]+) import (\([^)]*\)|.+))", re.MULTILINE)
 
 

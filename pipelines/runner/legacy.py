@@ -80,7 +80,7 @@ def adopt(plan: Plan, rules: Rules, files: Iterable[str]) -> None:
     if not any(Path("results").rglob(".provenance/*.json")):
         return
     if not FORMER_NAMES.exists():
-        # Snakemake's own records would compare former rules with today's.
+        # With its old metadata, Snakemake would see changed rules and rerun everything.
         shutil.rmtree(".snakemake/metadata", ignore_errors=True)
         write_text(FORMER_NAMES, "{}")
     adoption = Adoption(plan, rules)
@@ -112,7 +112,7 @@ class Adoption:
         try:
             return job is None or self._adopt(job)
         except IncompleteCheckpointException as error:
-            # The former run was stopped before its comparison of methods.
+            # The earlier version's run stopped before the checkpoint `compare_methods`.
             self.is_current(str(error.targetfile))
             return False
 
@@ -134,7 +134,7 @@ class Adoption:
         if record and address:
             self._move(job)
         if settings and (record or not is_made):
-            # A missing file is made only if it is needed, so its settings must not look new.
+            # Backdate the settings file, so that it does not trigger a rerun.
             write_text(settings, job.stage.text())
             os.utime(settings, ns=(1, 1))
         if not record:
@@ -153,7 +153,7 @@ class Adoption:
         return _renamed(text, self._names)
 
     def _matching_record(self, job: Job) -> Section | None:
-        """Find the record of a former job with the same arguments, in a folder of any name."""
+        """Find the provenance record of an earlier version's job with the same arguments."""
         address, last = job.wildcards.get("stage", ""), str(job.outputs[-1])
         candidates = [record_path(last)]
         if address:
@@ -264,7 +264,7 @@ def _names_in(paths: Iterable[str], former_paths: list[str]) -> dict[str, str]:
 
 
 def _as_before(plan: Plan, job: Job, arguments: Section) -> None:
-    """Undo the changes of commands' arguments since version 0.2."""
+    """Convert a job's arguments, in place, to the form that version 0.2 hashed."""
     target = job.wildcards.get("target", "")
     for name in ("index", "watched_index"):
         if isinstance(arguments.get(name), str):

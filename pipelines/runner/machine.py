@@ -34,7 +34,7 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         "OMP_WAIT_POLICY": "passive",
         "OMP_NUM_THREADS": compute["num_threads"],
         "MKL_NUM_THREADS": compute["num_threads"],
-        # Snakemake would give OpenBLAS all threads of a job, in each of these threads again.
+        # Snakemake's default, the job's thread count, would oversubscribe threaded jobs.
         "OPENBLAS_NUM_THREADS": compute["num_threads"],
         "PIPELINE_NUM_WORKERS": compute["num_workers"],
         "PIPELINE_DEVICE": compute["device"],
@@ -70,7 +70,7 @@ def shell_prefix(settings: Settings, root: Path) -> str:
 # also after `kill -9`. Snakemake's own locks are files, which would have to be removed by hand.
 
 RUN = Path(".snakemake/run.lock")
-# Held by cluster jobs, which can outlive the run.
+# Shared lock held by cluster jobs, which can outlive the run.
 JOBS = Path(".snakemake/jobs.lock")
 SNAKEMAKE_LOCKS = Path(".snakemake/locks")
 
@@ -134,8 +134,8 @@ def _opened(path: Path) -> IO[str]:
     return path.open("a+")
 
 
-DEFAULT_TMP = "/tmp"  # Snakemake writes its temporary files there.
-# Its scheduler needs less than this, even for thousands of jobs.
+DEFAULT_TMP = "/tmp"  # Snakemake's temporary folder if TMPDIR is not set.
+# Temporary disk space that suffices for Snakemake's scheduler, even with thousands of jobs.
 NEEDED_BYTES = 2**20
 
 

@@ -1,4 +1,4 @@
-"""Let `motion train` work without network access, by a visible change of its settings."""
+"""Fall back to motion features, with a warning, when `motion train` can't download DINOv2."""
 
 import logging
 from pathlib import Path

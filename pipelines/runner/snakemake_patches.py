@@ -1,7 +1,7 @@
 """Every change that this project makes to Snakemake's modules and objects, each with its reason.
 
 None of this is public API, hence the upper pin on Snakemake in pyproject.toml. Check each function
-before raising it. `tests/architecture/test_rules.py` fails on a patch in any other file.
+before raising the pin. `tests/architecture/test_rules.py` fails on a patch in any other file.
 """
 
 import io
@@ -74,7 +74,7 @@ def correct_benchmarks() -> None:
         with sampled(pid, record) as record:
             if pid and sys.platform == "linux":
                 with suppress(OSError, psutil.Error):
-                    # Until Snakemake reaps it, the shell has the times of all its children.
+                    # Until it is reaped, the exited shell reports its children's CPU times.
                     os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
                     cpu_seconds = sum(psutil.Process(pid).cpu_times()[:4])
             yield record
@@ -98,7 +98,7 @@ def set_docstring(rule: Snakemake, text: str) -> None:
 
 
 def pass_config_to_jobs(workflow: Snakemake, snapshot: Path) -> None:
-    """Make cluster jobs read a snapshot; they would reread files edited while they were queued."""
+    """Make cluster jobs read a snapshot of the configuration, so later edits don't reach them."""
     workflow.config_settings.configfiles = [snapshot]
 
 

@@ -44,7 +44,7 @@ from pipelines.runner.start import hide_interrupt
 from pipelines.runner.terminal import Terminal, failure_summary
 from pipelines.settings.sections import Section
 
-# Shorter runs get no forecast.
+# The time estimate is printed only for runs of at least this many seconds.
 MIN_FORECAST_SECONDS = 10
 
 
@@ -84,7 +84,7 @@ class SnakemakeRun:
             self._rules.target_rules[name] = path
 
     def add_logs(self) -> None:
-        """Give every rule the environment, and a log and a benchmark named like its output."""
+        """Set each rule's conda environment, and log and benchmark paths based on its output."""
         for rule in self._workflow.rules:
             if rule.output and rule not in self.earlier_rules:
                 output = Path(strip_wildcard_constraints(rule.output[0]))
@@ -167,7 +167,7 @@ class SnakemakeRun:
         """Prepare for the first job; `onstart` calls this after Snakemake has set its signals."""
         gc.freeze()
         gc.set_threshold(10_000)
-        # Files of earlier releases refer to their inputs by documented paths, so link those first.
+        # Results of earlier releases name their inputs by symlink paths, so create the links first.
         self._link()
         waiting = [*self._workflow.dag.needrun_jobs()]
         if self._workflow.local_exec and not self._workflow.deployment_settings.deployment_method:
@@ -181,7 +181,7 @@ class SnakemakeRun:
             self._announce()
         if not self._terminal:
             return
-        # Snakemake would let running jobs finish, and a training takes days.
+        # On a signal, Snakemake would wait for running jobs, and training can take days.
         signal.signal(signal.SIGINT, self._end_quietly)
         signal.signal(signal.SIGTERM, self._end_quietly)
         if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # nohup ignores it.

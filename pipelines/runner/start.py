@@ -51,7 +51,7 @@ def run_snakemake() -> None:
 
 if __name__ == "__main__":
     exit_quickly()
-    # Imports make many objects and little garbage.
+    # Collect garbage rarely: imports create many objects, but free few.
     gc.set_threshold(100_000)
     sys.excepthook = hide_interrupt
     sys.argv[0] = "snakemake"  # the program name in its usage messages

@@ -116,7 +116,7 @@ def _name_method(names: dict[str, str]) -> None:
 # Attributes of a Snakemake log record.
 Fields = dict[str, Any]
 CLOCK = "%H:%M:%S"
-# Shorter jobs are only counted.
+# Jobs shorter than this count towards the progress but get no line of their own.
 QUICK_SECONDS = 5.0
 # Each failed job has already been reported when Snakemake logs this.
 REDUNDANT_MESSAGE = "Exiting because a job execution failed"
@@ -275,7 +275,7 @@ class Terminal(logging.Handler):
         self._num_jobs = self._waiting.pop("total") - self._num_gathering
 
     def _update_total(self, fields: Fields) -> None:
-        # A checkpoint may have brought more jobs.
+        # A Snakemake checkpoint may have added jobs.
         self._num_jobs = max(self._num_jobs, fields["total"] - self._num_gathering)
 
     def _begin(self, fields: Fields) -> None:
@@ -312,11 +312,11 @@ class Terminal(logging.Handler):
         job = self._jobs.pop(fields["jobid"])
         self._failed.add(fields["jobid"])
         reasons = "; ".join(reason_in(Path(log)) for log in fields["log"])
-        # The end of the run repeats the reason in full.
+        # Truncate the error here; the summary at the end of the run prints it in full.
         self.say(f"{self._ending('failed', job)}: {reasons}", "red", truncate=True)
 
     def _explain(self, fields: Fields) -> None:
-        # The reason of a command that failed is in its log, see `_fail`.
+        # A RuleException is a failed command, whose error `_fail` prints from its log.
         if fields["exception"] != "RuleException":
             self.say(fields["msg"], "red")
 
@@ -452,7 +452,7 @@ def seconds_left(
     idle = {rule: with_start(seconds) for rule, seconds in work.items()}
     taken = {rule: mean(seconds) for rule, seconds in ended.items()}
     late = {rule: so_far + logged for rule, so_far, logged in running if rule not in taken}
-    # A job without planned work may take any time, which says nothing about the machine.
+    # Estimate the machine's slowdown only from jobs that have a planned duration.
     measured = taken | {rule: seconds for rule, seconds in late.items() if seconds > idle[rule]}
     ratios = [seconds / idle[rule] for rule, seconds in measured.items() if work.get(rule)]
     slowness = median(ratios) if ratios else 1.0

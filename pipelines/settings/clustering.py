@@ -33,14 +33,14 @@ class UnitsConfig(Config):
     # `clip` performs best in MotionFit's Table 2. `segment-actionbytes` segments videos by its
     # Equation 4, and `segment-thirds` into three equal parts.
     granularity: Granularity = "clip"
-    # Percentile p of Equation 4, for `segment-actionbytes`. The paper gives no value.
+    # Percentile p of MotionFit's Equation 4, for `segment-actionbytes`. The paper gives no value.
     percentile: Annotated[float, Meta(ge=0, le=100)] = 50.0
 
 
 class FeatureClusters(Config):
     """K-means clustering of features."""
 
-    num_clusters: Annotated[int, Meta(ge=2)] = 1000  # K; 1000 performs best in Table 3.
+    num_clusters: Annotated[int, Meta(ge=2)] = 1000  # 1000 is best in MotionFit's Table 3.
     # Maximum number of iterations, from the authors' video_cluster code.
     num_iterations: Count = 20
     init: KmeansStart = "k-means++"  # Centroid initialisation.
@@ -52,7 +52,7 @@ class FeatureClusters(Config):
 class KmeansConfig(FeatureClusters):
     """K-means clustering of a network's features (MotionFit, section 3.2)."""
 
-    # Fit the centroids on a random sample of at most this many units; null uses all.
+    # Fit the centroids on a random sample of at most this many clips or segments; null uses all.
     max_fit_units: Annotated[int, Meta(ge=2)] | None = 1000000
 
     def __post_init__(self) -> None:
@@ -62,8 +62,8 @@ class KmeansConfig(FeatureClusters):
 class ReclusteringConfig(Config):
     """K-means clustering, repeated at the start of each epoch."""
 
-    num_clusters: Count = 6000  # K. Table 6 tries 30000, 12000, 6000, 3000 and 1500.
-    num_clusterings: Count = 3  # Table 6 pairs its K with 1, 2, 3, 6 and 10 clusterings.
+    num_clusters: Count = 6000  # Video LA's Table 6 tries 30000, 12000, 6000, 3000 and 1500.
+    num_clusterings: Count = 3  # Independent K-means runs; Video LA tries 1, 2, 3, 6 and 10.
     first_seed: Seed = 1234  # Clustering i has seed first_seed + i, as in the official code.
     # Maximum number of iterations, from the official code; the paper gives no value.
     num_iterations: Count = 20

@@ -62,7 +62,7 @@ class ActionDemoConfig(Config):
 
     num_train: Count = 24  # Training videos.
     num_test: Count = 12  # Test videos.
-    num_seconds: Annotated[int, Meta(ge=2)] = 6  # Video length. All seconds but one have boxes.
+    num_seconds: Annotated[int, Meta(ge=2)] = 6  # Video length in seconds.
     fps: Annotated[int, Meta(ge=2)] = 12
     height: EvenPx = 80
     width: Annotated[int, Meta(ge=32, multiple_of=2)] = 128
@@ -76,7 +76,7 @@ class DatasetOptions(Config, kw_only=True):
     root: Annotated[str, Meta(min_length=1)]
     # Number of extraction jobs; null derives it from the number of videos. Videos are assigned to
     # shards by a hash of their id, so adding videos affects only their shards. Changing the number
-    # repeats all extraction; the workflow first stops once with an explanation.
+    # repeats all extraction; the workflow stops and explains how to confirm this.
     num_shards: Annotated[int, Meta(ge=1, le=9999)] | None = None
     # Classes to use: a list of names, or a number N for the first N in alphabetical order; null
     # means all. Unlabelled videos are always used.
@@ -199,7 +199,7 @@ SOURCE_ROLES = ("train", UNLABELLED)
 
 
 class SourceEntry(NamedTuple):
-    """One dataset's contribution to a source."""
+    """One entry of a target's `source`: the part of a dataset used for pretraining."""
 
     name: str  # Dataset or view.
     split: str  # "" if unspecified.

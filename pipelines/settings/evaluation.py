@@ -118,8 +118,8 @@ class MotionFigure(Config):
     """A figure of one video's motion: results/figures/motion/{preset}/{dataset}/{video}.png."""
 
     # Rows of the figure. flow, raft and edges use `motion.flow`, `motion.raft` and `motion.edges`.
-    # difference shows the difference of the two frames behind each edge map. Without RAFT's
-    # weights, a message replaces the images.
+    # difference shows the difference of the two frames from which each edge map is computed.
+    # Without RAFT's weights, a message replaces the images.
     rows: Annotated[tuple[RowName, ...], Meta(min_length=1)] = get_args(RowName)
     num_pictures: Count = 6  # Images per row.
     picture_px: Annotated[int, Meta(ge=32)] = 240  # Longer side of each image.

@@ -25,9 +25,9 @@ from pipelines.settings.sections import (
     with_present_keys,
 )
 
-# Legacy (0.1): former name.
+# Legacy (0.1): the former name of `check_config_file`.
 check_repeated_keys = check_config_file
-# The default `base` of a preset.
+# The preset that others inherit from unless they set `base`.
 DEFAULT_BASE = "paper"
 SUBSET_KEYS = ("classes", "exclude_classes")
 
@@ -45,12 +45,12 @@ class Trial:
 class Settings:
     """The validated configuration, as plain dictionaries by name."""
 
-    targets: dict[str, Section]  # With defaults filled in; includes sweep trials.
+    targets: dict[str, Section]  # Targets with their defaults, and one per sweep trial.
     datasets: dict[str, Section]
     views: dict[str, Section]
-    presets: Presets  # With every method's recipe filled in.
+    presets: Presets  # Presets with all inherited values filled in.
     bases: dict[str, str]  # Base of each preset that has one.
-    trials: dict[str, list[Trial]]  # By sweep name.
+    trials: dict[str, list[Trial]]  # Trials by sweep name.
     limits: Section
     compute: Section
     legacy_motion: bool
@@ -185,7 +185,7 @@ def _bases(files: Mapping[str, list[Section]]) -> dict[str, str]:
 def _layers(
     name: str, files: Iterable[Section], protocols: Mapping[str, Section]
 ) -> Iterator[Section]:
-    """Yield a preset's layers. A file's protocol comes first, so its other keys override it."""
+    """Yield a preset's overrides in merge order: each file's protocol, then its other keys."""
     for raw_settings in files:
         layer = {
             key: value for key, value in raw_settings.items() if key not in ("base", "protocol")

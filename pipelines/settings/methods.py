@@ -36,7 +36,7 @@ ROWS_WITHOUT_NETWORK = ("idt_svm", *FEATURE_ROWS)
 # The teacher networks on flow and on RGB, tested without fine-tuning.
 TEACHERS = ("motion_teacher", "appearance_teacher")
 
-# Display names.
+# Names of the methods in reports and tables.
 METHOD_NAMES = {
     "random": "Trained from scratch",
     "appearance": "Pretrained on appearance",

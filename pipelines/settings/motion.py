@@ -60,7 +60,7 @@ class FlowConfig(Config):
     source: FlowName = "tvl1"
     # Flow components are clipped to this magnitude and stored as int16 in units of 1/64 px.
     bound_px: BoundPx = 127.0
-    tvl1: Tvl1Parameters = Tvl1Parameters()  # Both tvl1 and tvl1-opencv use these.
+    tvl1: Tvl1Parameters = Tvl1Parameters()  # Parameters of both tvl1 and tvl1-opencv.
 
 
 class ExportFlowConfig(Config):
@@ -175,7 +175,7 @@ class SampleConfig(Config):
 class PcaConfig(Config):
     """PCA of the descriptors."""
 
-    variance: PositiveShare = 0.9  # Fraction of the variance of the 426 dimensions to retain.
+    variance: PositiveShare = 0.9  # Fraction of the descriptors' variance to retain.
 
 
 class GmmConfig(Config):

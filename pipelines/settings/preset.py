@@ -53,7 +53,7 @@ class BaselineRecipe(SupervisedRecipe, kw_only=True):
     """The supervised upper bound: pretraining on the labels of a fully labelled source."""
 
     clips: ClipConfig = ClipConfig()  # Overrides of the preset's `clips`.
-    validation: ValidationConfig = ValidationConfig()  # Applies to the source videos.
+    validation: ValidationConfig = ValidationConfig()  # Hold-out from the source videos.
 
 
 class BackbonesConfig(Config):
@@ -71,7 +71,7 @@ class TrainingsConfig(Config):
     # overrides a key for one stage.
     common: RecipeConfig = RecipeConfig()
     motion_teacher: MotionTeacherRecipe = MotionTeacherRecipe()
-    # Specify only what differs from `motion_teacher`.
+    # The RGB teacher. Specify only what differs from `motion_teacher`.
     appearance_teacher: AppearanceTeacherRecipe = AppearanceTeacherRecipe()
     self_training: StudentRecipe = StudentRecipe()
     distillation: DistillationRecipe = DistillationRecipe()

@@ -32,7 +32,7 @@ from pipelines.settings.sections import (
     replaced,
 )
 
-# `*` in a path matches every entry.
+# The sections that inherit the values of each section; `*` in a path matches every entry.
 FOLLOWERS = {
     "training.common": (
         "training.motion_teacher",
@@ -114,7 +114,7 @@ def _completed(preset: Section) -> Section:
 
 
 def resolved(layers: Sequence[Section], key_path: str) -> Section:
-    """Merge layers over the papers' values. In recipes, `PARTS` hold only overrides."""
+    """Merge layers of overrides into the papers' defaults, and validate the result."""
     try:
         preset = _apply_layers(layers, changed)
         checked(preset, key_path)
@@ -232,7 +232,7 @@ class Presets(KnownNames):
         return derived
 
     def variant(self, name: str, changes: Mapping[str, Any]) -> str:
-        """Register a variant like `name`, starting from a preset that may itself be a variant."""
+        """Register a preset with overrides and return its name; `name` may itself be a variant."""
         root, before, protocol = self._variants.get(name, Variant(name, {}))
         return self.name(root, {**before, **changes}, protocol)
 

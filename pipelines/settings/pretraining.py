@@ -35,7 +35,7 @@ class NeighbourConfig(Config):
     """
 
     dataset: str  # A labelled dataset.
-    split: str  # One of its splits.
+    split: str  # The split whose training videos are classified.
 
 
 class PretrainingRecipe(RecipeConfig, kw_only=True):
@@ -47,7 +47,7 @@ class PretrainingRecipe(RecipeConfig, kw_only=True):
     # `trajectories` supplies the clusters and Fisher vectors of the source's trajectories.
     prior: Literal["trajectories"] | None = None
     clips: ClipConfig = ClipConfig()  # Overrides of the preset's `clips`.
-    validation: ValidationConfig = ValidationConfig()  # Applies to the source videos.
+    validation: ValidationConfig = ValidationConfig()  # Hold-out from the source videos.
     neighbour_score: NeighbourConfig | None = None  # null disables the monitor.
 
 
@@ -72,11 +72,11 @@ class ClipOrderRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", ta
 class PseudoMotionConfig(Config):
     """Generation of pseudo-motion clips from a single frame."""
 
-    granularity: Count = 2  # K speeds per direction. 2 gives 9 labels; Table 2 adds 1, 3 and 4.
+    granularity: Count = 2  # Speeds per direction (K in MoSI); 2 gives 9 pseudo-motion classes.
     # Motion runs along both axes, or along one (Table 1), which gives 5 labels.
     axes: Literal["xy", "x", "y"] = "xy"
-    # L_s: the frame is resized to this shorter side and cropped to a square. At speed K, the
-    # sliding window crosses the square in one clip.
+    # L_s: the frame is resized to this shorter side and cropped to a square. At the highest speed,
+    # the sliding window crosses the square in one clip.
     source_px: Annotated[int, Meta(ge=9)] = 320
     # Clip length at which `source_px` applies. For other lengths the square is scaled to keep the
     # displacement per frame constant (Table 2c); null disables this scaling.
@@ -101,7 +101,7 @@ class MosiOptions(Config):
     """MoSI's pretext task."""
 
     motion: PseudoMotionConfig = PseudoMotionConfig()
-    colours: ColourConfig | None = ColourConfig()  # As in the paper's appendix; null disables it.
+    colours: ColourConfig | None = ColourConfig()  # MoSI's colour jitter; null disables it.
 
 
 class MosiRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="mosi"):
@@ -156,8 +156,8 @@ class MotionClipConfig(Config):
     # The paper's gamma: minimum mean edge magnitude of a clip, on a scale of 0 to 10. The paper
     # gives no value. 0 accepts any clip.
     threshold: Annotated[float, Meta(ge=0)] = 0.02
-    # `jittered` samples all four clips at independent times; `synchronous` disables this temporal
-    # jitter (Table 3c).
+    # `jittered` samples a video's two RGB and two motion clips at independent times; `synchronous`
+    # disables this temporal jitter (Table 3c).
     pairing: Literal["jittered", "synchronous"] = "jittered"
 
 
@@ -183,7 +183,7 @@ class SourceSubset(Config):
 class ModistOptions(Config):
     """The contrastive objective. Values missing from the paper follow SlowFast's MoCo."""
 
-    # Terms of the loss in Equation 3: L_v, L_m and L_mv.
+    # Terms of MoDist's loss (Equation 3): visual L_v, motion L_m and cross-modal distillation L_mv.
     terms: Annotated[tuple[TermName, ...], Meta(min_length=1)] = get_args(TermName)
     # Modality of the negatives in L_mv: `query_modality` is Equation 2 as printed, `key_modality`
     # the alternative reading. With the former, a logged L_mv term above log(1 + queue_size)
@@ -198,8 +198,8 @@ class ModistOptions(Config):
     # over the whole batch.
     num_groups: Count = 8
     crop_area: Range = (0.2, 0.766)  # Area of the random resized crop, as a fraction of the frame.
-    crop_ratio: Range = (0.75, 1.333)  # Aspect ratio (width / height) of that crop.
-    # The same for all frames of a clip; null disables it.
+    crop_ratio: Range = (0.75, 1.333)  # Aspect ratio (width / height) of the random crop.
+    # Colour jitter, the same for all frames of a clip; null disables it.
     colour: ColourConfig | None = ColourConfig(
         brightness=0.4,
         contrast=0.4,
@@ -209,8 +209,8 @@ class ModistOptions(Config):
         grey_probability=0.2,
         grey_first=False,
     )
-    blur: BlurConfig | None = BlurConfig()  # null disables it.
-    motion: MotionOptions | None = MotionOptions()  # May be null if no loss term uses it.
+    blur: BlurConfig | None = BlurConfig()  # Gaussian blur; null disables it.
+    motion: MotionOptions | None = MotionOptions()  # Null if `terms` is only `visual`.
     source_subset: SourceSubset | None = None  # null uses the whole source.
 
     def __post_init__(self) -> None:
@@ -257,14 +257,14 @@ class BankOptions(Config):
     temperature: Positive = 0.07  # Softmax temperature (tau in the paper).
     # Weight of the previous embedding in a memory bank update.
     bank_momentum: Annotated[float, Meta(ge=0, lt=1)] = 0.5
-    # null disables it. The official code and the tables idt_* use it.
+    # Colour jitter; null disables it. Video LA's official code and the tables idt_* use it.
     colour: ColourConfig | None = None
 
 
 class InstanceRecognitionOptions(BankOptions, kw_only=True):
     """The instance discrimination loss."""
 
-    form: Literal["softmax", "nce"] = "softmax"  # The official code uses `nce`.
+    form: Literal["softmax", "nce"] = "softmax"  # Loss function. Video LA's code uses `nce`.
     num_negatives: Count = 4096  # Negative samples per clip.
 
 

@@ -78,14 +78,14 @@ def paths(section: Section, before: str = "") -> Iterator[str]:
 
 
 def as_given(value: Any) -> Any:  # noqa: ANN401 - any config value
-    """Remove `frame_size` recursively: rules use it to select a store, but commands do not."""
+    """Remove `frame_size` recursively: it selects a frame store and is no command argument."""
     if not isinstance(value, dict):
         return value
     return {key: as_given(item) for key, item in value.items() if key != "frame_size"}
 
 
-# Legacy (0.1): former key names and their replacements. Where there are several, the section's
-# structure decides. A section may still have an unrelated key with the former name.
+# Legacy (0.1): former key names and their replacements. Of several replacements, the one that is a
+# field of the section applies. A section may still have an unrelated key with the former name.
 RENAMED = {
     "accumulate": ("grad_accum_steps",),
     "embedding_size": ("embedding_dim",),

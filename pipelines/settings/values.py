@@ -34,7 +34,7 @@ MAX_SKIPPED_FRACTION = 0.05
 Modality = Literal["flow", "rgb"]
 # Frame height in px at which the default method computes motion.
 MOTION_HEIGHT = 60
-# Legacy (0.1): the height used by files that do not record one.
+# Legacy (0.1): frame height in px for motion features, assumed if a file records none.
 LEGACY_MOTION_HEIGHT = 120
 
 

@@ -76,7 +76,7 @@ class Reference:
         self._last_defaults: dict[tuple[str, str], Any] = {}
 
     def text(self) -> str:
-        # Presets are explained first, since protocols repeat parts of them.
+        # Render presets first, so that keys shared with protocols are described under presets.
         presets, file = self._chapter("Presets", Preset), self._chapter("config.yaml", ConfigFile)
         return "\n".join([INTRODUCTION, *file, *presets]).rstrip("\n") + "\n"
 
@@ -152,7 +152,7 @@ def _default(field: msgspec.structs.FieldInfo) -> Any:  # noqa: ANN401 - any val
 
 
 def _as_yaml(default: Any) -> str:  # noqa: ANN401 - any value
-    """Format a default as YAML. Sections show none, because their keys do."""
+    """Format a default as YAML. A section gives "", since its keys list the defaults."""
     if isinstance(default, msgspec.Struct) or default in ("", {}, NEEDED):
         return NEEDED if default == NEEDED else ""
     return f"`{default if isinstance(default, str) else json.dumps(as_plain(default))}`"

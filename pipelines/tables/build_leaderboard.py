@@ -12,8 +12,8 @@ class LeaderboardRow(publication.HeadlineRow):
 
     # Difference to random initialisation on the same splits, in points: the mean over seeds.
     paired_gap_to_random: float
-    gap_low: float  # Lower end of its 95 % interval over seeds; empty with one seed.
-    gap_high: float  # Upper end of the interval.
+    gap_low: float  # Lower end of the gap's 95 % interval over seeds; empty with one seed.
+    gap_high: float  # Upper end of the gap's 95 % interval.
 
 
 GAP_COLUMNS = LeaderboardRow.__struct_fields__[len(publication.COLUMNS) :]

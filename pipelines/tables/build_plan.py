@@ -31,7 +31,7 @@ from pipelines.settings.values import Config, Size, short_side_size
 
 MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 # A key is (work, variant, device). The variant is a network or method, or "" if there is only one.
-# The device is "cpu" (one core), "gpu" or "disk". Values are units an hour, or bytes a unit.
+# The device is "cpu" (one core), "gpu" or "disk". Values are units per hour, or bytes per unit.
 Measured = Mapping[tuple[str, str, str], float]
 Manifests = Mapping[str, Sequence[ProbedVideo]]
 
@@ -43,19 +43,19 @@ class PlanRow(NamedTuple):
     empty where nothing was measured.
     """
 
-    # The rule, in several rows if its jobs are of several kinds; or total, or the name of a paper.
+    # Name of the rule (one row per kind of job), "total", or the name of a paper.
     stage: str
-    rows: str  # Rows of Table 5 that need it, separated by spaces; empty if all do.
-    videos: str  # The datasets, each with its split if not all of its videos count.
+    rows: str  # Table 5 rows that need these jobs, separated by spaces; empty if all do.
+    videos: str  # Datasets that are processed, as DATASET.SPLIT if only one split is.
     jobs: int  # Number of jobs.
     amount: float  # Work of all these jobs, in `unit`.
     unit: str  # Unit of the work, such as megapixels (MP) of frames.
-    cpu_hours: float  # Hours of one core, also for trainings, as if they ran on a CPU.
+    cpu_hours: float  # Core-hours if the jobs, including training, ran on a CPU.
     gpu_hours: float  # Hours of one GPU.
     artifact: str  # Kind of file that the jobs write.
     disk_gb: float  # Size of all these files, in 10^9 bytes.
     remark: str  # Why a cell is empty or extrapolated.
-    loading_hours: float  # Hours of one core for loading clips, which the other hours leave out.
+    loading_hours: float  # Core-hours of data loading, not included in cpu_hours or gpu_hours.
 
 
 COLUMNS = PlanRow._fields
@@ -81,7 +81,7 @@ class TypicalVideo(NamedTuple):
         return self.num_frames / self.fps
 
 
-# The keys are adapters. Kinetics has the size to which it is usually converted.
+# Typical video by dataset adapter. Kinetics has the size to which it is usually converted.
 TYPICAL_VIDEOS = {
     "ucf101": TypicalVideo(180, 25.0, 240, 320),
     "hmdb51": TypicalVideo(95, 30.0, 240, 320),
@@ -92,7 +92,7 @@ TYPICAL_VIDEOS = {
     "demo": TypicalVideo(50, 25.0, 120, 160),
     "ava_demo": TypicalVideo(72, 12.0, 80, 128),
 }
-# For plain folders, including Kinetics' validation set.
+# Video assumed for plain folders of videos, including Kinetics' validation set.
 OTHER_VIDEO = TYPICAL_VIDEOS["kinetics"]
 AnyVideo = ProbedVideo | TypicalVideo
 
@@ -104,7 +104,7 @@ class Videos(Config):
     split: str = ""
     roles: tuple[str, ...] = ()
     percent: int = 100
-    # Known before any file is probed.
+    # Video count and dataset adapter, for estimates before any file is probed.
     num_videos: int = 0
     adapter: str = ""
 
@@ -146,7 +146,7 @@ class Loading(Config):
     """Data loaded each time a video is sampled."""
 
     store: str  # "frames", "flow" or "motion maps".
-    size: Size  # Of the stored frames.
+    size: Size  # Size of the stored frames.
     num_frames: int
 
     def megapixels(self, videos: Sequence[AnyVideo], num_visits: int) -> tuple[str, float]:
@@ -174,7 +174,7 @@ class Decoding(Task):
 
 
 class FlowExtraction(Task):
-    """Optical flow, or motion maps derived from it; for `effort` see `Volume`."""
+    """Optical flow, or motion maps derived from it; `effort` scales the measured time."""
 
     frames: FramesConfig
     method: str
@@ -243,8 +243,8 @@ class Training(Task):
     """Training of a network, optionally with a teacher's forward pass on every clip.
 
     `tera_operations` (TFLOPs per clip) replaces the measured throughput for published encoders.
-    `clips_per_video` overrides the recipe's value. With key frames, each second that AVA annotates
-    counts as one video.
+    `clips_per_video` overrides the recipe's value. With `has_key_frames`, each second that AVA
+    annotates counts as one video.
     """
 
     backbone: str
@@ -398,7 +398,7 @@ def with_sums(table: pd.DataFrame) -> pd.DataFrame:
 
 
 def speed_of(measured: Measured, work: str, variant: str, device: str) -> float | None:
-    """Return units an hour, as measured or by a network's operations; None if neither is known."""
+    """Return the throughput per hour, measured or extrapolated from FLOPs; None if unknown."""
     if (work, variant, device) in measured:
         return measured[work, variant, device]
     operations = [measured.get(("operations", name, "any")) for name in (variant, KNOWN_ON_GPU)]
@@ -414,10 +414,10 @@ def speed_of(measured: Measured, work: str, variant: str, device: str) -> float 
 
 
 class Total(NamedTuple):
-    """The sums of an estimate when a GPU does what it can, and cores do the rest."""
+    """Total cost if all GPU-capable work runs on a GPU and the rest on CPU cores."""
 
     gpu_hours: float
-    cpu_hours: float  # Without data loading.
+    cpu_hours: float  # Core-hours, excluding data loading.
     loading_hours: float
     disk_gb: float
     unmeasured: tuple[str, ...]  # Rules without a measured throughput on any device.
@@ -447,7 +447,7 @@ class Total(NamedTuple):
 
 
 def total_of(paper: str, tables: Sequence[str], table: pd.DataFrame) -> dict[str, object]:
-    """Return one line for all of a paper's tables, with a GPU doing what it can."""
+    """Return one row with the total cost of a paper's tables, using a GPU where possible."""
     total = Total.of(table)
     return {
         "stage": paper,
@@ -482,7 +482,7 @@ def _frame_mp(video: AnyVideo, size: Size) -> float:
 def _operations(
     amount: float, artifact: str, size: tuple[str, str] | None = None, num_stored: int = 0
 ) -> Volume:
-    """Return the volume of a published encoder; `amount` is in TFLOPs."""
+    """Return the workload of a pretrained encoder; `amount` is in TFLOPs."""
     return Volume(amount, "10^12 operations", (("encode", ""),), artifact, size, num_stored)
 
 

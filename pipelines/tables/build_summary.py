@@ -32,10 +32,10 @@ class BuildSummary(Arguments):
 
 
 class Summary(NamedTuple):
-    table: pd.DataFrame  # From `headline`.
+    table: pd.DataFrame  # Method, top-1, published value, number of runs and status.
     missing: Sequence[str]  # Methods with unfinished runs.
     whole: str  # File name of the complete table.
-    remarks: Sequence[str]  # Shared by all measured rows.
+    remarks: Sequence[str]  # Caveats that apply to all measured rows.
 
 
 def main(args: BuildSummary) -> None:

@@ -23,7 +23,7 @@ class TrialConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class TrialRow(NamedTuple):
     """The trials of a sweep. Within a method the best comes first."""
 
-    method: str  # The row of the table that was tuned.
+    method: str  # The method whose hyperparameters were tuned.
     overrides: str  # The trial's settings, as JSON.
     validation_top1: float  # Accuracy on validation videos in percent: the mean over runs.
     lowest: float  # Accuracy of the worst run.

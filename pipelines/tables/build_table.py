@@ -32,17 +32,17 @@ class TableLine(NamedTuple):
     A cell without a value is empty.
     """
 
-    row: str  # The row of the definition, or the paper's name for a row that is only quoted.
+    row: str  # Row name in the table definition, or in the paper if not implemented here.
     method: str  # A row of Table 5, a recipe, motion_teacher or appearance_teacher.
-    backbone: str  # The network.
+    backbone: str  # Architecture of the tested network.
     frames: int  # Frames of a tested clip.
     resolution: int  # Side of the crop, in px.
     source: str  # Datasets used without labels.
     measure: str  # One of top1, top5, pretext_top1, percent_of_supervised, gain, recall_k and map.
     mean: float  # The measure in percent: the mean over splits of the mean over seeds and draws.
-    std: float  # Its sample standard deviation over splits, or over seeds and draws with one split.
+    std: float  # Sample standard deviation over splits; with one split, over seeds and draws.
     low: float  # Lower end of the mean's 95 % interval over seeds and draws; empty without repeats.
-    high: float  # Upper end of the interval.
+    high: float  # Upper end of the mean's 95 % interval.
     num_splits: int  # Number of splits behind the mean.
     num_seeds: int  # Number of seeds for each split and draw.
     num_draws: int  # Number of random subsets of the labels.
@@ -57,21 +57,21 @@ COLUMNS = TableLine._fields
 class RowConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     name: str
     method: str
-    backbone: str  # Of the tested network.
-    num_frames: int  # Per clip.
+    backbone: str  # Architecture of the tested network.
+    num_frames: int  # Frames per clip.
     resolution: int  # Crop size in px.
     source: str  # Datasets used without labels.
-    measures: tuple[str, ...]  # One table line each.
+    measures: tuple[str, ...]  # Metrics to report, one table line each.
     gain_over: str  # Baseline row of the measure `gain`.
     supervised: str  # Reference row of the measure `percent_of_supervised`.
-    published: dict[str, float]  # By measure.
+    published: dict[str, float]  # The paper's value for each metric.
     unavailable: str  # Why there are no runs, or "".
     note: str
     runs: tuple[RunConfig, ...]  # One per split, seed and label subset.
     # Training curves of the runs' initial weights, or "", in the order of `runs`.
     histories: tuple[str, ...]
-    retrievals: tuple[str, ...]  # Retrieval or detection files, or "", in the same order.
-    # For frame-mAP, see `pipelines.action_boxes.detection_store`.
+    retrievals: tuple[str, ...]  # Retrieval or detection files, or "", in the order of `runs`.
+    # Maximum (box, class) pairs per frame that frame-mAP scores; None means no limit.
     max_labels_per_frame: int | None = MAX_LABELS_PER_FRAME
 
 

@@ -32,14 +32,14 @@ class Compared(msgspec.Struct, frozen=True):
 
     name: str  # Display name of the method.
     top1: float  # Accuracy on test clips, in percent.
-    # Lower end of its 95 % interval (Wilson), adjusted for the correlation between clips of the
-    # same recording.
+    # Lower end of the test accuracy's 95 % Wilson interval, adjusted for the correlation between
+    # clips of the same recording.
     low: float
-    high: float  # Upper end of the interval.
+    high: float  # Upper end of the test accuracy's 95 % interval.
     test_clips: int  # Number of test clips.
     # Accuracy on clips held out from training, in percent; empty without such clips.
     validation_top1: float | None = None
-    # The file says "yes" for the first method of `compare`, unless another is clearly better on
+    # "yes" for the selected method: the first in `compare`, unless another is clearly better on
     # validation clips.
     chosen: bool = False
     method: str = ""  # The method's name in `compare` of the configuration.
@@ -135,7 +135,7 @@ def read_comparison(path: Path) -> list[Compared]:
 
 class CompareMethods(Arguments):
     methods: tuple[MethodConfig, ...]
-    videos: Files  # of each split
+    videos: Files  # One manifest per split.
     out: Output
 
 

@@ -45,11 +45,11 @@ Name = Annotated[str, msgspec.Meta(pattern="^[a-z][a-z0-9_]*$")]
 # recall_5 is R@5, map is frame-mAP, and gain is the difference to a baseline row.
 _MEASURES = "top1|top5|pretext_top1|percent_of_supervised|gain|map|recall_[0-9]+"
 Measure = Annotated[str, msgspec.Meta(pattern=f"^({_MEASURES})$")]
-# A column in published_results.yaml, or (row, column) if the row differs from `printed`.
+# Location in published_results.yaml: a column name, or (row, column) to read from another row.
 Column = str | tuple[str, str]
-# Dotted path in a preset -> value, factor or exchange.
+# Preset overrides by dotted path: a value, `{times: ...}` or `{from: ..., to: ...}`.
 Changes = dict[str, Any]
-# Placeholder in a source for the target's dataset.
+# In a row's `source`, this name stands for the target's own dataset.
 TARGET = "target"
 
 
@@ -80,13 +80,13 @@ class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     on_encoder: bool = False  # Whether the row trains the target's published encoder.
     protocol: str = ""  # Evaluation protocol; "" for the preset's.
     protocols: dict[str, str] = {}  # Replaces `protocol`, by target dataset.
-    # Datasets as in a target's `source`, ``target`` for the target's own; None for the target's.
+    # Pretraining datasets (``target`` is the target's dataset); None keeps the target's `source`.
     source: tuple[str, ...] | None = None
     # Percentage of the source's videos, selected by id.
     source_percent: Annotated[int, msgspec.Meta(ge=1, le=100)] = 100
     # Number of random label subsets in few-label rows (`evaluation.labels`), one run each.
     draws: Annotated[int, msgspec.Meta(ge=1)] = 1
-    measures: tuple[Measure, ...] = ("top1",)  # One table line each.
+    measures: tuple[Measure, ...] = ("top1",)  # Metrics to report, one table line each.
     gain_over: str = ""  # Baseline row of the measure `gain`.
     supervised: str = "supervised"  # Reference row of the measure `percent_of_supervised`.
     printed: str = ""  # The row's name in the paper, if it has one.
@@ -108,11 +108,11 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     printed: str = ""  # The table's name in the paper; "" without published values.
     # Which of the target's splits to use; most ablations in the papers use the first.
     splits: Literal["first", "all"] = "first"
-    # Replacement for the target's preset as the base of all rows.
+    # Maps a target's preset to the preset that this table's rows start from instead.
     presets: dict[str, str] = {}
-    # Replacement for the target, whose videos, preset and seeds are used instead.
+    # Maps a target to another one, whose videos, preset and seeds this table uses instead.
     targets: dict[str, str] = {}
-    columns: dict[str, dict[Measure, Column]] = {}  # Default for the rows.
+    columns: dict[str, dict[Measure, Column]] = {}  # Default of `RowDefinition.columns`.
     figure: CurveDefinition | None = None  # How to plot the rows as curves, if at all.
 
     def cells(self, row: RowDefinition, dataset: str) -> dict[str, Cell]:
@@ -130,7 +130,7 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return {measure: printed[cell] for measure, cell in cells.items() if cell in printed}
 
     def others(self, dataset: str) -> list[Printed]:
-        """Return the published values, in this table's columns, of methods that it lacks."""
+        """Return the paper's results for methods that have no row in this definition."""
         # Check all datasets: a paper may print each dataset's value in a row of its own.
         ours = {
             cell
@@ -181,7 +181,7 @@ def read_definition(path: Path) -> TableDefinition:
 def read_header(path: Path) -> tuple[str, set[str]]:
     """Return a table's title and the datasets that its paper reports, without checking its rows.
 
-    An invalid file has none; `read_definition` explains its error when the table is asked for.
+    An invalid file gives empty values; `read_definition` reports the error if the table is built.
     """
     try:
         content = _read_with_base(path)

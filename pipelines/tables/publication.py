@@ -36,7 +36,7 @@ class HeadlineRow(msgspec.Struct):
     additional_labels: str  # Labels that were used beyond the target's.
     source: str  # Datasets used without labels.
     top1_mean: float  # Accuracy in percent: the mean over splits of the mean over seeds.
-    top1_std: float  # Its sample standard deviation over splits, or over seeds with one split.
+    top1_std: float  # Sample standard deviation of top-1 over splits; with one split, over seeds.
     num_splits: int  # Number of splits behind the mean.
     num_seeds: int  # Number of seeds for each split.
     # The paper's accuracy; in `reason` if it is not comparable. Empty in the leaderboard.
@@ -66,7 +66,7 @@ WITHOUT_NETWORK = {
 SMOKE = "smoke test: the score is meaningless"
 
 Row = dict[str, Any]
-# Runs as `pipelines.tables.runs_store.measure` gives them.
+# Score and file paths of each run, as returned by `pipelines.tables.runs_store.measure`.
 Measured = Sequence[Mapping[str, Any]]
 
 
@@ -204,7 +204,7 @@ def _page(title: str, table: pd.DataFrame, lines: Sequence[str], notes: Sequence
 
 
 def scope_lines(remarks: Sequence[str]) -> list[str]:
-    """Return the Markdown above a table for remarks on all its measured rows."""
+    """Format the caveats shared by all measured rows as a Markdown list."""
     return ["All measured rows:", "", *(f"- {text}" for text in remarks), ""] if remarks else []
 
 
@@ -253,7 +253,7 @@ def count_tested(measured: Measured) -> int:
 
 
 def leak_notes(overlap: Path, num_tested: int = 0) -> list[str]:
-    """Describe the test videos that were trained on, each once.
+    """Return warnings about test videos that duplicate training or pretraining videos.
 
     `num_tested` is the number of all test videos, summed over splits, if it is known.
     """

@@ -41,7 +41,7 @@ class RunConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class TableConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A table's target, settings and runs.
 
-    `published` holds the layout of each row that starts from published weights.
+    `published` maps each method that starts from published weights to their checkpoint format.
     """
 
     target: str
@@ -125,23 +125,23 @@ class MeasuredRun:
     draw: Int64  # Index of the random label subset in few-label rows.
     top1: float  # Accuracy in percent; null if the run gave neighbours or boxes.
     num_videos: Int64  # Number of tested videos.
-    source: str  # Source of the row.
+    source: str  # Datasets used for pretraining.
     teacher_labels: str  # Dataset and split whose labels trained the teacher; empty without one.
     predictions: str  # The file of predictions, neighbours or detections.
-    predictions_sha256: str  # Digest of that file.
+    predictions_sha256: str  # SHA-256 of the predictions file.
     model: str  # The tested network; empty for idt_svm, or if `initial` was tested.
-    model_sha256: str  # Digest of that file.
+    model_sha256: str  # SHA-256 of the tested network's file.
     initial: str  # The network that fine-tuning began with; empty for random weights.
-    initial_sha256: str  # Digest of that file.
-    git: str  # The commit that made the predictions, with "+" if files differed from it.
+    initial_sha256: str  # SHA-256 of the initial weights file.
+    git: str  # The commit that made the predictions, with "+" for uncommitted changes.
 
 
 class _InRow:
-    row: str  # The row, as in the table.
+    row: str  # Name of the table row that the run belongs to.
 
 
 class RowRun(MeasuredRun, _InRow):
-    """The runs behind a defined table."""
+    """The runs behind a table of `workflow/tables/`, one row per table row and run."""
 
 
 RUNS_SCHEMA, ROW_RUNS_SCHEMA = schema_of(MeasuredRun), schema_of(RowRun)

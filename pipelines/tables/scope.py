@@ -35,9 +35,9 @@ class Scope(Config):
     splits: tuple[str, ...] = ()
     complete: Coverage = Coverage()  # The whole dataset.
     listed: Coverage = Coverage()  # The selected videos that have a file.
-    manifest: str = ""  # If it exists, it replaces `listed`: it also lacks unreadable videos.
-    differences: tuple[str, ...] = ()  # In settings and splits.
-    source_differences: tuple[str, ...] = ()  # They concern only rows that have a source.
+    manifest: str = ""  # Path of the manifest; once it exists, videos are counted from it instead.
+    differences: tuple[str, ...] = ()  # How settings and splits differ from the paper's.
+    source_differences: tuple[str, ...] = ()  # How the pretraining data differs from the paper's.
 
     def caveats(self) -> list[str]:
         """Return the differences that concern every row. Reads the manifest."""
@@ -77,7 +77,7 @@ def qualify(rows: Iterable[dict[str, Any]], scope: Scope, column: str) -> list[d
 
 
 def shared_remarks(reasons: Sequence[str]) -> list[str]:
-    """Return the remarks that all of several rows have, so that they can be shown once.
+    """Return the remarks common to all rows' `reasons`, so that they can be shown once.
 
     >>> shared_remarks(["9 classes; one seed", "9 classes"]), shared_remarks(["9 classes"])
     (['9 classes'], ['9 classes'])

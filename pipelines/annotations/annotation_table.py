@@ -58,7 +58,7 @@ def joined_names(spellings: Mapping[str, str]) -> list[str]:
     ]
 
 
-# Pseudo-column of unsaved rows: the role implied by a folder such as `test`. The leading space
+# In-memory column for the role (train or test) that a clip's folder name implies. The leading space
 # avoids clashes with real columns.
 ROLE = " role"
 
@@ -99,7 +99,7 @@ def roles_of(names: Collection[str]) -> dict[str, str]:
 NEEDED = ("video", "label")
 COLUMNS = (*NEEDED, "group")
 
-# Name of the hidden record beside a table with randomly generated splits.
+# Name of the hidden file that records a table's random splits; {} is the table's file name.
 DRAWN_RECORD = ".{}.drawn"
 
 # Clip path -> column -> value.
@@ -119,7 +119,7 @@ class Annotation(NamedTuple):
 @dataclass(frozen=True)
 class AnnotationTable:
     path: Path
-    columns: Sequence[str]  # normalised names, see `columns`
+    columns: Sequence[str]  # normalised by `columns.column_names`
     rows: Sequence[Annotation]  # one per clip; several for a recording with several events
     form: Form  # encoding, separator and layout of the file
 
@@ -140,7 +140,7 @@ class AnnotationTable:
 
     @cached_property
     def splits(self) -> list[str]:
-        """Names of the columns that contain only roles."""
+        """Names of the split columns: those whose values are all roles, such as train or test."""
         return [
             name
             for name in self.columns
@@ -168,7 +168,7 @@ class AnnotationTable:
         return clip_rows
 
     def changed(self, clips: Rows) -> list[dict[str, str]]:
-        """Return the rows updated to match `clips`; unchanged cells keep the user's spelling."""
+        """Return the table's rows with the values in `clips`; unchanged cells keep their text."""
         before = self.by_clip()
         changes = {
             clip: {name: text for name, text in row.items() if text != before[clip].get(name, "")}
@@ -249,7 +249,7 @@ def _renamed(root: Path, path: Path, rows: Sequence[Annotation]) -> list[Annotat
 
 
 def is_there(path: Path) -> bool:
-    """Return whether a file exists; assume it does if access is denied, which probing reports."""
+    """Return whether a file exists; True if access is denied, which is reported when it is read."""
     try:
         return path.is_file()
     except PermissionError:

@@ -61,12 +61,12 @@ class LogEntry(NamedTuple):
 class Session(NamedTuple):
     """A BORIS observation: a sequence of videos and their events."""
 
-    location: str  # for messages
+    location: str  # file and observation name, for error messages
     name: str
     videos: Sequence[PlacedVideo]
     events: Sequence[ModifiedEvent]  # on the observation's clock
     coded: Sequence[Coded]  # the parts of the videos inside the observation's time interval
-    remedy: str = OFFSET_REMEDY  # advice for events outside all videos
+    remedy: str = OFFSET_REMEDY  # advice in the warning about events outside all videos
 
 
 def read_project(path: Path) -> Annotations:
@@ -144,7 +144,7 @@ def to_annotations(
 ) -> Annotations:
     """Convert event times from the observation's clock to seconds within each video file.
 
-    `problems` are the errors of skipped observations. If nothing is left, the first is raised.
+    `problems` has the errors of skipped observations; the first is raised if all were skipped.
     """
     events = [event for session in sessions for event, _ in session.events]
     subjects = frozenset(event.subject for event in events)
@@ -196,7 +196,7 @@ def to_annotations(
 
 
 def modifiers_of(cells: Iterable[str]) -> str:
-    """Join the selected modifiers of all sets; BORIS writes None for an empty selection.
+    """Join an event's modifiers with |. BORIS writes None for a modifier set with no selection.
 
     >>> modifiers_of(["self |None"]), modifiers_of(["None", "left", ""]), modifiers_of(["None"])
     ('self', 'None|left', '')
@@ -217,7 +217,7 @@ def listed_subjects(variables: Mapping[str, object]) -> tuple[str, ...]:
 def end_to_end(
     videos: Sequence[str], lengths: Sequence[float], begin: float = 0.0
 ) -> list[PlacedVideo]:
-    """Lay videos end to end on the timeline, stopping at the first of unknown length (0)."""
+    """Place videos consecutively on a timeline, up to the first whose length is unknown (0)."""
     placed = []
     for number, (video, length) in enumerate(zip(videos, lengths, strict=True), 1):
         slack = SLACK_SECONDS if number == len(videos) else 0
@@ -235,7 +235,7 @@ def shifted(video: PlacedVideo, seconds: float) -> PlacedVideo:
 def paired(
     starts: Iterable[LogEntry], stops: Iterable[LogEntry]
 ) -> tuple[list[ModifiedEvent], list[LogEntry]]:
-    """Pair starts with stops; return the state events and the unpaired entries."""
+    """Pair start and stop entries into state events; also return the unpaired entries."""
     by_state: defaultdict[tuple[str, ...], tuple[list[LogEntry], list[LogEntry]]]
     by_state = defaultdict(lambda: ([], []))
     for is_stop, entries in enumerate((starts, stops)):
@@ -262,7 +262,7 @@ def _read_session(
 ) -> Session:
     info = observation.get("media_info") or {}
     has_video = info.get("hasVideo", {})
-    # With several players, events refer to the first one that has a video stream.
+    # If BORIS has several media players, assign the events to the first that shows video.
     players = [
         player
         for player, files in observation["file"].items()
@@ -287,7 +287,7 @@ def _read_session(
             shifted(video, date - begin)
             for video, date, (_, begin, _) in zip(videos, dates, played, strict=True)
         ]
-        # BORIS up to 9.0 added the durations of the preceding videos to the date.
+        # BORIS up to 9.0 added the durations of the preceding videos to a video's creation date.
         placements = dated, [*map(shifted, videos, dates)]
         fits = partial(_num_matching_frames, observation["events"], info.get("fps", {}))
         videos = _sorted_by_date(location, max(placements, key=fits))
@@ -298,7 +298,7 @@ def _read_session(
     for video in played:
         seconds = float(lengths.get(video.video) or 0)
         for file, first, last in within_videos(float(start), float(end) or math.inf, [video]):
-            # Coded to the end of the file: don't rely on the duration that BORIS measured.
+            # If the interval reaches the video's end, use inf: BORIS's duration may be inexact.
             until = math.inf if 0 < round(seconds, 3) <= round(last, 3) else last
             coded.append(Coded(file, first, until, subjects=subjects, seconds=seconds))
     if not coded:
@@ -440,7 +440,7 @@ def _observation(
     )
     variables = {SUBJECTS_VARIABLE: subjects.getvalue()} if any(observation.subjects) else {}
     entries = [
-        # BORIS takes its frame index from mpv, which estimates it from the rate.
+        # The frame index is time * fps, as estimated by mpv, BORIS's media player.
         [round(time, 3), event.subject, event.label, "", comment, round(time * fps)]
         for event in observation.events
         for time, comment in ((event.start, comments.get(event, "")), (event.end, ""))[

@@ -43,7 +43,7 @@ AGGREGATED = ("Subject", "Behavior", "Start (s)", "Stop (s)")
 _OFFSET = "Time offset (s)"
 # Placeholders for the video in live observations, or when BORIS can't find the file.
 _NO_VIDEO = {"", "NA", "LIVE", "Not found"}
-_NO_TIME = {"NA", "nan"}  # in image observations
+_NO_TIME = {"NA", "nan"}  # the time cells of BORIS observations of still images
 _PLAYER = re.compile(r"[|\s]*player #\d+: ?")
 
 Rows = Sequence[Mapping[str, str]]
@@ -136,7 +136,7 @@ def _status(row: Mapping[str, str]) -> str:
 def _videos(
     path: Path, location: str, rows: Rows, above: Mapping[str, Sequence[str]]
 ) -> tuple[list[PlacedVideo], str]:
-    """Return an observation's videos (none if live), and advice if some can't be placed."""
+    """Return an observation's videos on its timeline, and advice if a duration is missing."""
     first = rows[0]
     names = _first_player(first.get("Source", "")) or above.get("Player #1") or []
     names = names or [*dict.fromkeys(_video_of(row) for row in sorted(rows, key=_time))]
@@ -145,7 +145,7 @@ def _videos(
         return [], ""
     lengths = _lengths(first, location)
     if len(lengths) != len(names):
-        # The last video's duration is not needed.
+        # A video's duration only determines where the next one starts, so skip the last.
         lengths = [*(_length_of(path, name) for name in names[:-1]), 0.0]
     offset = first.get(_OFFSET) or "".join(above.get(_OFFSET, ()))
     videos = end_to_end(names, lengths, _seconds(offset or "0", location))
@@ -153,12 +153,12 @@ def _videos(
         last = videos[-1].video
         # The video lasts at least until its last event.
         times = [_time(row) for row in rows if _video_of(row) in names[: len(videos)]]
-        end = max(times, default=0.0) + 1e-4  # keeps that event inside the video
+        end = max(times, default=0.0) + 1e-4  # the end is exclusive, so pass the last event
         videos[-1] = videos[-1]._replace(end=end)
         return videos, f"the table lacks the length of {last}: use the project file instead"
     is_outside = not any(videos[0].begin <= _time(row) < videos[-1].end for row in rows)
     if is_outside or not offset:
-        # The clock may start at the creation date, or at an offset that was not exported.
+        # Event times may include the video's creation date, or a time offset that the table omits.
         begins = _begins_by_frames(rows, names)
         shifts = [begins.get(video, begin) - begin for video, begin, _ in videos]
         if max(map(abs, shifts)) > SLACK_SECONDS:

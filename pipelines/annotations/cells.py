@@ -9,7 +9,7 @@ _MISSING = frozenset(
     {"nan", "nat", "<na>", "n/a", "n.a", "k.a", "(blank)", "(leer)", "#n/a", "#na", "#nv", "#n/d"}
     | {"#value!", "#wert!", "#ref!", "#bezug!", "#name?", "#div/0!", "#null!", "#num!"}
 )
-# Missing values in R and SQL, but also possible class names.
+# Ambiguous cell values: R and SQL write them for missing data, but they could be class names.
 UNCLEAR = frozenset({"na", "null"})
 
 

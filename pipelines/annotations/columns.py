@@ -33,10 +33,10 @@ _WORDS = {
         начало начала 开始 起始 開始""",
     "end": """end ends ended stop stops stopp offset ende fin arrêt término fine termine einde
         eind fim koniec końca slut конец конца окончание 结束 终止 終了""",
-    # A start or an end only when alone or next to a time word.
+    # "from" and "to" words denote start and end columns only alone or with a time word.
     "from": """from in von ab depuis desde da dal van od från от""",
     "to": """to until till out bis jusque hasta tot até do до""",
-    # A start or an end only next to a time word, as in first_frame.
+    # "first" and "last" words denote start and end columns only with a time word: first_frame.
     "first": """first initial inicial iniziale erster erstes erste premier première primer primero
         primo primeiro eerste pierwsza pierwszy första первый 第一 最初""",
     "last": """last final finale letzter letztes letzte dernier dernière último última ultimo
@@ -48,7 +48,7 @@ _WORDS = {
         tijd tijdstip czas tid tidpunkt время 时间 時間 時刻""",
     "date": """date datum fecha data дата 日期 日付""",
     "frame": """frame einzelbild fotograma fotogramma klatka bildruta кадр 帧 フレーム""",
-    # A unit only next to a start, end or duration word.
+    # These words denote a time unit only in the header of a start, end or duration column.
     "frames": """frames bild bilder image images trame trames fotogramas cuadro fotogrammi beeld
         beelden quadro quadros klatki кадры""",
     "seconds": """s sec secs second seconds sek sekunde sekunden seconde secondes segundo segundos
@@ -80,15 +80,15 @@ _WORDS = {
         号 番号""",
     # Stop words.
     "": """at of the der die das des de du del della la le el il w 的 の""",
-    # These exclude a column, even if its header also has a time or subject word. Users can add one
-    # of the last three to have a column ignored.
+    # A column is ignored if its header has one of these words, even with a time or subject word.
+    # Users can add "old", "former" or "ignore" to a header for that purpose.
     "aside": """rate fps per n count total width height size day year month weight age sex gender
         strain species genotype score reaction response latency exposure lead processing zone
         temperature dose x y position note notes comment comments remark old former ignore""",
 }
-# Word kinds that may accompany any other.
+# Keys of `_WORDS` that don't change a header's meaning, as "name" in "video name".
 _NAMING = frozenset({"name", "id", "number", ""})
-# Order of preference among equivalent columns; "" is no unit or a clock time.
+# Preferred units if several columns give the same time; "" means no unit, or hh:mm:ss.
 _UNITS = ("seconds", "", "milliseconds", "minutes", "hours", "frame", "frames")
 
 
@@ -98,7 +98,7 @@ def _plain(text: str) -> str:
 
 
 _KINDS = {_plain(word): kind for kind, words in _WORDS.items() for word in words.split()}
-# Words allowed in compounds. Shorter ones would match inside unrelated words.
+# Words that may be part of a compound header. Two-letter ones would match inside unrelated words.
 _PARTS = frozenset(word for word in _KINDS if len(word) > 2 or not word.isascii())
 _LONGEST = max(map(len, _PARTS))
 _UNIT_WORDS = [word for word, kind in _KINDS.items() if kind and kind in _UNITS]
@@ -230,7 +230,7 @@ def event_columns(header: Sequence[str]) -> list[str]:
 def _name_best(
     names: list[str], header: Sequence[str], wanted: str, rank: Callable[[Title], int | None]
 ) -> None:
-    """Rename the best-ranked column to `wanted`, unless there is a tie."""
+    """Rename the column with the lowest `rank` to `wanted`, in place, unless there is a tie."""
     if wanted in names:
         return
     ranks = {

@@ -25,10 +25,10 @@ from pipelines.annotations.timed_events import (
 from pipelines.io.errors import DatasetError
 
 _SCHEMA = "http://www.mpi.nl/tools/elan/EAFv3.0.xsd"
-# Type of tiers named after their class, which annotations without text inherit.
+# ELAN linguistic type of a tier named after a class; its empty annotations get that class.
 _CLASS_TIER = "event"
-# The same for point events. ELAN has no zero-length annotations, so a point event is the start of
-# any annotation in such a tier, or of a 1 ms annotation in a class tier.
+# Linguistic type of point-event tiers. ELAN has no zero-length annotations, so a point event is the
+# start of any annotation in such a tier, or of a 1 ms annotation in a class tier.
 _POINT_TIER = "point event"
 _SHORTEST_MS = 1
 # Type of tiers that comment on the events of their parent tier. Skipped when reading.
@@ -56,7 +56,7 @@ def read_annotation_file(path: Path) -> Annotations:
     except ValueError as error:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
     records, remarks = [], []
-    tier_types: dict[str, str] = {}  # for tiers named after their class
+    tier_types: dict[str, str] = {}  # class name -> linguistic type of its tier
     participants = []
     for tier in document.iterfind("TIER"):
         if (tier_type := tier.get("LINGUISTIC_TYPE_REF")) == _COMMENT_TIER:
@@ -93,7 +93,7 @@ def read_annotation_file(path: Path) -> Annotations:
 
 
 def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.Element, str]]:
-    """Yield annotations with their labels; in a tier without any text, the label is its name."""
+    """Yield a tier's (annotation, label) pairs; if no annotation has text, `name` is the label."""
     annotations = tier.findall("ANNOTATION/*")
     texts = [(one.findtext("ANNOTATION_VALUE") or "").strip() for one in annotations]
     is_class = tier.get("LINGUISTIC_TYPE_REF") in {_CLASS_TIER, _POINT_TIER} or not any(texts)
@@ -153,7 +153,7 @@ def _parents_first(tiers: Sequence[ElementTree.Element]) -> Iterator[ElementTree
 def _chains(
     links: Iterable[tuple[str, str]], firsts: Iterable[str], ends: Container[str] = ()
 ) -> Iterator[list[str]]:
-    """Follow the links from each of `firsts` until one of `ends` or the last link."""
+    """Yield a chain of IDs per ID in `firsts`, along (ID, next ID) links up to an ID in `ends`."""
     following = dict(links)
     for first in firsts:
         chain = [first]
@@ -171,7 +171,7 @@ def _equal_parts(span: Span, num: int) -> list[Span]:
 def annotation_text(observation: Observation, date: str, comments: Mapping[Event, str]) -> bytes:
     """Format an observation as a file with a tier for each class and subject, empty or not.
 
-    ELAN allows no overlap within a tier. `comments` go into a tier below that of their events.
+    ELAN allows no overlap within a tier. `comments` go into a child tier of their event's tier.
     """
     video, scheme = Path(observation.video), observation.scheme
     schema = "{http://www.w3.org/2001/XMLSchema-instance}noNamespaceSchemaLocation"
@@ -241,7 +241,7 @@ def annotation_text(observation: Observation, date: str, comments: Mapping[Event
     if comments:
         kind = {"CONSTRAINTS": "Symbolic_Association", "LINGUISTIC_TYPE_ID": _COMMENT_TIER}
         ElementTree.SubElement(document, "LINGUISTIC_TYPE", kind, TIME_ALIGNABLE="false")
-        # The schema needs no description, but pympi does.
+        # DESCRIPTION is optional in the EAF schema, but the pympi library requires it.
         about = {"STEREOTYPE": kind["CONSTRAINTS"], "DESCRIPTION": "1-1 association with a parent"}
         ElementTree.SubElement(document, "CONSTRAINT", about)
     ElementTree.indent(document)

@@ -21,7 +21,7 @@ from pipelines.io.atomic import decoded
 from pipelines.io.csv_rows import TABLE_ENDINGS, Table, has_columns, read_table
 from pipelines.io.errors import DatasetError, PipelineError, listed
 
-# Size of the prefix from which a file's format is detected.
+# How much of a file's beginning is read to detect its format.
 BEGINNING = 1 << 16  # bytes
 # Keys near the start of Label Studio and FERAL files. Only matching files are read in full.
 _JSON = re.compile(
@@ -34,7 +34,7 @@ _JSON = re.compile(
 ANSWERS = "answers.csv"
 ANSWER_COLUMNS = ("video", "start", "end", "label", "answer", "subject")
 
-# Takes the frame rate, which is needed by formats that give times as frame numbers.
+# A function that reads one event file, given the frame rate for converting frame numbers.
 Reader = Callable[[float], Annotations]
 
 
@@ -53,7 +53,7 @@ def read_annotations(path: Path, frame_rate: float) -> Annotations:
         )
     if ending_of(path) == ".json":
         return label_studio.read_export(path, frame_rate)
-    # Raises an error that names the missing columns.
+    # No format matched: reading the file as a table raises an error naming the missing columns.
     return _of_table(table_records(path, read_event_table(path)))
 
 
@@ -139,7 +139,7 @@ def _is_detected(path: Path, table: Table) -> bool:
 
 
 def _of_table(records: list[EventRecord], remarks: Sequence[str] = ()) -> Annotations:
-    """Declare a table's recordings as observed; background rows name the observed subjects."""
+    """Wrap a table's events as `Annotations`; rows labelled `nothing` list observed subjects."""
     watched: dict[str, set[str]] = {record.video: set() for record in records}
     for video, event, *_ in records:
         if event.label.casefold() == NOTHING and event.subject:

@@ -65,7 +65,7 @@ def on_merged(path: Path, table: Table) -> list[str]:
 
 
 def _units_below_header(values: Values) -> Values:
-    """Return the units of the time columns if this row is a second header that lists them."""
+    """Return the time columns' units if the row is a second header row of units, otherwise {}."""
     cells = {name: values[name] for name in TIMES if values.get(name)}
     are_units = all(title(text).unit and not title(text).rest for text in cells.values())
     return cells if are_units and is_missing(values.get("video", "")) else {}

@@ -30,7 +30,7 @@ def merged(spans: Iterable[Span | Event]) -> list[Span]:
 
 
 def shared(first: Sequence[Span], second: Sequence[Span]) -> list[Span]:
-    """Return the intersection."""
+    """Return the intersection of two lists of intervals."""
     common = []
     for start, end in first:
         index = bisect_left(second, start, key=lambda span: span[1])
@@ -42,7 +42,7 @@ def shared(first: Sequence[Span], second: Sequence[Span]) -> list[Span]:
 
 
 def without(spans: Sequence[Span], removed: Sequence[Span]) -> list[Span]:
-    """Return the difference.
+    """Return the parts of the intervals `spans` that are outside the intervals `removed`.
 
     >>> without([(0, 10)], [(0, 2), (5, 6)])
     [(2, 5), (6, 10)]
@@ -52,7 +52,7 @@ def without(spans: Sequence[Span], removed: Sequence[Span]) -> list[Span]:
 
 
 def seconds(spans: Iterable[Span]) -> float:
-    """Return the total length."""
+    """Return the total duration of the intervals."""
     return float(sum(end - start for start, end in spans))
 
 

@@ -20,7 +20,7 @@ from pipelines.video.video_files import VIDEOS
 CSV_COLUMNS = ("annotation_id", "annotator")
 # The prefix that Label Studio adds to uploaded files.
 _UPLOADED = re.compile(r".*/data/upload/(?:\d+/)?[0-9a-f]+-(?=[^/]+$)")
-# Metadata fields that flat exports mix with the task's data.
+# Annotation metadata, which JSON-MIN and CSV exports store among the task's data fields.
 _ABOUT_ANNOTATION = frozenset({*CSV_COLUMNS, "created_at", "updated_at", "lead_time", "history"})
 _VIDEO_NAME = re.compile(
     rf"({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})($|[?#&])", re.IGNORECASE
@@ -76,7 +76,7 @@ def _parsed(row: CsvRow) -> dict[str, Any]:
 def _regions(task: Mapping[str, Any]) -> dict[str, list[Mapping[str, Any]]]:
     """Return the regions of each of a task's annotations; {} if the task is unannotated.
 
-    The ground truth, or else the newest annotation, comes last.
+    The annotation flagged as ground truth, or else the newest, comes last.
     """
     if "annotations" in task:
         return {
@@ -121,7 +121,7 @@ def _frame_rate(data: Mapping[str, Any]) -> float:
 
 
 def _video(data: Mapping[str, Any]) -> str:
-    """Return the video in a task's data, under any key; "" if there is none."""
+    """Return the video's path or URL from any field of a task's data; "" if there is none."""
     texts = {
         name: value
         for name, value in data.items()

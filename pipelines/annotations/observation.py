@@ -23,15 +23,15 @@ class CodingScheme(NamedTuple):
     behaviours: frozenset[str] = frozenset()
     points: frozenset[str] = frozenset()  # the behaviours that are point events, not states
     subjects: frozenset[str] = frozenset()  # "" means no subject
-    is_closed: bool = False  # whether only these behaviours could be coded
+    is_closed: bool = False  # whether the observer could code only the declared behaviours
     unused: frozenset[str] = frozenset()  # behaviours of an ethogram that the file never uses
-    exclusions: frozenset[tuple[str, str]] = frozenset()  # mutually exclusive states, both orders
+    exclusions: frozenset[tuple[str, str]] = frozenset()  # exclusive states, as (a, b) and (b, a)
 
     @classmethod
     def closed(
         cls, behaviours: Iterable[str], points: Iterable[str], events: Iterable[Event]
     ) -> "CodingScheme":
-        """Return a closed scheme of `behaviours` plus any other labels used in `events`."""
+        """Return a scheme that allows only `behaviours` and the labels used in `events`."""
         by_key = {class_key(label): label for label in sorted({event.label for event in events})}
         declared = {*behaviours}
         added = {by_key[key] for key in by_key.keys() - {NOTHING, *map(class_key, declared)}}
@@ -39,7 +39,7 @@ class CodingScheme(NamedTuple):
 
 
 class Observation(NamedTuple):
-    """One coding of one video, by a person or a model."""
+    """The events that one observer, a person or a model, recorded for one video."""
 
     video: str
     events: Sequence[Event] = ()
@@ -49,12 +49,12 @@ class Observation(NamedTuple):
     seconds: float = 0.0  # the video's length; 0 if unknown
     fps: float = 0.0
     name: str = ""  # distinguishes several observations of one video
-    # Covered by other observations of the video, see `repeated_observations`.
+    # Subjects and behaviours counted in another observation instead, see `repeated_observations`.
     skipped_subjects: frozenset[str] = frozenset()
     skipped_behaviours: frozenset[str] = frozenset()
-    group: str = ""  # see `Recording`
+    group: str = ""  # recordings of one group share a cross-validation fold
     counts_frames: bool = False  # whether the events' times are frame numbers
-    # These four are as in `Coded`.
+    # The remaining fields are documented in the class `Coded`.
     num_frames: int = 0
     is_complete: bool = False
     has_gaps: bool = False
@@ -110,18 +110,18 @@ class Observation(NamedTuple):
 class Coded(NamedTuple):
     """A file's record that an interval of a video was observed, with or without events."""
 
-    video: str  # as in `EventRecord`
+    video: str  # the recording's name in the annotation file
     start: float = 0.0
     end: float = math.inf  # inf: to the end of the video
-    observation: str = ""  # as in `EventRecord`
+    observation: str = ""  # observation name, for formats that allow several per recording
     is_complete: bool = False  # fully annotated, regardless of the settings
     has_gaps: bool = False  # whether some of its events could not be read
-    replaces_earlier: bool = False  # whether the format has one valid observation per video
-    # The rest is as in `Observation`.
+    replaces_earlier: bool = False  # whether it supersedes the video's earlier observations
+    # `scheme`, `subjects` and `seconds` are documented in the class `Observation`.
     scheme: CodingScheme = CodingScheme()
     subjects: tuple[str, ...] = ()
     seconds: float = 0.0
-    num_frames: int = 0  # for formats with a label per frame
+    num_frames: int = 0  # number of labelled frames, in formats with one label per frame
 
 
 class Annotations(NamedTuple):
@@ -195,7 +195,7 @@ def behaviour_of(label: str) -> str:
 def observed_time(
     observations: Iterable[Observation], subject: str | None, label: str | None
 ) -> list[Span]:
-    """Return when a subject was observed for a behaviour; None matches any."""
+    """Return the intervals in which `subject` was observed for `label`; None matches any."""
     return merged(
         span
         for observation in observations
@@ -241,7 +241,7 @@ def _spellings(used: Sequence[str], declarations: set[frozenset[str]]) -> dict[s
 
 
 def companions(groups: Iterable[set[str]]) -> dict[str, set[str]]:
-    """Map each subject to all subjects that share a group with it, including itself."""
+    """Map each subject to the union of the subject sets in `groups` that contain it."""
     together: defaultdict[str, set[str]] = defaultdict(set)
     for group in groups:
         for subject in group:

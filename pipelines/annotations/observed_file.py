@@ -27,7 +27,7 @@ class _Observed(msgspec.Struct, omit_defaults=True):
     states: list[str]
     points: list[str]
     recordings: dict[str, _Recording]
-    # Hash of an export that can't hold the events. `events` are valid until that file is edited.
+    # Checksum of a FERAL export. The events stored here replace that file's only while it matches.
     sha256: str = ""
 
 

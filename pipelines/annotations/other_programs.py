@@ -39,7 +39,7 @@ _BY_CONTENT = {
     },
     ".xml": {r"<annotations>\s*<version>|<track\b": Unread("CVAT", _AS_TABLE)},
 }
-# A video file name in a table.
+# Matches a video file name, a sign that a table may contain annotations.
 _VIDEO_NAME = rf"(?i)\w({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})\b"
 _BUDGET = re.compile(r"video\W+subject\W+label\W+bin\W")
 # `motion find` writes its confidence in a CSV column, or in comments for BORIS and ELAN.

@@ -15,7 +15,7 @@ from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, CsvRow, Table
 from pipelines.io.errors import DatasetError
 
 COLUMNS = ("label", "start")
-# Suffixes that are commonly added to the recording's name.
+# Suffixes such as _events that follow the recording's name in a table's file name.
 _ABOUT = re.compile(
     r"[ ._-]+(labels?|labell?ed|events?|annotations?|segments?|markers?|bouts?|behaviou?rs?|"
     r"scor(es?|ed|ing)|cod(es|ed|ing)|llc|edl|export)$",
@@ -65,7 +65,7 @@ def headerless_records(path: Path, text: str) -> list[EventRecord]:
 
 
 def _events(path: str, lines: Sequence[str]) -> Iterator[Event]:
-    """Parse headerless rows; a missing start or end defaults to that of the recording."""
+    """Parse headerless rows; an empty start means 0, and an empty end the recording's end."""
     separator = next((record for record in SEPARATORS if record in "".join(lines[:1])), ",")
     for number, cells in enumerate(csv.reader(lines, delimiter=separator), 1):
         # Audacity writes a label's frequency range on the next line.

@@ -18,7 +18,7 @@ from pipelines.io.errors import listed
 
 
 def combined(observations: Sequence[Observation]) -> tuple[list[Observation], list[str]]:
-    """Return the parts of a video's observations that count, and descriptions of the rest."""
+    """Return a video's observations without duplicate coding, and the names of what was dropped."""
     if len(observations) == 1:
         return [*observations], []
     if observations[-1].replaces_earlier:
@@ -43,7 +43,7 @@ def _meet(first: Observation, second: Observation) -> bool:
 
 
 def _with_focal_subjects(observations: Sequence[Observation]) -> list[Observation]:
-    """Assign each subject to the observations with events of it or of its companions."""
+    """Limit each observation to the subjects it codes, plus those coded with them elsewhere."""
     together = companions(observation.coded_subjects for observation in observations)
     return [
         observation._replace(
@@ -60,7 +60,7 @@ def _with_focal_subjects(observations: Sequence[Observation]) -> list[Observatio
 def _not_repeated(
     observation: Observation, later: Sequence[Observation]
 ) -> tuple[list[Observation], list[Event]]:
-    """Split an observation into the parts that no later one repeats, and the dropped events."""
+    """Return the parts of an observation that no later one codes again, and the dropped events."""
     parts, dropped = [], []
     for subject in sorted(observation.coded_subjects):
         repeats = [other for other in later if _repeats(observation, other, subject)]
@@ -70,7 +70,7 @@ def _not_repeated(
         events = _events_of(observation, subject)
         dropped += within(events, repeated, is_closed=True)
         if rest := without(observation.intervals, repeated):
-            # A point event on the border belongs to the later observation.
+            # A point event on the boundary of a repeated interval belongs to the later observation.
             events = [e for e in events if e.start < e.end or not within([e], repeated, True)]
             parts.append(observation._replace(events=events, subjects=(subject,)).clipped(rest))
         observation = observation._replace(
@@ -81,7 +81,7 @@ def _not_repeated(
 
 
 def _repeats(first: Observation, second: Observation, subject: str) -> bool:
-    """Return whether both code one subject's behaviour in the same part of the video."""
+    """Return whether two observations code the same behaviour of `subject` in overlapping times."""
     common_time = shared(first.intervals, second.intervals)
     sides = [_events_of(observation, subject) for observation in (first, second)]
     coded = [within(events, common_time) for events in sides]
@@ -94,7 +94,7 @@ def _repeats(first: Observation, second: Observation, subject: str) -> bool:
     def time_of(events: Sequence[Event], behaviour: str) -> list[Span]:
         return merged(event for event in events if behaviour_of(event.label) == behaviour)
 
-    # Also a repeat if they code mutually exclusive states, such as rest and walk, at once.
+    # Two observations also conflict if mutually exclusive states, such as rest and walk, overlap.
     return any(
         shared(time_of(coded[0], one), time_of(coded[1], other))
         for one, other in product(*behaviours)
@@ -112,9 +112,9 @@ def _extent(events: Sequence[Event]) -> list[Span]:
 
 
 def _with_passes(observations: Sequence[Observation]) -> list[Observation]:
-    """Assign each behaviour to the pass that codes it, since passes may cover different times.
+    """Count each behaviour only in the observation (coding pass) that has events of it.
 
-    Mutually exclusive states belong to one pass, so their proportions have the same denominator.
+    Passes may cover different times. Mutually exclusive states stay in one, to share a denominator.
     """
     passes = []
     for observation in observations:

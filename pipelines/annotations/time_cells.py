@@ -94,7 +94,7 @@ def decimal_mark(text: str) -> str:
 
 
 def _check_order(path: Path, rows: Sequence[CsvRow]) -> None:
-    """Raise a DatasetError if, say, 1,234 follows 950 and so probably means 1234."""
+    """Reject an ambiguous thousands separator, as in a start time "1,234" that follows "950"."""
     former: dict[str, str] = {}
     for row in rows:
         video, start = row.values["video"], row.values["start"]

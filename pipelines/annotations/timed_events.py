@@ -46,11 +46,11 @@ class EventRecord(NamedTuple):
 
     video: str
     event: Event
-    group: str = ""  # see `Recording`
+    group: str = ""  # recordings of one group share a cross-validation fold
     counts_frames: bool = False  # whether the times are frame numbers, not seconds
     # Name of the observation, for formats that allow several per recording.
     observation: str = ""
-    modifiers: str = ""  # BORIS modifiers; several sets are joined by |
+    modifiers: str = ""  # the event's BORIS modifiers, joined by |
 
 
 def with_length(events: Iterable[Event]) -> list[Event]:

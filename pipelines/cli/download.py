@@ -1,4 +1,4 @@
-"""`motion download`."""
+"""`motion download`: download and unpack a dataset used in the papers."""
 
 import argparse
 from pathlib import Path

@@ -297,7 +297,7 @@ def _export(args: argparse.Namespace) -> None:
         model = Path(args.models[0])
         out = args.out or (model if model.is_dir() else model.parent) / ONNX
         loaded = load_model(args.models[0], "cpu")
-        # Check this before the import, which would ask the user to install PyTorch.
+        # Reject a model without a network first: the import below would ask to install PyTorch.
         loaded.only_network()
         from pipelines.inference.export_onnx import export_onnx
 
@@ -337,7 +337,7 @@ def _results(
     is_printing: bool = False,
     unfinished: "Unfinished[Prediction] | None" = None,
 ) -> list["Prediction"]:
-    """Predict the videos that `unfinished` lacks, and report the unreadable ones at the end."""
+    """Classify videos, reusing an interrupted run's results; log unreadable ones at the end."""
     from pipelines.inference.event_member import Events
     from pipelines.inference.model import Unusable, num_parts
     from pipelines.io.progress import Progress

@@ -1,4 +1,4 @@
-"""`motion make` and `motion clean`."""
+"""`motion make` builds results with Snakemake; `motion clean` removes unused ones."""
 
 import argparse
 import sys
@@ -21,7 +21,7 @@ with the project's workflow and accepts all of its options:
 
 
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
-    # An impossible prefix character makes argparse pass Snakemake's options through.
+    # With NUL as the option prefix, argparse treats Snakemake's options as positional arguments.
     parser = commands.add_parser(
         "make", help="build any result of the workflow", prefix_chars="\0", add_help=False
     )

@@ -24,7 +24,7 @@ HEADER = """\
 # motion make results/{name}.html --configfile {name}.yaml
 """
 
-# The user's environment may override this with "0".
+# Environment variable that enables the jobs' fork server, unless the user sets it to "0".
 SHARED_IMPORTS = {shared_imports.WANTED: "1"}
 
 
@@ -129,7 +129,7 @@ def _configured_folders(folder: Path) -> tuple[Path, Path | None, str | None]:
                 table = datasets[path.stem].get("annotations")
                 return clips, next(iter(pool), None), str(table) if table else None
         except (OSError, KeyError, TypeError, ValueError, AttributeError, yaml.YAMLError):
-            # Not one of our configuration files.
+            # Skip YAML files that are not `motion train` configurations.
             continue
     return folder, None, None
 
@@ -226,7 +226,7 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
             f"{path} is for the clips in {root}, not {clips}; choose another name with --name or, "
             "if you have moved the clips, edit `root` in that file"
         )
-    # Left over from an attempt with another folder that produced no results.
+    # The file is unedited, and from a run on another folder that gave no results: replace it.
     return {}
 
 
@@ -236,7 +236,7 @@ def _root(folder: Path) -> str:
 
 
 def _run(command: list[str]) -> None:
-    """Run the workflow, relaying its output, since notebooks don't show that of subprocesses."""
+    """Run the workflow and relay its output, since notebooks don't display subprocess output."""
     is_terminal = sys.stderr.isatty()
     with subprocess.Popen(
         command,

@@ -34,8 +34,8 @@ def read_annotated_recordings(
 ) -> list[tuple[Recording, dict[str, AnnotatedRecording]]]:
     """Extract features; return each readable recording with its training data by subject.
 
-    The subject is "" for the whole frame or a joint crop. `durations` are in seconds. All times and
-    tracks are validated first, since the extraction can take hours.
+    The subject is "" for the whole frame or one crop around all animals. `durations` are in
+    seconds. All times and tracks are validated first, since the extraction can take hours.
     """
     recordings = [in_seconds(one, durations[one.path], root / one.path) for one in recordings]
     crops = [_crops(root, one) for one in recordings]
@@ -74,7 +74,7 @@ def _crops(root: Path, recording: Recording) -> list[TrackCrop]:
 def _training_data(
     video: Path, recording: Recording, features: FloatArray, crop: TrackCrop | None
 ) -> AnnotatedRecording:
-    """Combine annotations and answers: "yes" adds an event, "no" a negative example."""
+    """Combine annotations with `motion ask` answers: "yes" adds an event, "no" a negative."""
 
     def is_shown(event: Event) -> bool:
         return crop_mode_of(recording) != "each" or (
@@ -106,7 +106,7 @@ def _training_data(
 
 
 def with_confirmed(events: Sequence[Event], confirmed: Sequence[Event]) -> list[Event]:
-    """Add confirmed intervals to the events: merge adjacent ones, drop those already annotated."""
+    """Add the intervals answered "yes" as events, merging adjacent ones and skipping duplicates."""
     added = []
     for label, subject in sorted({(event.label, event.subject) for event in confirmed}):
         spans = merged(

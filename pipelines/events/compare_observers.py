@@ -28,7 +28,7 @@ from pipelines.video.video_names import matching_names
 
 log = logging.getLogger(__name__)
 
-# (active classes in the first file, active classes in the second) -> seconds.
+# Confusion matrix: seconds per pair of (classes active in file 1, classes active in file 2).
 Confusion = Counter[tuple[frozenset[str], frozenset[str]]]
 
 
@@ -37,8 +37,8 @@ class Pair(NamedTuple):
 
     first: Sequence[Event]
     second: Sequence[Event]
-    observed: Sequence[Span]  # by both
-    # Common observed time of the classes for which it is shorter than `observed`.
+    observed: Sequence[Span]  # the intervals that both files cover
+    # Class -> intervals that both files cover for that class, where these differ from `observed`.
     narrower: Mapping[str, Sequence[Span]] = {}
 
 
@@ -46,8 +46,8 @@ class Compared(NamedTuple):
     """Agreement for one class, or for all classes together."""
 
     label: str
-    kappa: float  # NaN if both files have the same single category throughout
-    time_f1: float  # percent, as is `event_f1`
+    kappa: float  # Cohen's kappa; NaN if both files have the same label throughout
+    time_f1: float  # both F1 scores are in percent
     event_f1: float
     matched: int
     only_first: int
@@ -206,7 +206,7 @@ def _partners(
 def _subjects(
     first: Sequence[Observation], second: Sequence[Observation], recording: str
 ) -> Sequence[str | None]:
-    """Return the subjects with events, or [None] to pool them if the files share none."""
+    """Return the subjects to compare, or [None] to ignore subjects if the files share none."""
     sides = first, second
     coded = [set().union(*(one.coded_subjects for one in side)) for side in sides]
     named = [
@@ -238,7 +238,7 @@ def _subjects(
 def _pair(
     first: Sequence[Observation], second: Sequence[Observation], subject: str | None
 ) -> tuple[Pair, set[str]]:
-    """Return a subject's events in the time that both files observe, and the excluded names."""
+    """Return a subject's events where both files observe it, and the behaviours never compared."""
 
     def common_time(label: str | None) -> list[Span]:
         # Events without a subject count even if the file declares subjects.

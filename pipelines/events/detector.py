@@ -24,17 +24,17 @@ from pipelines.features.motion_windows import CONTEXT, STEP_SECONDS
 from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
-# Returns the motion volume between two times, see `event_volumes`.
+# A function from (start, end) in seconds to that interval's flow histograms, see `event_volumes`.
 VolumeReader = Callable[[float, float], FloatArray | None]
 
-# Weight of the class-agnostic score, so that an ambiguous event is still detected.
+# Weight of the score summed over classes, which lets an event of uncertain class be detected.
 CLASS_AGNOSTIC_WEIGHT = 0.5
-# Weight of an event's whole-event score relative to the mean of its step scores.
+# In classifying an event, weight of the event-level regression relative to the mean step score.
 EVENT_WEIGHT = 2.0
 # A point event is classified from this many steps on either side.
 POINT_CONTEXT_STEPS = 2
-# Weight of re-scoring in classification. It shrinks in proportion when the classification weight of
-# motion is below `MIN_MOTION_WEIGHT`.
+# Weight of the motion-crop classifier in an event's class probabilities. It is scaled down if the
+# motion feature set has a classification weight below `MIN_MOTION_WEIGHT`.
 RESCORE_WEIGHT, MIN_MOTION_WEIGHT = 0.5, 0.5
 LONGEST_STEPS = 1500
 # Prefix of the appearance encoder's weights in a model file.
@@ -47,7 +47,7 @@ class DetectedEvent(NamedTuple):
     start: float
     end: float
     label: str
-    probability: float  # that the detection is correct
+    probability: float  # calibrated probability that the detection is correct
     subject: str = ""  # the tracked animal, if any
 
     @property
@@ -56,7 +56,7 @@ class DetectedEvent(NamedTuple):
 
 
 class Smoothing(NamedTuple):
-    """Decoding parameters of a tier: see `viterbi` for states and `peaks` for point events."""
+    """Parameters for decoding step scores into events: Viterbi for states, `peaks` for points."""
 
     threshold: float
     cost: float
@@ -77,7 +77,7 @@ class PlattScaling(NamedTuple):
         return float((np.log(probability / (1 - probability)) - self.intercept) / self.slope)
 
 
-# Used before calibration, and as its prior.
+# Platt scaling of an uncalibrated detector; also the prior in `fit_calibration`.
 DEFAULT_CALIBRATION = PlattScaling(6.0, -3.0)
 
 
@@ -93,11 +93,11 @@ class Scorer(NamedTuple):
     def step_scores(
         self, features: FloatArray, steps: IntArray, by_motion: FloatArray | None = None
     ) -> FloatArray:
-        """Return the scores (N, K) of N > 0 steps; 0 where the animal is lost.
+        """Return the class scores (N, K) of N > 0 time steps; 0 where the animal is not tracked.
 
         Feature sets other than motion depend on the camera and its noise. Their regressions have an
         extra output with constant target 1, which drops on out-of-distribution input. The scores
-        fall back to `by_motion` in proportion to that drop.
+        fall back to the motion scores `by_motion` in proportion to that drop.
         """
         blocks = map(self.step_model.scores_of, self.feature_set.of_steps(features, steps))
         scores = np.concatenate([*blocks])
@@ -119,15 +119,15 @@ class Scorer(NamedTuple):
 class EventDetector:
     """A trained event detector; see `fit_detector.learn`."""
 
-    classes: Sequence[str]  # in the order of the scores
+    classes: Sequence[str]  # class names, in the order of the score columns
     # Groups of mutually exclusive classes, as indices. Each tier is decoded separately.
     tiers: Sequence[Sequence[int]]
-    scorers: Sequence[Scorer]  # motion first
-    smoothings: Sequence[Smoothing]  # one per tier
-    # Re-scores events on motion crops; None if the model does not use re-scoring.
+    scorers: Sequence[Scorer]  # one per feature set, starting with the motion features
+    smoothings: Sequence[Smoothing]  # decoding parameters, one per entry of `tiers`
+    # Optional second classifier of events, applied to a crop around the region with most motion.
     rescorer: SimilarityClassifier | None = None
     calibration: PlattScaling = DEFAULT_CALIBRATION  # see `fit_calibration`
-    # Longer events are classified in pieces, to bound memory; 0 for no limit.
+    # Events with more time steps than this are classified in pieces, to bound memory; 0: no limit.
     longest_steps: int = LONGEST_STEPS
 
     @property
@@ -245,7 +245,7 @@ class StreamingDetector:
         """Consume the features (T, S) of the next steps; return the events that have ended."""
         features = block if self._features is None else np.concatenate([self._features, block])
         scorers, num_scored = self._detector.scorers, self._scores.shape[1]
-        # The last steps have to wait for their temporal context.
+        # The last `CONTEXT` steps can't be scored until the features that follow them arrive.
         steps = np.arange(num_scored, len(features) - (0 if is_last else CONTEXT))
         if len(steps):
             new = self._detector.scores_by_set(features, steps)
@@ -277,7 +277,7 @@ class StreamingDetector:
             for scorer, scores in zip(scorers, self._scores, strict=True)
         ]
         of_events = weighted(by_set, [scorer.classification_weight for scorer in scorers])
-        # Re-scoring uses motion, so it gets less weight where motion is uninformative.
+        # Down-weight the motion-crop classifier if motion features separate the classes poorly.
         rescore_weight = RESCORE_WEIGHT * min(
             1.0, scorers[0].classification_weight / MIN_MOTION_WEIGHT
         )
@@ -318,7 +318,7 @@ class _Tier:
         if is_last:
             parts.append(self._path.finish())
         path = np.concatenate(parts)
-        # The last run may continue in the next block.
+        # Hold back the last run of equal labels: it may continue in the next block.
         changes = np.flatnonzero(np.diff(path)) + 1
         settled = int(changes[-1]) if len(changes) else 0
         is_long = 0 < self._longest_steps <= len(path) - settled
@@ -347,7 +347,7 @@ class _Tier:
 
 
 class _PointTier:
-    """Like `_Tier`, for point events, which are detected as peaks of the scores."""
+    """Streaming decoder for a group of point-event classes, detected as peaks of the scores."""
 
     def __init__(self, indices: Sequence[int], smoothing: Smoothing) -> None:
         self.indices = indices
@@ -388,11 +388,11 @@ class _PointTier:
 
 
 def peaks(values: FloatArray, gap: int) -> NDArray[np.int64]:
-    """Return the indices of values that are the maximum within less than `gap` steps."""
+    """Return the indices of local maxima, each the largest within `gap` - 1 steps either way."""
     # One extra element at the end, so that an empty array also has a window.
     padded = np.pad(values, (gap - 1, gap), constant_values=-np.inf)
     windows = sliding_window_view(padded, 2 * gap - 1)[: len(values)]
-    # Ties go to the first.
+    # Among equal maxima, the earliest is the peak.
     return np.flatnonzero(windows.argmax(axis=1) == gap - 1)
 
 

@@ -1,7 +1,7 @@
 """Motion features of single events, for re-scoring their class.
 
 The subject may be small in the frame, so the region with the most motion is cropped and enlarged.
-The result is a motion volume, as for a clip.
+The result is a motion volume: optical flow histograms on a space-time grid.
 """
 
 from collections.abc import Sequence
@@ -21,9 +21,9 @@ from pipelines.io.threads import in_order
 from pipelines.tracks.crops import TrackCrop
 from pipelines.video.decoding import grey, resized
 
-# Longer events are trimmed, and shorter ones extended, around their centre.
+# An event's duration is clamped to this range, keeping its centre.
 MAX_SECONDS, MIN_SECONDS = 20.0, 0.5
-# Larger sets of annotated events are subsampled, balanced by class.
+# Maximum number of events that get a motion volume; more are subsampled, balanced by class.
 MAX_VOLUMES = 250
 
 
@@ -36,7 +36,7 @@ def with_event_volumes(
     _, classes = np.unique([event.label for _, event in every], return_inverse=True)
     rng = np.random.default_rng(seed)
     indices = balanced_sample(np.arange(len(every)), classes, MAX_VOLUMES, rng)
-    # With a single class there is nothing to re-score.
+    # Motion volumes only serve to distinguish classes, so skip them if there is just one.
     sample = [every[index] for index in indices] if classes.any() else []
 
     def volume_of(asked: tuple[int, Event]) -> FloatArray | None:

@@ -31,9 +31,9 @@ from pipelines.features.motion_windows import (
 )
 from pipelines.io.arrays import FloatArray, IntArray
 
-# Order statistics of the grid cells' change (0 is the largest), which ignore position.
+# Position-invariant features: the grid cells' frame differences at these ranks, 0 the largest.
 RANKS = (0, 1, 3, 7, 15, 31)
-# Mean lag of appearance features in seconds: they are held until the next encoded frame.
+# Mean lag of appearance features in seconds: they are computed only every `LOOKS_STEPS` steps.
 LOOKS_DELAY = (step_features.LOOKS_STEPS - 1) / 2 * STEP_SECONDS
 
 
@@ -44,14 +44,14 @@ def _flattened(means: FloatArray) -> FloatArray:
 class FeatureSet(NamedTuple):
     name: str
     columns: Callable[[FloatArray], FloatArray]  # (T, S) -> (T, C)
-    windows: Sequence[tuple[float, float]]  # centre and length relative to a step, in seconds
+    windows: Sequence[tuple[float, float]]  # pooling windows: (offset from the step, length) in s
     # RBF gamma for steps and for events, in units of 1 / median squared distance.
     step_gamma: float
     event_gamma: float
-    num_parts: int = 2  # temporal segments of an event
-    # From window means (N, windows, C).
+    num_parts: int = 2  # number of equal segments over which an event's features are pooled
+    # Maps the window means (N, windows, C) to feature vectors (N, F).
     features: Callable[[FloatArray], FloatArray] = _flattened
-    is_standardised: bool = False  # whether its features have different scales
+    is_standardised: bool = False  # whether to scale the features to unit variance before PCA
 
     def of_steps(self, per_step: FloatArray, steps: IntArray) -> Iterator[FloatArray]:
         """Yield the features (N, F) of sorted steps, in blocks of a few minutes."""

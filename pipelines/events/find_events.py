@@ -34,7 +34,7 @@ from pipelines.video.container import VideoContainer
 from pipelines.video.frame_times import frame_times
 
 COLUMNS = ("video", "start", "end", "label", "probability", "subject")
-# A clip classifier scores windows of this length; one is an event above this probability.
+# For detection with a clip classifier: the window step, and the minimum probability of an event.
 PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
 
 log = logging.getLogger(__name__)
@@ -49,7 +49,7 @@ class Searched(NamedTuple):
     fps: float
     events: Sequence[DetectedEvent]
     subjects: tuple[str, ...] = ("",)  # the tracked animals; "" for the whole frame
-    # Set if the events were read from a file; None if a model searched the whole video.
+    # The source observations if the events were read from a file; None for a model's detections.
     observations: Sequence[Observation] | None = None
 
     def observation(self, scheme: CodingScheme) -> Observation:

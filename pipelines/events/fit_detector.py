@@ -29,41 +29,41 @@ from pipelines.io.errors import DatasetError
 
 log = logging.getLogger(__name__)
 
-# Larger training sets are subsampled, balanced by class.
+# Maximum numbers of training time steps and events; more are subsampled, balanced by class.
 MAX_STEPS, MAX_EVENTS = 2000, 1000
-# The target of a motionless input is the mean target of this fraction of steps with least motion.
+# Fraction of steps, those with least motion, whose mean target labels a synthetic still example.
 STILL_SHARE = 0.05
-# Steps within this many steps of an event boundary are ambiguous and not trained on.
+# Margin around event boundaries, in time steps, that is excluded from training as ambiguous.
 BORDER = 0.75
 NUM_FOLDS = 5
 # Prior of the stacking weights: motion has `MOTION_PRIOR` times the weight of each other feature
 # set. The squared distance from the prior costs `PRIOR_STRENGTH` times the prior's squared error.
 MOTION_PRIOR, PRIOR_STRENGTH = 2.0, 0.1
-# Feature sets with a smaller weight are dropped, which can save running the encoder.
+# Feature sets with a stacking weight below this are dropped, which can save running DINOv2.
 MIN_WEIGHT = 0.05
-# Number of pseudo-events in the calibration prior.
+# Number of synthetic detections that regularise Platt scaling towards its default.
 NUM_PRIOR_EVENTS = 5
 # The minimum gap between detected point events is `GAP_FACTOR` times `seconds_apart`, which is
 # capped at `MAX_GAP_SECONDS`.
 GAP_FACTOR, MAX_GAP_SECONDS = 0.7, 2.0
-# Classes are not mutually exclusive if they overlap for more than this fraction of the rarer one.
+# Two classes count as mutually exclusive if they overlap for at most this share of the rarer one.
 MIN_OVERLAP = 0.1
 
 
 class AnnotatedRecording(NamedTuple):
     """The features and annotations of a recording, or of one tracked animal in it."""
 
-    features: FloatArray  # (T, S)
+    features: FloatArray  # per-step features, shape (time steps, feature columns)
     group: str  # recordings of one group stay in the same fold
     events: Sequence[Event]
     annotated: Sequence[intervals.Span]  # fully annotated intervals
     volume_of: detector.VolumeReader | None = None  # computes the motion volume of an interval
     volumes: Sequence[FloatArray | None] = ()  # motion volumes of the events
-    denied: Sequence[Event] = ()  # intervals known not to show their label: answered "no"
-    # Whether it only has answers to `motion ask`. It is then trained on but not evaluated.
+    denied: Sequence[Event] = ()  # negative examples: intervals answered "no" in `motion ask`
+    # Whether the only labels are `motion ask` answers; such data is trained on but not evaluated.
     is_sampled: bool = False
-    path: str = ""  # the same for the animals of one recording
-    observed: Sequence[intervals.Span] | None = None  # None for the whole recording
+    path: str = ""  # the recording's path, shared by all animals tracked in it
+    observed: Sequence[intervals.Span] | None = None  # observed intervals; None if all was observed
 
 
 def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.EventDetector:
@@ -165,8 +165,8 @@ def held_out_folds(recordings: Sequence[AnnotatedRecording], max_folds: int) -> 
 class _HeldOut(NamedTuple):
     """Out-of-fold scores of one feature set, by recording index."""
 
-    steps: dict[int, FloatArray]  # of all steps, (T, K)
-    events: dict[int, FloatArray]  # of the training events, (E, K)
+    steps: dict[int, FloatArray]  # class scores (T, K) of all time steps
+    events: dict[int, FloatArray]  # class scores (E, K) of the sampled training events
 
 
 class _Training:
@@ -177,18 +177,18 @@ class _Training:
         self.classes = sorted({event.label for one in recordings for event in one.events})
         self.tiers = exclusive_tiers([one.events for one in recordings], self.classes)
         self.folds = held_out_folds(recordings, NUM_FOLDS)
-        # Answered intervals are hard examples, and so help to weight the feature sets.
+        # Add recordings with only `motion ask` answers to the folds: hard examples help stacking.
         asked = sorted({*range(len(recordings))}.difference(*self.folds))
         groups = sorted({recordings[number].group for number in asked})
         for number in asked if self.folds else ():
             self.folds[groups.index(recordings[number].group) % len(self.folds)].append(number)
-        # See `seconds_apart`.
+        # Per class, the typical minimum gap between point events in seconds; 0 for states.
         self._apart = np.zeros(len(self.classes))
         for tier in self.tiers:
             self._apart[tier] = seconds_apart(recordings, {self.classes[index] for index in tier})
         rng = np.random.default_rng(seed)
         targets = [per_step_targets(one, self.classes, self._apart) for one in recordings]
-        # These lists have one entry per recording.
+        # `steps`, `events` and their targets are lists with one entry per recording.
         self.steps = _sample_steps(targets, rng)
         self.step_targets = [
             of_all[steps] for of_all, steps in zip(targets, self.steps, strict=True)
@@ -246,11 +246,11 @@ class _Training:
     def best_smoothings(
         self, scores: dict[int, FloatArray], ignores_class: bool = False
     ) -> tuple[list[detector.Smoothing], float]:
-        """Tune each tier's decoding on out-of-fold scores; return the parameters and quality."""
+        """Tune decoding on out-of-fold scores; return parameters per tier and an F1-based score."""
         gaps = [
             int(np.ceil(GAP_FACTOR * self._apart[tier[0]] / STEP_SECONDS)) for tier in self.tiers
         ]
-        # All point-event tiers share one setting, and all state tiers another.
+        # Threshold and cost are tuned once for all point-event classes and once for all states.
         counts: dict[bool, list[DoubleArray]] = {gap > 0: [] for gap in gaps}
         for number, of_steps in scores.items():
             truth = smoothing.Truth(
@@ -291,7 +291,7 @@ class _Examples:
     """Training examples (steps or events) of one feature set, with targets and recording indices.
 
     The last example is a synthetic motionless one, because new video may be perfectly still where
-    the training recordings flicker. It has no appearance, so that feature set omits it.
+    the training recordings flicker. The appearance feature set omits this example.
     """
 
     def __init__(
@@ -313,13 +313,13 @@ class _Examples:
         return not np.isin(self._owners, [-1, *recordings]).all()
 
     def fit(self, is_mirrored: bool, without: Sequence[int]) -> KernelRidge:
-        """Fit on all examples except those of the recordings `without`."""
+        """Fit the regression, leaving out the recordings whose indices are in `without`."""
         used = ~np.isin(self._owners, without)
         used[-1] = self._feature_set is not LOOKS
         if self._space:
             references = self._inputs[: 1 + is_mirrored, used]
             return KernelRidge.fit(self._space, references, self._targets[used])
-        # Fit PCA without the held-out scene, which would otherwise seem more novel than a new one.
+        # Fit PCA without the held-out recordings, so that they score as unseen recordings would.
         real = self._inputs[used & (self._owners >= 0)]
         space = KernelSpace.of(real, self._gamma, self._feature_set.is_standardised)
         return KernelRidge.fit(space, space.project(self._inputs[used])[None], self._targets[used])
@@ -345,7 +345,7 @@ class _SetTrainer:
             for targets in (training.step_targets, training.event_targets)
         )
         if feature_set is not MOTION:
-            # The constant target that detects novel input, see `Scorer.step_scores`.
+            # Add an all-ones target that reveals novel input, see `Scorer.step_scores`.
             of_steps = np.pad(of_steps, ((0, 0), (0, 1)), constant_values=1)
         self._examples = (
             _Examples(
@@ -372,7 +372,7 @@ class _SetTrainer:
         return of_steps, of_events
 
     def held_out(self, is_mirrored: bool = False, motion: _HeldOut | None = None) -> _HeldOut:
-        """Return out-of-fold scores; the other feature sets need those of `motion`."""
+        """Return out-of-fold scores; non-motion feature sets fall back on the `motion` scores."""
         training, scores = self._training, _HeldOut({}, {})
         for held in training.folds:
             if not all(examples.can_hold_out(held) for examples in self._examples):
@@ -455,7 +455,7 @@ def per_step_targets(
 ) -> FloatArray:
     """Return per-step targets (T, K): 1 inside an event, 0 outside, NaN where unknown.
 
-    A point event is a triangle that reaches 0 halfway to a close neighbour, see `seconds_apart`.
+    A point event's target is a triangular peak, as wide as its class's gap in `apart`, up to 1 s.
     """
     num = len(recording.features)
     times = (np.arange(num) + 0.5) * STEP_SECONDS
@@ -492,7 +492,7 @@ def per_step_targets(
 def _sample_steps(targets: Sequence[FloatArray], rng: np.random.Generator) -> list[IntArray]:
     """Sample each recording's training steps, balanced by class.
 
-    Background counts as one class, and the intervals answered "no" as another.
+    Background counts as one class, and the intervals answered "no" in `motion ask` as another.
     """
     owners = _owners(targets)
     steps = np.concatenate([np.arange(len(one)) for one in targets])

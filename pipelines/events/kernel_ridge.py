@@ -15,7 +15,7 @@ from pipelines.features.motion_windows import mirrored, parts_of
 from pipelines.io.arrays import Arrays, FloatArray
 
 RIDGE = 0.1
-# Softens block normalisation: this fraction of a block's mean norm is added to its norm.
+# Each block of motion features is divided by its L2 norm plus this fraction of its mean norm.
 NORM_SOFTENING = 0.3
 # Number of principal components, and the maximum number of examples used to fit them.
 NUM_AXES = 70
@@ -45,7 +45,7 @@ class KernelSpace(NamedTuple):
 
     @classmethod
     def of(cls, features: FloatArray, gamma: float, is_standardised: bool) -> Self:
-        """Fit on other features, optionally scaling them to about unit variance."""
+        """Fit on non-motion features (N, F), optionally scaling them to about unit variance."""
         some = features[:: -(-len(features) // MAX_PCA_EXAMPLES)]
         centred, spread = some - some.mean(axis=0), some.std(axis=0)
         scale = (
@@ -118,7 +118,7 @@ class KernelRidge:
         gram = sum(space.kernel(references[0], embeddings) for embeddings in references)
         gram += RIDGE * np.eye(references.shape[1], dtype=np.float32)
         weights = np.zeros_like(targets)
-        # Classes with the same examples are solved together, which usually means all.
+        # Solve one linear system for all classes whose targets have the same NaN pattern.
         masks, mask_of = np.unique(~np.isnan(targets.T), axis=0, return_inverse=True)
         for number, mask in enumerate(masks):
             cells = np.ix_(mask, mask_of.ravel() == number)
@@ -162,5 +162,5 @@ def _solve(gram: FloatArray, targets: FloatArray) -> FloatArray:
     try:
         return scipy.linalg.cho_solve(scipy.linalg.cho_factor(gram), targets)
     except np.linalg.LinAlgError:
-        # With mirror images the matrix is only nearly symmetric.
+        # Cholesky can fail: mirror augmentation makes the Gram matrix slightly asymmetric.
         return np.linalg.solve(gram.astype(np.float64), targets).astype(np.float32)

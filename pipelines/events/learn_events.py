@@ -25,7 +25,6 @@ from pipelines.io.parquet import read_rows, write_rows
 from pipelines.io.progress import Progress
 from pipelines.video.probed_files import read_list, read_probed
 
-# Maximum number of cross-validation folds.
 MAX_FOLDS = 10
 
 
@@ -35,7 +34,7 @@ class Tested(NamedTuple):
     group: str  # recordings of one group are in the same fold
     true: Sequence[Event]  # the annotations
     annotated: Sequence[Span]  # fully annotated intervals
-    found: Sequence[DetectedEvent]  # by a model that was not trained on this recording
+    found: Sequence[DetectedEvent]  # detections of a model that was not trained on this recording
     subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
 
     def by_subject(self) -> Iterator[tuple[str, list[Event], list[DetectedEvent]]]:
@@ -141,7 +140,7 @@ def main(args: LearnEvents) -> None:
     read = read_annotated_recordings(
         args.root, recordings, durations, StepFeatureCache(encoder, args.threads)
     )
-    # Check again, since unreadable recordings were skipped.
+    # Skipping unreadable recordings may have left too few for cross-validation.
     check_testable(recording for recording, _ in read)
     annotated = with_event_volumes(
         [one for _, crops in read for one in crops.values()], args.seed, args.threads

@@ -25,11 +25,11 @@ class Tally(NamedTuple):
 
     true_seconds: DoubleArray
     detected_seconds: DoubleArray
-    right_seconds: DoubleArray  # true positives
+    right_seconds: DoubleArray  # duration of true positives
     true_events: DoubleArray
     detected_events: DoubleArray
     right_events: DoubleArray
-    background_seconds: float  # background time
+    background_seconds: float  # fully annotated time without any annotated event
     false_positive_seconds: float  # background time covered by a detection
 
 
@@ -44,8 +44,8 @@ class Measured(NamedTuple):
 class Agreement(NamedTuple):
     time_f1: Measured  # micro-averaged over classes
     event_f1: Measured
-    recall: Measured  # of events
-    precision: Measured  # of events
+    recall: Measured  # share of annotated events that were detected
+    precision: Measured  # share of detections that match an annotated event
     false_positive_rate: Measured  # fraction of the background time covered by a detection
 
 
@@ -85,7 +85,7 @@ def by_group(tallies: Iterable[Tally], groups: Iterable[str]) -> list[Tally]:
 
 
 def agreement(tallies: Sequence[Tally]) -> Agreement:
-    """Compute the metrics from one tally per group."""
+    """Compute the metrics and their confidence intervals from the counts per recording group."""
     sums = [Tally._make(np.sum(part) for part in one) for one in tallies]
     shares = (
         [(t.right_seconds, (t.true_seconds + t.detected_seconds) / 2) for t in sums],
@@ -156,7 +156,7 @@ def _counts(events: Iterable[Event], classes: Sequence[str]) -> DoubleArray:
 
 
 def _measured(parts: DoubleArray, num_events: float) -> Measured:
-    """Return the ratio of two columns' sums in percent, with an interval over groups (rows).
+    """Return a percentage and its confidence interval from a (numerator, denominator) per group.
 
     This is a Wilson interval whose effective sample size comes from the variance between groups,
     widened by Student's t. The size is capped at the number of events, because a few groups can

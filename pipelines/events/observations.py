@@ -41,7 +41,7 @@ class VideoInfo(NamedTuple):
 
 
 class Selection(NamedTuple):
-    patterns: Sequence[str] = ()  # names of observations, with * and ?; none for all
+    patterns: Sequence[str] = ()  # glob patterns for observation names; empty selects all
     splits_modifiers: bool = False  # whether each modifier of a behaviour is a class of its own
 
     def includes(self, name: str) -> bool:
@@ -190,7 +190,7 @@ def read_video_info(video: Path) -> VideoInfo:
 
 
 def stated_video_info(name: str, observations: Iterable[Observation]) -> VideoInfo | None:
-    """Return a stand-in for a missing video if the event file states its duration."""
+    """Return a missing video's info from the duration in the event file; None if it has none."""
     seconds = max(observation.seconds for observation in observations)
     return VideoInfo(Path(name), seconds, 0.0) if seconds else None
 
@@ -215,7 +215,7 @@ def on_timeline(source: Source, info: VideoInfo | None) -> list[Observation]:
             )
             counts_frames = False
         recording = Recording(str(info.path), "", events, (), counts_frames)
-        # Times are rounded, so an event may start just after the end.
+        # Times are rounded, so an event may start just after the video's end.
         timed = [
             event._replace(start=min(event.start, info.seconds), end=min(event.end, info.seconds))
             for event in in_seconds(recording, info.seconds, info.path).events
@@ -232,7 +232,7 @@ def on_timeline(source: Source, info: VideoInfo | None) -> list[Observation]:
 
 
 def _is_on_rate_grid(num_labels: int, info: VideoInfo, file: Path) -> bool:
-    """Return whether labels follow the nominal frame rate; warn unless there is one per frame."""
+    """Return whether the label count equals duration * fps rather than the video's frame count."""
     num_frames = frame_times(info.path).num_frames
     if not num_labels or abs(num_labels - num_frames) <= 1:
         return False
@@ -248,7 +248,7 @@ def _is_on_rate_grid(num_labels: int, info: VideoInfo, file: Path) -> bool:
 def read_observations(
     path: Path, videos: Sequence[str], frame_rate: float, selection: Selection = EVERYTHING
 ) -> list[list[Observation]]:
-    """Read the observations of each recording for a time budget, each with its subjects."""
+    """Read each recording's observations for a time budget, filling in the observed subjects."""
     (sources,) = with_one_spelling(read_sources(path, frame_rate, selection))
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
@@ -314,7 +314,7 @@ def _with_subjects(recordings: Sequence[Sequence[Observation]]) -> list[list[Obs
 
 
 def budget_classes(observations: Sequence[Observation]) -> list[str]:
-    """Return the classes that have events anywhere, or that were searched for."""
+    """Return a time budget's classes: those with events, and those that a detector looked for."""
     labels = {event.label for observation in observations for event in observation.events}
     coded = {*map(behaviour_of, labels)}
     schemes = {observation.scheme for observation in observations}

@@ -56,7 +56,7 @@ class Questions:
         self.answers: dict[Question, bool | None] = {}  # None for "can't tell"
 
     def add(self, video: str, subject: str, features: FloatArray, settled: Sequence[Event]) -> None:
-        """Add a recording's candidates, except those that overlap a `settled` event."""
+        """Add a recording's candidates, except near `settled` (annotated or answered) events."""
         steps = np.arange(len(features))
         by_set = self._detector.scores_by_set(features, steps)[..., self._class_index]
         width = max(1, round(self._seconds / STEP_SECONDS))
@@ -90,7 +90,7 @@ class Questions:
         )
 
     def likeliest(self, num: int) -> list[Question]:
-        """Return the top unanswered candidates, after kernel regression on the score errors."""
+        """Return the top unanswered candidates, re-ranked by kernel regression on the answers."""
         answers = [self.answers.get(question) for question in self._candidates]
         answered = [index for index, answer in enumerate(answers) if answer is not None]
         scores = self._scores

@@ -25,9 +25,9 @@ from pipelines.io.compiling import compiled
 THRESHOLDS = (0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.7)
 # A higher transition cost requires longer events: about ten seconds at 15.
 COSTS = (0.1, 0.2, 0.35, 0.6, 1.0, 1.7, 3.0, 5.0, 9.0, 15.0)
-# A prior against overfitting on few events. Moving the threshold by 0.1 from the default, or the
-# cost by a factor of 3, must gain `PRIOR_POINTS` / num_events**2: 25 points with two events, 1 with
-# ten.
+# Default decoding parameters, and a penalty for leaving them, against overfitting on few events.
+# Changing the threshold by 0.1, or the cost by a factor of 3, must improve the F1-based objective
+# by `PRIOR_POINTS` / num_events**2 percentage points.
 DEFAULT, PRIOR_POINTS = Smoothing(0.35, 0.6), 100.0
 # Counts per setting: annotated, detected and correct steps; the same for events; background steps;
 # and background steps covered by a detection.
@@ -51,10 +51,10 @@ def steps_in(spans: Iterable[intervals.Span | Event], num_steps: int) -> NDArray
 def count_agreement(
     scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_class: bool
 ) -> DoubleArray:
-    """Return the counts (G, 8) of each setting, for the scores (T, K) of one tier.
+    """Decode scores (T, K) with each of G parameter settings; return the agreement counts (G, 8).
 
-    `gap` is as in `Smoothing`. With `ignores_class`, any class of the tier is correct; this is for
-    events that are re-scored afterwards.
+    `gap` is the minimum number of steps between point events, 0 for states. With `ignores_class`,
+    a detection of any class in `names` is correct, since a later stage classifies it again.
     """
     true = intervals.within(
         [event for event in truth.events if event.label in names], truth.annotated
@@ -75,7 +75,7 @@ def count_agreement(
         true_path[first:end] = spans[number, 2]
     counts = np.zeros((len(paths), NUM_COUNTS))
     counts[:, 0], counts[:, 3] = (true_path >= 0).sum(), len(true)
-    # Events of other tiers are not background.
+    # Time with an annotated event of any class, even one outside `names`, is not background.
     is_background = is_evaluated & ~steps_in(with_length(truth.events), len(scores))
     counts[:, 6] = is_background.sum()
     _count_paths(paths, true_path, is_background, spans, ignores_class, counts)
@@ -107,7 +107,7 @@ def _count_paths(
             if end < len(path) and path[end] == label:
                 continue
             counts[setting, 4] += 1
-            # An event with IoU >= 0.5 must contain this run's midpoint.
+            # An annotated event can only reach IoU >= 0.5 if it contains the detection's midpoint.
             while waiting < len(spans) and 2 * spans[waiting, 1] < first + end:
                 waiting += 1
             if waiting < len(spans) and (ignores_class or spans[waiting, 2] == label):
@@ -134,7 +134,7 @@ def _count_points(
 
 
 def best_smoothing(counts: Sequence[DoubleArray]) -> tuple[Smoothing, float]:
-    """Return the best setting and its quality, from the counts of held-out recordings.
+    """Return the best decoding parameters and their quality, from counts on held-out recordings.
 
     Quality is the mean of F1 by time and by event, minus the false positive rate in background
     time, in percent.

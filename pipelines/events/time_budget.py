@@ -23,12 +23,12 @@ class Budget(NamedTuple):
 
     subject: str
     label: str
-    bin: int  # from 1; 0 is the whole recording
+    bin: int  # time bin, numbered from 1; 0 is the whole recording
     bin_start: float
     observed: float  # the bin's length minus unobserved time
     events: int
     total: float
-    percent: float  # of the observed time
+    percent: float  # total duration as a percentage of the observed time
     mean_duration: float | None
     sd_duration: float | None
     mean_gap: float | None  # from the end of one event to the start of the next, if observed
@@ -51,7 +51,7 @@ def time_budget(
     by_kind = defaultdict(list)
     for event in sorted(event for observation in observations for event in observation.events):
         by_kind[event.subject, event.label].append(event)
-    # An excess of up to a second does not start a new bin.
+    # Don't split a recording that is at most one second longer than a bin.
     lengths = [None, bin_seconds] if seconds > bin_seconds + 1 else [None]
     for subject, label in product(subjects, classes):
         spans = observed_time(observations, subject, label)

@@ -53,7 +53,7 @@ class OnlineViterbi:
         self._waiting = np.empty((0, 1, num_classes + 1), np.int8)
 
     def add(self, scores: FloatArray) -> Path:
-        """Consume the scores (T, K) of the next steps; return the newly settled path."""
+        """Consume the scores (T, K) of the next steps; return the labels that are now final."""
         self._value, came_from = _forward(self._value, scores, *self._settings)
         self._waiting = np.concatenate([self._waiting, came_from])
         # Backtrack from every possible final state.

@@ -1,4 +1,4 @@
-"""The model member that detects events in recordings."""
+"""The event detector as a member of a model's ensemble."""
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -27,10 +27,10 @@ class EventsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=
     # Height and width of the frames used for optical flow, in px.
     frame_size: tuple[int, int] = frame_size(MOTION_HEIGHT)
     step_seconds: float = STEP_SECONDS  # length of a time step
-    weight: float = 1.0  # in the ensemble
+    weight: float = 1.0  # this member's weight in the ensemble average
     cutting: CropMode = "whole"  # cropping mode; other values need tracks for each recording
     encoder: str = ""  # source of the appearance encoder's weights; empty for motion only
-    num_heads: int = 0  # attention heads of that encoder
+    num_heads: int = 0  # attention heads of the appearance encoder
 
 
 class Events(Member):

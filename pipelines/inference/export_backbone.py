@@ -16,7 +16,7 @@ from pipelines.models.frameworks import COUNTERPARTS
 from pipelines.models.weights import StoredModel, load_classifier, load_stored_model
 from pipelines.settings.clips import ClipConfig
 
-# A torch.export program, which includes the architecture.
+# Name of the torch.export format, which stores the architecture with the weights.
 PROGRAM = "pt2"
 RULE = "that trained it"
 
@@ -71,7 +71,7 @@ def _checkpoint(library: str, state: dict[str, torch.Tensor]) -> dict[str, Any]:
 
 
 def _program(backbone: Backbone, modality: str, clips: ClipConfig) -> torch.export.ExportedProgram:
-    """Trace a backbone in evaluation mode, for any number of clips of the training's size."""
+    """Trace a backbone in evaluation mode, with a dynamic batch size and a fixed clip shape."""
     shape = NUM_CHANNELS[modality], clips.num_frames, clips.crop_px, clips.crop_px
     # torch.export.save mistakes channels-last weights for slices of other tensors.
     backbone.to(memory_format=torch.contiguous_format)
@@ -83,7 +83,7 @@ def _program(backbone: Backbone, modality: str, clips: ClipConfig) -> torch.expo
 
 
 def _training_clips(stored: StoredModel) -> ClipConfig | None:
-    """Return the clips that a network was trained on; None for imported weights."""
+    """Return the clip settings that a network was trained with; None for imported weights."""
     settings = json.loads(stored.stamp.get("config", "{}"))
     clips = settings.get("clips") or settings.get("recipe", {}).get("clips")
     return msgspec.convert(clips, ClipConfig) if clips else None

@@ -35,7 +35,7 @@ def main(args: ExportModel) -> None:
     write_model(args.model, config, arrays, card)
 
 
-# Time grows linearly with length, so longer clips need not be measured.
+# Maximum length of the clip used to measure inference time, which grows linearly with length.
 MAX_SECONDS = 10.0
 FPS = 30
 

@@ -1,6 +1,6 @@
 """The members of a model's ensemble, each with its own decoding and preprocessing.
 
-Preprocessing is exactly that of the workflow's test, so that predictions reproduce it.
+Preprocessing matches the workflow's evaluation exactly, so that its predictions are reproduced.
 
 Shapes: K classes, E embedding dimensions.
 """
@@ -52,7 +52,7 @@ log = logging.getLogger(__name__)
 
 # Prefix of the encoder's tensors among a member's weights.
 ENCODER = "encoder."
-# Frames of longer windows are decoded again for the motion crop, to limit memory.
+# Longest window whose frames are buffered for cropping; longer ones are decoded again instead.
 MAX_BUFFERED_SECONDS = 20.0
 ZERO_MOTION = np.zeros(SHAPE[1:], np.float32)
 
@@ -64,7 +64,7 @@ class NetworkConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag
     frames: FramesConfig  # size and rate of the frames that clips are sampled from
     clips: ClipConfig  # length, stride, crop and normalisation of a clip
     test: ViewsConfig  # number and position of a video's clips, and how scores are averaged
-    weight: float = 1.0  # in the ensemble
+    weight: float = 1.0  # this member's weight in the ensemble average
     # A published encoder's config.json, so that the model loads without the encoder's files.
     architecture: dict[str, object] = {}
 
@@ -75,13 +75,13 @@ class MotionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=
     method: str  # see `pipelines.classifiers.methods.fit`
     # Height and width of the frames used for optical flow, in px.
     frame_size: tuple[int, int] = FRAME_SIZE
-    frames_per_second: float = FRAMES_PER_SECOND  # approximate maximum
+    frames_per_second: float = FRAMES_PER_SECOND  # approximate upper limit of the sampling rate
     # Histogram shape: temporal cells, rows, columns and direction bins.
     cells: tuple[int, int, int, int] = SHAPE
-    weight: float = 1.0  # in the ensemble
-    # Whether a second volume is computed on a crop around the region with most motion.
+    weight: float = 1.0  # this member's weight in the ensemble average
+    # Whether flow histograms are also computed on a crop around the region with most motion.
     moving_part: bool = False
-    # Whether overlapping windows share decoded frames for that crop. False in older models.
+    # Whether overlapping windows reuse decoded frames for the motion crop. False in older models.
     shared_pictures: bool = False
 
 
@@ -89,10 +89,10 @@ class EncoderConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag
     """A probe on a published encoder, whose weights are not stored in the model."""
 
     method: str  # name in `pipelines.classifiers.encoder_probes.PROBES`
-    encoder: str  # its folder, or its name on huggingface.co
-    weight: float = 1.0  # in the ensemble
+    encoder: str  # the encoder's folder, or its name on huggingface.co
+    weight: float = 1.0  # this member's weight in the ensemble average
     encoder_frames: int | None = None  # frames per clip; None for the encoder's default
-    encoder_px: int | None = None  # side of the input frames; None likewise
+    encoder_px: int | None = None  # side of the input frames; None for the encoder's default
 
 
 class LooksConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="looks"):
@@ -103,7 +103,7 @@ class LooksConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="
     # Number of sampled frames, and the side of their centre crop in px.
     num_frames: int = NUM_FRAMES
     side_px: int = SIDE_PX
-    weight: float = 1.0  # in the ensemble
+    weight: float = 1.0  # this member's weight in the ensemble average
 
 
 class Window(NamedTuple):
@@ -111,7 +111,7 @@ class Window(NamedTuple):
 
     start: float
     end: float
-    # The model's input: by default as long as a training clip, and centred on the segment.
+    # The interval given to the model: centred on the segment, by default one training clip long.
     shown_from: float
     shown_to: float
 
@@ -121,12 +121,12 @@ class Part(NamedTuple):
 
     frames: Sequence[Any]
     fps: float
-    path: Path  # of the recording
+    path: Path  # the recording's video file
     window: Window
 
 
 class FrameMotion(NamedTuple):
-    motion: FloatArray  # from the previous frame to this one
+    motion: FloatArray  # histograms of the optical flow from the previous frame to this one
     grey: FrameArray | None  # the frame at `READ_SIZE`, for the motion crop
 
 
@@ -224,7 +224,7 @@ class Motion(FeatureMember):
         return score
 
     def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, FrameMotion]]:
-        """Yield the motion into each frame, computed once for all overlapping windows."""
+        """Yield each frame's motion since the previous frame, computed once for all windows."""
         grey_frames: deque[FrameArray | None] = deque()
         is_buffered = self._config.shared_pictures and seconds <= MAX_BUFFERED_SECONDS
 
@@ -240,7 +240,7 @@ class Motion(FeatureMember):
             yield time, FrameMotion(motion, grey_frames.popleft())
 
     def score_part(self, part: Part) -> Score:
-        """Score one window, ignoring the motion into its first frame."""
+        """Score one window, using only the motion between its own frames."""
         motion = [frame.motion for frame in part.frames[1:]] or [ZERO_MOTION]
         whole = volume_of(motion)
         if not self._config.moving_part:

@@ -24,7 +24,7 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 from pipelines.classifiers.feature_classifier import Score, raised
 from pipelines.inference.event_member import Events, EventsConfig
 
-# The redundant aliases are re-exports for users' programs.
+# Imports of the form `X as X` re-export these names as public API.
 from pipelines.inference.members import EncoderConfig as EncoderConfig
 from pipelines.inference.members import (
     FeatureMember,
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from pipelines.inference.networks import Network
     from pipelines.models.heads import Classifier
 
-# A large network needs up to 1 GB for the clips of one video.
+# Limit on videos processed in parallel: a large network needs up to 1 GB of memory for each.
 MAX_THREADS = 8
 
 MemberConfig = NetworkConfig | MotionConfig | EncoderConfig | EventsConfig | LooksConfig
@@ -64,8 +64,8 @@ class ModelConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     members: tuple[MemberConfig, ...]  # The classifiers whose probabilities are averaged.
     weights_sha256: str = ""  # Checksum of `model.safetensors`.
     power: float = 1.0  # Inverse temperature of the mean probabilities; above 1 sharpens them.
-    # Novelty threshold: a video that scores lower is out of distribution and gets no class (see
-    # `classifiers.familiarity`). If null, every video gets a class.
+    # Out-of-distribution threshold: a video whose highest class logit is below it gets no
+    # class (see `classifiers.familiarity`). If null, every video gets a class.
     least_familiarity: float | None = None
 
 
@@ -94,7 +94,7 @@ class Prediction:
 
     @property
     def remark(self) -> str:
-        """Why the prediction is unreliable, or "" if it is not."""
+        """The reason why the prediction is unreliable; "" for a reliable one."""
         if self.is_unfamiliar:
             return "unlike anything I learned"
         # Only a motion-only model can return a zero embedding.
@@ -210,7 +210,7 @@ class Model:
 
     @property
     def takes_features(self) -> bool:
-        """Whether this model supports `of_features`."""
+        """Whether the model can classify precomputed features, see `of_features`."""
         return all(isinstance(member, FeatureMember) for member in self.members)
 
     def timeline(
@@ -248,8 +248,8 @@ class Model:
 
         Args:
             videos: Paths of video files.
-            every: See `timeline`. If None, each video is classified as a whole.
-            shown: See `timeline`.
+            every: Segment length in seconds. If None, each video is classified as a whole.
+            shown: Length of the context window around each segment in seconds, see `timeline`.
             num_threads: Number of videos or segments processed in parallel. Defaults to the number
                 of processors, at most 8.
             num_known: Number of leading segments to skip for each recording, to resume a run.
@@ -352,7 +352,7 @@ def num_parts(path: Path, every: float | None) -> int:
 def _in_order(
     function: Callable[[Any], Prediction | Unusable], items: Iterable[Any], num_threads: int
 ) -> Iterator[Prediction | Unusable]:
-    """Run `in_order` with OpenCV, BLAS and PyTorch limited to one thread for each item."""
+    """Map `function` over items in parallel, in order; OpenCV, BLAS and PyTorch use one thread."""
     torch = sys.modules.get("torch")  # imported only if a member needs it
     threads_before = torch.get_num_threads() if torch else 1, cv2.getNumThreads()
     cv2.setNumThreads(1)

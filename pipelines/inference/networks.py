@@ -30,7 +30,7 @@ from pipelines.video.frame_store import JpegFrames, to_jpeg
 
 
 class Network(Member):
-    """A neural network, with the preprocessing of the workflow's test."""
+    """A neural network, with the same preprocessing as in the workflow's evaluation."""
 
     def __init__(
         self, config: NetworkConfig, num_classes: int, arrays: Arrays, device: str | None
@@ -83,7 +83,7 @@ class Network(Member):
         return size
 
     def transforms(self) -> list[Transform]:
-        """Return one transform for each spatial crop of the test."""
+        """Return one preprocessing transform for each test-time spatial crop."""
         size, clips = self.frame_size(), self.config.clips
         return [
             Transform(size, crop, clips)

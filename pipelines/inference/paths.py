@@ -16,7 +16,7 @@ MODEL_CONFIG = "config.json"  # identifies a model folder
 def predictions_of(run: Path) -> Path:
     """Return the test predictions of the run in results/evaluation/NAME/METHOD/SPLIT/SEED.
 
-    If NAME is the content hash of a training, they are under the hash of the test that read it.
+    If NAME is the training stage's content hash, search the test stages that depend on that hash.
     """
     folder = run.absolute()
     if not (run / "test.parquet").exists() and "evaluation" in folder.parts[-5:-4]:
@@ -55,7 +55,7 @@ def video_paths(paths: Sequence[str]) -> list[str]:
 
     videos: list[str] = []
     remarks = []
-    stems = Counter(Path(path).stem.lower() for path in paths)  # to detect overlays in *.mp4
+    stems = Counter(Path(path).stem.lower() for path in paths)  # to detect tracker overlay videos
     for path in paths:
         if Path(path).is_dir():
             in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]

@@ -34,7 +34,7 @@ class ResultRow(NamedTuple):
     video_id: str  # Id of the video, or its path if it belongs to no dataset.
     video: str  # Path of the file, relative to the stamp's `folder`.
     start: float  # Start of a segment of a recording, in seconds; null for whole videos.
-    end: float  # End of that segment, in seconds.
+    end: float  # End of the segment, in seconds; null for whole videos.
     predicted: str  # The most probable class; empty for an out-of-distribution video.
     probabilities: list[float]  # Probability of each class; they sum to 1.
     embedding: list[float]  # A unit vector. Similar videos have a large dot product.
@@ -138,9 +138,9 @@ class ClassRow(NamedTuple):
 
     video: str  # Path of the file.
     start: float  # Start of a segment of a recording, in seconds; whole videos lack this column.
-    end: float  # End of that segment, in seconds; whole videos lack this column too.
+    end: float  # End of the segment, in seconds; whole videos lack this column.
     predicted: str  # The most probable class; empty for an out-of-distribution video.
-    probability: float  # Probability of that class; empty if there is none.
+    probability: float  # Probability of the predicted class; empty if no class is predicted.
 
 
 def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
@@ -155,7 +155,7 @@ def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
         for row in results
     ]
     classes = results[0].probabilities if results else ()
-    # A class may be called "start".
+    # Prefix class names that clash with a fixed column, such as "start".
     names = [f"class {name}" if name in (*fixed, REMARK) else name for name in classes]
     table = pd.DataFrame(rows, columns=[*fixed, *names, REMARK])
     table["video"] = table["video"].map(_as_text)
@@ -202,7 +202,7 @@ def main(args: PredictVideos) -> None:
     paths = {video.video_id: args.root / video.path for video in videos}
     predictions = {}
     if model.takes_features:
-        # In the order of the model's members.
+        # Cached features by video id, one mapping per ensemble member.
         stored = [
             {video.video_id: video.features for video in read_features(*files)}
             for files in (args.features, args.looks)[: len(model.members)]

@@ -53,7 +53,7 @@ from pipelines.tables.compare_methods import method_name
 if TYPE_CHECKING:
     from pipelines.models.weights import StoredModel
 
-# The appearance encoder's weights.
+# Name of the file with the appearance encoder's weights.
 ENCODER_FILE = "encoder.safetensors"
 
 
@@ -77,11 +77,11 @@ class TrainedRun:
     folder: Path  # `results/evaluation/{target}/{method}/{split}/seed{seed}`
     classes: tuple[str, ...]  # names in the order of the probabilities
     members: tuple[TrainedMember, ...]
-    power: float  # See `ModelConfig`.
-    least_familiarity: float | None  # See `ModelConfig`.
+    power: float  # inverse temperature of the probabilities
+    least_familiarity: float | None  # out-of-distribution threshold, see `ModelConfig`
     starting_weights: tuple[StartingWeights, ...]
     train: list[ProbedVideo]  # labelled training videos of the split
-    fitted_on: list[ProbedVideo]  # the subset that the run was trained on
+    fitted_on: list[ProbedVideo]  # the subset of `train` that the run was trained on
     test: list[ProbedVideo]
     predictions: pd.DataFrame  # for the test videos, see `read_predictions`
 
@@ -204,7 +204,7 @@ def members_of_features(
 def test_score(runs: Sequence[TrainedRun]) -> TestScore | None:
     """Score the runs' averaged probabilities on their test videos.
 
-    Returns None if the test sets differ, since one run may then have trained on another's.
+    Returns None if the test sets differ, since a run may have trained on another's test videos.
     """
     ids = runs[0].predictions["video_id"].tolist()
     if any(run.predictions["video_id"].tolist() != ids for run in runs[1:]):
@@ -222,7 +222,7 @@ def _network(
     """Recover a network's test preprocessing from the test's settings and inputs."""
     if model.meta.modality != "rgb":
         raise ConfigError("expected a network with RGB input, found one with optical flow input")
-    # The frames may have been deleted; the table of skipped videos has the same stamp.
+    # The frame shard may be deleted, so read its settings from its table of skipped videos.
     shard = next(file for file in inputs if file.suffix == ".h5")
     skipped = read_stamp(shard.parent / "skipped" / f"{shard.stem}.parquet")
     decoded = json.loads(skipped["config"])
@@ -233,7 +233,7 @@ def _network(
         # Legacy (0.1): the stamp holds only the `frames` section.
         frames=msgspec.convert(decoded.get("frames", decoded), FramesConfig),
         clips=msgspec.convert(config["clips"], ClipConfig),
-        # Random placement is seeded by the video id, which new videos lack.
+        # Space the test clips evenly: random positions need a video id as seed.
         test=replace(test, placement="uniform"),
     )
 

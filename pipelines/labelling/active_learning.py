@@ -21,7 +21,7 @@ from pipelines.classifiers.feature_classifier import (
 from pipelines.classifiers.methods import fit
 from pipelines.io.arrays import FloatArray
 
-# Similarity falls to 1/e when the cosine drops by this much.
+# Kernel bandwidth: the similarity of two clips is exp(-cosine distance / REACH).
 REACH = 0.125
 
 
@@ -56,7 +56,7 @@ def most_useful(
 
 METHOD = "motion_similarity"
 NUM_FOLDS = 4
-# A class is reported as worse if it loses at least this many correct predictions.
+# Report a class as worse if retraining loses at least this many of its correct predictions.
 MIN_LOST = 2
 
 
@@ -67,7 +67,7 @@ class Described(NamedTuple):
 
 class Answer(msgspec.Struct, frozen=True):
     label: str
-    percent: int  # confidence
+    percent: int  # confidence of the predicted label
 
 
 class Learned(NamedTuple):

@@ -50,7 +50,7 @@ class Asking:
         self.table = root / ANSWERS
         if self.table.exists():
             read_answers(self.table)
-        # Unannotated recordings first: they have the most new examples.
+        # Scan unannotated recordings first: they are the most likely to contain new examples.
         ordered = sorted(recordings, key=lambda one: bool(one.events or one.marked))
         self._tracks = required_tracks([root / one.path for one in ordered], model.cutting)
         self._recordings = [self._in_seconds(one) for one in ordered]

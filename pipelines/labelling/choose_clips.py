@@ -14,7 +14,7 @@ from pipelines.labelling.active_learning import most_useful
 from pipelines.web_pages.clips import Clips, DatasetConfig, rendered, run_again
 
 NUM_CLIPS = 20
-# Larger datasets are subsampled, since the similarity matrix is quadratic.
+# Maximum number of clips in the pairwise similarity matrix; larger datasets are subsampled.
 MAX_COMPARED = 5000
 SEED = 0
 
@@ -23,8 +23,8 @@ class ChooseClips(Arguments):
     target: str
     splits: tuple[str, ...]
     label_options: str  # options of `motion label` that say where the labels go
-    config_files: tuple[str, ...]  # given by --configfile
-    datasets: tuple[DatasetConfig, ...]  # the labelled dataset, then the sources
+    config_files: tuple[str, ...]  # the files passed to Snakemake's --configfile
+    datasets: tuple[DatasetConfig, ...]  # the labelled dataset, then the source datasets
     table: Output
     page: Output
 
@@ -44,7 +44,7 @@ def main(args: ChooseClips) -> None:
     seen = seen[seen["video_id"].isin(clips.videos)]
     if len(seen) > MAX_COMPARED:
         seen = seen.sample(MAX_COMPARED, random_state=SEED)
-    # A source may contain a copy of a labelled file.
+    # Compare checksums, since an unlabelled dataset may contain a copy of a labelled clip.
     checksums = {video.checksum for video in labelled}
     is_labelled = np.array([clips.videos[key].checksum in checksums for key in seen["video_id"]])
     typed = typed_labels(args.table) if args.table.exists() else {}
@@ -71,9 +71,9 @@ def main(args: ChooseClips) -> None:
     )
     guesses = seen.set_index("video_id")["predicted"]
     keys = [*kept, *guesses.index[indices]]
-    files = [os.path.abspath(clips.path(key)) for key in keys]  # noqa: PTH100 - without ..
+    files = [os.path.abspath(clips.path(key)) for key in keys]  # noqa: PTH100 - normalises ".."
     rows = [
-        # A clip with a typed label may be outside the subsample, and so have no prediction.
+        # A clip that the user labelled in the table may be outside the subsample: no prediction.
         {"video": os.path.relpath(file), "guess": str(guesses.get(key, ""))}
         for key, file in zip(keys, files, strict=True)
     ]

@@ -28,7 +28,7 @@ from pipelines.web_pages.clips import rendered
 PREVIEW_SIZE = (324, 432)  # height and width of a preview in px
 # Previews cached in memory, about 100 kB each.
 MAX_PREVIEWS = 500
-# During feature extraction, retrain after this many clips.
+# During feature extraction, retrain the classifier each time this many more clips are ready.
 CLIPS_AT_ONCE = 20
 
 
@@ -41,7 +41,7 @@ class Labelling:
         self._keys = ClassKeys(clips.table, clips.usual, self._labels.values())
         self._described: dict[int, Described] = {}
         self._labels_at_start = {**self._labels}
-        # Baseline for the before/after comparison: each clip's earliest prediction.
+        # Each clip's earliest prediction: the baseline for showing how new labels change accuracy.
         self._first: Mapping[int, Answer] = {}
         # Shuffle: sorted by name, all clips of one class might come first.
         shuffled = np.random.default_rng(0).permutation(len(self.clips))
@@ -62,7 +62,7 @@ class Labelling:
         self._has_new.set()
 
     def tell_apart(self, label: str, other: str) -> None:
-        """Record that a class name is not a typo of another."""
+        """Record that two similar class names are distinct classes, not a typo."""
         with self._lock:
             self._keys.tell_apart(label, other)
 
@@ -112,7 +112,7 @@ class Labelling:
     def _doubt(self, labels: Mapping[int, str]) -> tuple[int, str, str] | None:
         """Find a class with one clip whose name may be a typo; return (clip, name, suggestion)."""
         counts = Counter(labels.values())
-        # If both classes have one clip, the later one is treated as the typo.
+        # Of two similar class names with one clip each, the later is treated as the typo.
         common = [name for name, count in counts.items() if count > 1]
         for clip, label in labels.items():
             if counts[label] == 1:
@@ -177,10 +177,10 @@ def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
 def label_in_browser(path: Path, unlabelled: Path | None, table: str | None) -> NoReturn:
     """Serve the labelling interface for a folder of clips, or for a recording, until Ctrl-C.
 
-    The labels of the clips in `unlabelled` go into the same table. For `table` see `annotations`
-    of `CsvOptions`.
+    Labels are saved in the annotation table of `path`, also for the clips in `unlabelled`.
+    `table` overrides that table's location, like `CsvOptions.annotations`.
     """
-    # The classifier is refitted after every label, and a new class has a single clip.
+    # Silence the log of each refit, and scikit-learn's warning about classes with one clip.
     logging.getLogger("pipelines.classifiers").setLevel(logging.WARNING)
     warnings.filterwarnings("ignore", message="The least populated class")
     title = path.resolve().name

@@ -35,7 +35,7 @@ class Clip(NamedTuple):
 class ClipFolder:
     """A folder of clips with its annotation table, plus an optional unlabelled folder."""
 
-    usual: Sequence[str] = ()  # classes offered from the start
+    usual: Sequence[str] = ()  # classes that the interface offers before any is used
 
     def __init__(
         self, root: Path, unlabelled: Path | None = None, annotations: str = USUAL_TABLE
@@ -66,7 +66,7 @@ class ClipFolder:
         """Create or update a generated table as training does; leave a user's own table alone."""
         if self.table.exists() and not is_generated(self.table):
             return
-        # There may still be too few classes to make splits.
+        # Generating splits fails while too few classes are labelled, which is normal here.
         with suppress(DatasetError):
             options = {"root": str(self._root), "annotations": self._options.annotations}
             name = self._root.resolve().name

@@ -31,7 +31,7 @@ HEADERS = {
     "Referrer-Policy": "no-referrer",
 }
 Sent = TypeVar("Sent", bound=msgspec.Struct)
-# Takes the URL's parameters and, for POST, the request body.
+# A route handler: it receives the URL's parameters and, for POST, the request body.
 Handler = Callable[..., Response]
 
 
@@ -54,7 +54,7 @@ def local_server(handlers: Mapping[str, Handler], token: str) -> BaseWSGIServer:
 
     @LocalRequest.application
     def answer(request: Request) -> Response:
-        # Accessing `host` validates it.
+        # Reading `request.host` makes werkzeug reject an untrusted Host header.
         name, given = routes.bind(request.host).match(request.path, request.method)
         numbers = {key: value for key, value in given.items() if key != "token"}
         if not hmac.compare_digest(given["token"].encode(), token.encode()):
@@ -77,7 +77,7 @@ def serve(
 
     `opening` is printed below the URL, and `closing` at the end.
     """
-    cv2.setNumThreads(1)  # Videos are processed in parallel instead.
+    cv2.setNumThreads(1)  # Parallelism is across videos, not within OpenCV.
     for worker in workers:
         threading.Thread(target=worker, daemon=True).start()
     token = secrets.token_urlsafe(16)
@@ -92,7 +92,7 @@ def serve(
         server.serve_forever()
     sys.stdout.write(f"\n{closing}\n")
     sys.stdout.flush()
-    # Busy threads can't be interrupted, and all labels are already saved.
+    # Exit without waiting for the worker threads; all labels are already saved.
     os._exit(0)
 
 

@@ -38,7 +38,7 @@ class SpriteSheets:
         self._coming: Iterator[TimedFrame] = iter(())
         self._next: TimedFrame | None = None
         self._now: FrameArray | None = None
-        self._follows = (0, -1)  # (doublings, number) of the sheet that needs no seek
+        self._follows = (0, -1)  # (doublings, number) of the sheet at the decoder's position
         self._cached = lru_cache(MAX_SHEETS)(self._sheet)
 
     def sheet(self, doublings: int, number: int) -> bytes:
@@ -47,7 +47,7 @@ class SpriteSheets:
             return self._cached(doublings, number)
 
     def times(self, doublings: int, number: int) -> DoubleArray:
-        """Return the time of each cell in seconds: the centre of the interval that it covers."""
+        """Return the time of each frame of a sheet, in seconds, at the centre of its interval."""
         return (number * NUM_FRAMES + np.arange(NUM_FRAMES) + 0.5) / (self.fps / 2**doublings)
 
     def _sheet(self, doublings: int, number: int) -> bytes:

@@ -22,20 +22,20 @@ from pipelines.video.video_names import VideoNames, names_of_video, videos_in
 
 # Body length assumed for single-point tracks, as a fraction of the frame height.
 DEFAULT_BODY_LENGTH = 0.08
-# Gaps up to this length are interpolated linearly.
+# Gaps in a track up to this duration are interpolated linearly.
 MAX_GAP_SECONDS = 1.0
 # Tracks may be longer than their video by this fraction plus one second.
 MAX_SURPLUS = 0.05
-# Warn if a smaller fraction of the boxes contains motion.
+# Warn of misaligned tracks if less than this fraction of the sampled boxes contains motion.
 MIN_ON_MOTION = 0.5
 MAX_GUESSED_STRIDE = 30
-# To replace the default guess, a stride must raise the fraction of boxes with motion by this much.
+# A frame stride replaces the default guess if it raises the share of boxes with motion this much.
 STRIDE_MARGIN = 0.3
 
 
 class AlignedTracks(NamedTuple):
     subjects: tuple[str, ...]
-    boxes: FloatArray  # as in `Tracks`, in video pixels, with short gaps interpolated
+    boxes: FloatArray  # (A, F, 4): left, top, right, bottom in video px; short gaps interpolated
     is_fixed: bool
     frame_size: IntArray  # width and height in px
     times: FrameTimes
@@ -134,7 +134,7 @@ def _frames_of_video(tracks: Tracks, path: Path, video: Path) -> slice:
 def _guess_stride(
     boxes: FloatArray, size: IntArray, times: FrameTimes, changes: Sequence[Change]
 ) -> int:
-    """Guess the stride at which tracks and video end together, unless motion favours another."""
+    """Guess the tracker's frame stride from the track length and from the motion in the boxes."""
     num_tracked = boxes.shape[1]
     strides = range(1, min(MAX_GUESSED_STRIDE, (times.num_frames + 1) // num_tracked) + 1)
     if len(strides) < 2:

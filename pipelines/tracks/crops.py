@@ -25,7 +25,7 @@ Image = TypeVar("Image", bound=np.ndarray)
 
 # Crop height in body lengths, and its minimum in px.
 BODY_LENGTHS, MIN_HEIGHT_PX = 3.0, 24
-# Warn if an animal is missing from the tracks for a larger fraction of the time.
+# Warn if an animal is missing from the tracks for more than this fraction of the time.
 MAX_LOST = 0.2
 
 
@@ -69,7 +69,7 @@ class TrackCrop(NamedTuple):
 
 
 def by_subject(crops: Sequence[TrackCrop]) -> Mapping[str, TrackCrop | None]:
-    """Map subjects to crops; without crops, "" maps to None, the whole frame."""
+    """Map each subject to its crop; without crops, return {"": None} for the whole frame."""
     return {crop.subject: crop for crop in crops} if crops else {"": None}
 
 

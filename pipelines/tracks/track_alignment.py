@@ -20,7 +20,7 @@ from pipelines.video.video_names import names_of_video
 TRACK_SETTINGS = "track_settings.csv"
 MAX_METADATA_BYTES = 1 << 24
 _METADATA = re.compile(r"(.+)(?:_meta|includingmetadata)\.pickle")
-# Opcodes that only group the literals around them.
+# Pickle opcodes that carry no value, and are skipped when scanning for literals.
 _STRUCTURE = frozenset({"FRAME", "MARK", "APPEND"})
 
 
@@ -46,7 +46,7 @@ def settings_hint(video: Path, **values: object) -> str:
 
 
 def _read_settings(video: Path) -> dict[str, float]:
-    """Read a video's settings; a row without a video gives the defaults."""
+    """Read a video's row of `track_settings.csv`; a row with no video name sets the defaults."""
     path = video.with_name(TRACK_SETTINGS)
     if not path.is_file():
         return {}
@@ -77,7 +77,7 @@ def _read_settings(video: Path) -> dict[str, float]:
 
 def _deeplabcut_offset(tracks: Path, video: Path) -> tuple[float, float]:
     """Return the top left corner of the crop, which is the origin of DeepLabCut's coordinates."""
-    # Tracking and filtering append to the name of the analysis: _el, _filtered.
+    # Match by prefix: DeepLabCut appends suffixes such as _el or _filtered to track file names.
     candidates = [
         path
         for path in tracks.parent.glob("*meta*.pickle")
@@ -89,7 +89,7 @@ def _deeplabcut_offset(tracks: Path, video: Path) -> tuple[float, float]:
     metadata = max(candidates, key=lambda path: len(path.name))
     with metadata.open("rb") as file, suppress(ValueError):
         literals = [*_literals(file.read(MAX_METADATA_BYTES))]
-        # The model's configuration comes first, and may have the same keys.
+        # Use each key's last occurrence: the model configuration before it may have the same keys.
         values = {
             key: literals[index + 1 : index + 6]
             for index, key in enumerate(literals)
@@ -108,7 +108,7 @@ def _deeplabcut_offset(tracks: Path, video: Path) -> tuple[float, float]:
 
 
 def _literals(pickled: bytes) -> Iterator[object]:
-    """Yield the strings, numbers and booleans in a pickle; () starts a list, None is the rest.
+    """Yield a pickle's strings, numbers and booleans; () for a new list, None for other objects.
 
     This only lists opcodes. Unlike unpickling, it imports nothing and calls nothing.
     """

@@ -19,19 +19,20 @@ from pipelines.video.frame_times import FrameTimes
 
 NUM_SAMPLES = 40
 SHORT_SIDE_PX = 240
-LAG_SECONDS = 0.3  # between the two frames of a sample
-# Samples further apart than this are reached by seeking, and start at a keyframe.
+LAG_SECONDS = 0.3  # time between the two frames that are differenced
+# Seek if frame pairs are over `SEEK_SECONDS` apart and a keyframe is within `MAX_KEYFRAME_SECONDS`.
 SEEK_SECONDS, MAX_KEYFRAME_SECONDS = 2.0, 15.0
 MIN_CHANGE = 12  # grey levels; above sensor and compression noise
 MIN_CHANGED_PX = 6
-# A larger changed fraction of the frame means camera motion or a change of lighting.
+# Skip frame pairs in which more than this share of pixels changes: camera motion or lighting.
 MAX_CHANGED_SHARE = 0.3
 # In body lengths: how far a box must move to count as moving, and the margin around it.
 MIN_SHIFT, MARGIN = 0.1, 0.15
 # A box contains motion if changed pixels are this many times denser than outside all boxes.
 MIN_CONTRAST = 2.0
 MIN_JUDGED = 4
-# With resting animals the motion may be a clock or a shadow, so only a lower fraction is evidence.
+# If the boxes don't move, report a mismatch only if less than this share of the frames with motion
+# has it inside a box: the motion may come from a clock or a shadow.
 MAX_RESTING_SHARE = 0.2
 
 
@@ -63,7 +64,7 @@ def _frame_pairs(video: Path, duration: float) -> Iterator[tuple[TimedFrame, Tim
                 return
             can_seek = spacing > SEEK_SECONDS and target - keyframe.seconds < MAX_KEYFRAME_SECONDS
             coming = chain([keyframe], frames)
-            # If seeking doesn't help, read the rest in one pass.
+            # Without seeking, decode all remaining frame pairs in one sequential pass.
             for start in [keyframe.seconds] if can_seek else starts[index:]:
                 first = next((frame for frame in coming if frame.seconds >= start), None)
                 if first and first.seconds > reached:
@@ -102,7 +103,7 @@ def share_on_motion(
             mask[region].sum() >= max(MIN_CHANGED_PX, MIN_CONTRAST * background * mask[region].size)
             for region in regions
         ]
-        # Both corners must move the same way: a keypoint that drops out moves only one.
+        # A box moves only if both corners shift the same way; a lost keypoint shifts just one.
         shifts = pairs[:, 1] - pairs[:, 0]
         shift = np.maximum(shifts.min(axis=1), -shifts.max(axis=1)).max(axis=1)
         is_moving = shift > max(MIN_SHIFT * body_px, 2 / scale.min())

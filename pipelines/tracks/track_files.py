@@ -18,15 +18,15 @@ from pipelines.tracks.tracks import TrackHeader, Tracks
 from pipelines.video.video_files import ULTRALYTICS_FOLDER, ULTRALYTICS_RUNS
 from pipelines.video.video_names import Fit, VideoNames, videos_in
 
-# Fixed regions, such as cages, for all recordings of a folder that have no tracks.
+# File of fixed regions, such as cages, that applies to a folder's recordings without tracks.
 FOLDER_BOXES = "boxes.csv"
-# Modification times this close are a tie, since the files were probably copied together.
+# Track files modified within this time count as equally new: they were probably copied together.
 SAME_TIME_SECONDS = 2.0
 _ULTRALYTICS_FILE = re.compile(r"(.+)_(\d+)\.txt")
 _STORES = (".h5", ".hdf5", ".nc")
 _TABLES = (".csv", ".tsv")
 _IDTRACKER_FILES = ("trajectories.h5", "trajectories_tidy.csv", "*/trajectories.csv")
-# PROJECT.000_VIDEO.analysis; the project is often named after its first video.
+# Extracts VIDEO from SLEAP's export name PROJECT.000_VIDEO.analysis.
 _SLEAP_VIDEO = re.compile(r"\.\d{3,}_(?=(.+)\.analysis)")
 # DeepLabCut appends the name of its network to that of the video, without a separator.
 _SCORER = re.compile(r"(?<![._\- ])(DLC|DeepCut)")
@@ -67,12 +67,12 @@ def _candidates(folder: Path, videos: Sequence[Path]) -> Mapping[str, dict[Path,
     by_stem: defaultdict[str, dict[Path, TrackHeader]] = defaultdict(dict)
     for path, readings in _named_files(folder):
         named = stem_of((f"{reading}.mp4" for reading in readings), path)
-        # These tables don't record their video, so only the file name can match.
+        # CSV and TSV track files don't record their video, so only the file name can match.
         is_unrelated = not named and path.parent == folder and path.suffix.lower() in _TABLES
         if is_unrelated or not (header := _header(path)):
             continue
         recorded = [*filter(None, (stem_of([name], path) for name in header.videos))]
-        # SLEAP's default name stays right when the videos and their exports are renamed together.
+        # Trust a SLEAP export's file name over the video path inside it, which a rename outdates.
         is_named = named and (_SLEAP_VIDEO.search(path.stem) or not recorded)
         for stem in filter(None, [named] if is_named else recorded):
             by_stem[stem][path] = header
@@ -88,7 +88,7 @@ def _named_files(folder: Path) -> Iterator[tuple[Path, list[str]]]:
     """Yield candidate track files, each with the video stems that its name may refer to."""
     for path in sorted(folder.iterdir()):
         if path.name.startswith("session_") and path.is_dir():
-            # idtracker.ai numbers later sessions of a video.
+            # idtracker.ai appends _1, _2, ... to the folders of a video's later sessions.
             name = path.name.removeprefix("session_")
             for pattern in _IDTRACKER_FILES:
                 for file in (path / "trajectories").glob(pattern):
@@ -112,7 +112,7 @@ def _video_stems(name: str) -> list[str]:
 
 
 def _preferred(headers: Mapping[Path, TrackHeader]) -> Path:
-    """Choose the newest file in pixel coordinates, which is usually the corrected one."""
+    """Choose the newest track file in pixel coordinates, which usually has the user's edits."""
     paths = [path for path, header in headers.items() if header.is_in_pixels] or [*headers]
     times = {path: path.stat().st_mtime for path in paths}
     recent = [path for path in paths if times[path] > max(times.values()) - SAME_TIME_SECONDS]
@@ -126,7 +126,7 @@ def _preferred(headers: Mapping[Path, TrackHeader]) -> Path:
 
 
 def _header(path: Path) -> TrackHeader | None:
-    """Return None for a file without positions, such as DeepLabCut's bone lengths."""
+    """Read a track file's metadata; None if it has no positions, as DeepLabCut's skeleton files."""
     # Always accept a file named *boxes.csv, so that its errors are reported.
     if path.name.lower().endswith(FOLDER_BOXES):
         return TrackHeader()
@@ -140,7 +140,7 @@ def _header(path: Path) -> TrackHeader | None:
 
 
 def _ultralytics_files(folder: Path) -> Mapping[str, dict[int, Path]]:
-    """Return each recording's label files by frame number, if its first file has boxes."""
+    """Map video stem -> frame number -> Ultralytics label file, for videos with box labels."""
     files: defaultdict[str, dict[int, Path]] = defaultdict(dict)
     for path in folder.iterdir() if folder.is_dir() else ():
         if match := _ULTRALYTICS_FILE.fullmatch(path.name):
@@ -168,7 +168,7 @@ def files_of(tracks: Path, video: Path) -> list[Path]:
 
 
 def read_tracks(path: Path, video: Path, max_rows: int | None = None) -> Tracks:
-    """Read a path from `find_track_files`; `max_rows=1` is enough for the animals' names.
+    """Read a video's track file or folder; `max_rows=1` is enough to get the animals' names.
 
     The boxes are as the tracker wrote them; `aligned_tracks` applies the alignment.
     """

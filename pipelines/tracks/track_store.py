@@ -33,7 +33,7 @@ _PIXELS = ("", "px", "pixel", "pixels")
 
 
 def read_header(path: Path) -> TrackHeader | None:
-    """Return None for a file without tracks."""
+    """Read the metadata of an HDF5 track file; None if the file holds no tracks."""
     with h5py.File(path, "r", locking=False) as file:
         if "track_names" in file:
             return TrackHeader(tuple(_texts(np.ravel(file.get("video_path", ())))))
@@ -111,7 +111,7 @@ def _space_unit(file: h5py.File) -> str:
 def _movement(path: Path, file: h5py.File, video: Path, max_rows: int | None) -> Tracks:
     def read(name: str, rows: slice) -> np.ndarray:
         """Read a variable as (individual, time, keypoint, space); missing axes get length 1."""
-        # Dimension names are plural up to movement 0.15.
+        # The `movement` package used plural dimension names up to version 0.15.
         axes = [axis[0].name.strip("/").removesuffix("s") for axis in file[name].dims]
         wanted = ("individual", "time", "keypoint", "space")
         values = file[name][*(slice(None),) * axes.index("time"), rows]
@@ -138,7 +138,7 @@ def _movement(path: Path, file: h5py.File, video: Path, max_rows: int | None) ->
     # Arithmetic in xarray may drop the attributes, and a variable that is saved alone has none.
     time_unit = _attribute(file, "time_unit") or ("seconds" if (times % 1).any() else "frames")
     if time_unit == "seconds":
-        # movement's seconds are frame numbers divided by the rate that it was given.
+        # Recover frame numbers: the `movement` package divided them by its `fps` attribute.
         times = times * float(_attribute(file, "fps") or frame_times(video).fps)
     names = next((file[name][()] for name in ("individual", "individuals") if name in file), "")
     boxes = np.hstack([boxes_in(rows) for rows in _chunks(len(times), max_rows)])

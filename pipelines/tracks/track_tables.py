@@ -1,6 +1,6 @@
 """Read text tracks: DeepLabCut, SLEAP, idtracker.ai, Ultralytics and plain tables.
 
-Sources, beside those of `track_store`: sleap_io/io/csv.py (0.9), and `save_txt` in
+Format references, besides those in `track_store`: sleap_io/io/csv.py (0.9), and `save_txt` in
 ultralytics/engine/results.py (8.4).
 """
 
@@ -46,7 +46,7 @@ _SYNONYMS = {
     "keypoint": ("keypoint", "keypoints", "node", "bodypart"),
     "video": ("video", "video_path"),
 }
-# Each layout has one of these sets of columns.
+# Column names that identify the header row of each supported track format.
 _LAYOUTS = (("scorer",), ("frame",), SIDES, ("x1", "y1"), ("trajectories1",), ("individuals",))
 
 
@@ -60,7 +60,7 @@ class _Chunk(NamedTuple):
         return parse_numbers(self.columns[index], self.path, self.lines, self.titles[index])
 
     def frames(self, index: int) -> DoubleArray:
-        # sleap-io's DeepLabCut export names an image for each frame.
+        # sleap-io's DeepLabCut export gives image names such as img012.png, not frame numbers.
         texts = [re.sub(r".*\bimg(\d+)\.png$", r"\1", text) for text in self.columns[index]]
         frames = parse_numbers(texts, self.path, self.lines, "frame", is_count=True)
         for row in np.flatnonzero(~(frames >= 0) | (frames != frames.round())).tolist():
@@ -100,7 +100,7 @@ class _Table(NamedTuple):
 
 def _titles(cells: Sequence[str]) -> list[str]:
     titles = [cell.casefold() for cell in cells]
-    # In DeepLabCut's header, "individuals" is followed by names.
+    # Rename only in tables with frame or box columns: DeepLabCut has its own "individuals" row.
     for name, synonyms in _SYNONYMS.items() if {*titles} & {*_SYNONYMS["frame"], *SIDES} else ():
         if title := next((title for title in synonyms if title in titles), None):
             titles[titles.index(title)] = name
@@ -108,7 +108,7 @@ def _titles(cells: Sequence[str]) -> list[str]:
 
 
 def read_header(path: Path) -> TrackHeader | None:
-    """Return None for a table without tracks."""
+    """Read the metadata of a track table; None if the table holds no tracks."""
     try:
         table = _open(path)
     except DatasetError:
@@ -122,7 +122,7 @@ def read_header(path: Path) -> TrackHeader | None:
 
 
 def read_table(path: Path, video: Path, max_rows: int | None) -> Tracks:
-    """Read tracks; `max_rows` limits only the tables whose header names the animals."""
+    """Read a track table; `max_rows` applies only to wide formats, with columns per animal."""
     if not (table := _open(path)) or not (read := _reader(table)):
         raise ValueError(f"no header such as frame,subject,{','.join(SIDES)}")
     tracks, attributes = read(table, video, max_rows), _idtracker_attributes(path)
@@ -137,7 +137,7 @@ def _open(path: Path) -> _Table | None:
         with closing(stream_rows(path, needed, _titles)) as rows:
             _, header = next(rows, (0, []))
             if _reader(table := _Table(path, needed, [header or [""]])):
-                # Errors in other rows are reported when the tracks are read.
+                # Parse only the header rows here; errors below surface when the tracks are read.
                 below = islice(rows, len(DEEPLABCUT_HEADER) * (_reader(table) is _deeplabcut))
                 return table._replace(head=[header, *([*map(cell_text, row)] for _, row in below)])
     return None
@@ -156,7 +156,7 @@ def _reader(table: _Table) -> Callable[[_Table, Path, int | None], Tracks] | Non
 
 
 def _point_columns(titles: Sequence[str]) -> list[tuple[int, int]]:
-    """Return the indices of x and y, of nose.x and nose.y, and so on."""
+    """Return the column indices of each coordinate pair, such as (x, y) or (nose.x, nose.y)."""
     return [
         (index, titles.index(f"{name[:-1]}y"))
         for index, name in enumerate(titles)
@@ -202,7 +202,7 @@ def _idtracker_attributes(path: Path) -> dict[str, Any]:
 
 
 def _rows(table: _Table, video: Path, _: int | None) -> Tracks:
-    """Read a long table, one row per frame and animal or keypoint; no frames means fixed boxes."""
+    """Read a long-format table of positions; without a frame column, its rows are fixed boxes."""
     path, titles = table.path, table.titles
     is_fixed = "frame" not in titles
     parts = [
@@ -236,7 +236,7 @@ def _rows(table: _Table, video: Path, _: int | None) -> Tracks:
                 f"{path}: left out {len(unnamed)} rows without a subject, from line {unnamed[0]}"
             ]
         is_kept &= subjects != ""
-    # Rows of keypoints, or a prediction and its correction in SLEAP, are merged.
+    # An animal may have several rows per frame only for keypoints, or for a SLEAP correction.
     if "keypoint" not in titles and not (any(subjects) and "instance.score" in titles):
         is_seen = is_kept & ~np.isnan(boxes[:, 0])
         _check_unique(path, *(array[is_seen] for array in (lines, subjects, frames, boxes)))
@@ -301,7 +301,7 @@ def read_ultralytics(folder: Path, files: Mapping[int, Path]) -> Tracks:
         or folder.parent.parent.name in ("segment", "obb")
         or all(_is_rotated_box(cells) for _, cells in lines)
     )
-    # Detections without an id are one field shorter. Polygons vary in length anyway.
+    # Drop boxes without a track id, whose lines are shorter. Polygon lines vary in length anyway.
     lines = [line for line in lines if is_polygon or len(line[1]) == max(lengths)]
     with_id = [line for line in lines if re.fullmatch(r"[1-9]\d*", line[1][-1])]
     has_ids = max(lengths) > 5 and len(with_id) >= len(lines) * (0.5 if is_polygon else 1)

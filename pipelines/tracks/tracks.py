@@ -15,11 +15,11 @@ from pipelines.io.arrays import BoolArray, FloatArray
 from pipelines.io.errors import DatasetError
 
 MAX_SUBJECTS = 100
-# Limit over all animals: 20 animals for a day at 30 frames per second.
+# Limit on animals * frames: enough for 20 animals for a day at 30 frames per second.
 MAX_BOXES = 52_000_000
 # DeepLabCut also writes occluded keypoints. Those below this likelihood are dropped.
 MIN_LIKELIHOOD = 0.3
-# SLEAP and object detectors apply thresholds of their own, by default at least this one.
+# Minimum score of SLEAP points and object detections; low, as these tools already filter by score.
 MIN_SCORE = 0.1
 
 
@@ -35,7 +35,7 @@ class Alignment(NamedTuple):
 class TrackHeader(NamedTuple):
     """Metadata of a track file, available without reading the positions."""
 
-    videos: tuple[str, ...] = ()  # the paths that the tracker recorded
+    videos: tuple[str, ...] = ()  # video paths stored in the track file
     is_in_pixels: bool = True  # False for 3D and physical units
 
 
@@ -44,11 +44,11 @@ class Tracks(NamedTuple):
     # Left, top, right and bottom in px, (A, F, 4); NaN where the animal is not detected.
     boxes: FloatArray
     is_relative: bool = False  # whether boxes are fractions of the frame size instead of px
-    is_fixed: bool = False  # whether F is 1 and these are regions of the frame, such as cages
-    unit: str = ""  # of the coordinates, if not px
+    is_fixed: bool = False  # whether the boxes are static regions, such as cages; then F is 1
+    unit: str = ""  # physical unit of the coordinates; "" for px
     frame_size: tuple[int, int] | None = None  # width and height of the tracked video
     videos: tuple[str, ...] = ()  # the videos that the frame numbers span, if recorded
-    converted_from: str = ""  # name of the tracker's own file
+    converted_from: str = ""  # name of the original tracker file, if this one is a conversion
     alignment: Alignment = Alignment()
     remarks: tuple[str, ...] = ()  # warnings for the user
 
@@ -126,7 +126,7 @@ def _empty(path: Path, subjects: Sequence[str], frames: ArrayLike) -> tuple[Trac
 
 
 def deeplabcut_header(columns: Sequence[Sequence[str]]) -> TrackHeader | None:
-    """Return None for tables in DeepLabCut's layout that hold no positions, as `_skeleton.h5`."""
+    """Return a DeepLabCut table's metadata; None if it has no positions, as in `_skeleton.h5`."""
     coordinates = {column[-1] for column in columns}
     return TrackHeader(is_in_pixels="z" not in coordinates) if "x" in coordinates else None
 

@@ -42,12 +42,12 @@ MAX_EMBEDDED = 5000
 class BuildPage(Arguments):
     target: str
     splits: tuple[str, ...]
-    datasets: tuple[DatasetConfig, ...]  # the evaluated dataset, then the sources
+    datasets: tuple[DatasetConfig, ...]  # the evaluated dataset, then the source datasets
     methods: tuple[MethodConfig, ...]
     is_smoke: bool
     is_drawn: bool  # whether the videos are synthetic
     larger_preset: str  # a preset to suggest; "" for none
-    config_files: tuple[str, ...]  # given by --configfile
+    config_files: tuple[str, ...]  # the files passed to Snakemake's --configfile
     comparison: Path
     overlap: Path
     out: Output
@@ -62,12 +62,12 @@ def main(args: BuildPage) -> None:
     clips = Clips(args.datasets, set(predictions["video_id"]))
     leaks = [with_real_paths(line, clips.videos.values()) for line in leak_notes(args.overlap)]
     if all(row.method in FEATURE_ROWS for row in methods):
-        # These methods don't train on test clips, so only warnings apply.
+        # Feature classifiers don't train on test clips: of the leakage notes, keep only warnings.
         leaks = [line for line in leaks if line.startswith(WARNING)]
     warnings = [line for line in leaks if line.startswith(WARNING)]
     classes = findings.class_results(predictions)
     with ThreadPoolExecutor(1) as beside:
-        # This takes half of the total time.
+        # Render the optical flow previews in the background: they take half of the total time.
         moving = beside.submit(motion, predictions, clips)
         content: dict[str, Any] = {
             "target": args.target,

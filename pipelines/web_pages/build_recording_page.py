@@ -17,10 +17,10 @@ from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts, when
 from pipelines.web_pages.track_stills import track_stills
 
-# With more recordings, an evenly spaced sample gets an ethogram.
+# Maximum number of ethograms in the report; more recordings are subsampled evenly.
 MAX_RECORDINGS = 12
 MAX_MISTAKES = 12
-# Warn about classes with fewer events.
+# Warn about classes with fewer annotated events than this.
 FEW_EVENTS = 5
 
 

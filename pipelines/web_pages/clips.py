@@ -23,7 +23,7 @@ from pipelines.web_pages.findings import percent
 
 # Length of the point tracks in frames: 1.2 seconds.
 TRACK_STEPS = 15
-# Spacing of the tracked points.
+# Spacing of the grid of points whose trajectories are drawn.
 GRID_PX = 6
 
 
@@ -84,7 +84,7 @@ class DatasetConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Clips:
-    """All videos of a target, with previews in the median aspect ratio of the `tested` ones.
+    """The videos of a report's datasets, with previews in the test clips' median aspect ratio.
 
     Attributes:
         size: Height and width of a preview frame.
@@ -135,7 +135,7 @@ def _name(video: ProbedVideo) -> str:
 
 
 def run_again(config_files: Sequence[str], target: str, root: str, *pages: str) -> str:
-    """Return the command that rebuilds a target's reports; `root` has its labelled clips."""
+    """Return the shell command that rebuilds the reports; `root` is the labelled clips' folder."""
     if list(config_files) == [f"{target}.yaml"]:
         # The project was created by `motion train`.
         usual = plain_name(Path(root).resolve().name)

@@ -16,9 +16,9 @@ from pipelines.tables.compare_methods import Compared
 
 # Warn if the confidence interval extends more percentage points than this to one side.
 VAGUE_POINTS = 10
-# With more classes, a list of the worst ones replaces the confusion matrix.
+# Above this many classes, a list of those with the lowest recall replaces the confusion matrix.
 MAX_CLASSES = 14
-# Losses in this many recordings, with no gains, are significant (sign test, 5 %).
+# Report errors caused by a background class if they span this many recordings (sign test, 5 %).
 MIN_LOST = 6
 
 

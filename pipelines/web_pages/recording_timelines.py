@@ -1,4 +1,4 @@
-"""Ethograms with stills of the recording, shared by the training and detection reports."""
+"""Ethograms (event timelines) with video thumbnails, for the training and detection reports."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -17,7 +17,7 @@ WIDTH_PX = 400
 
 
 def track_stills(root: Path, paths: Sequence[str]) -> list[dict[str, object]]:
-    """Return stills and warnings for each recording; nothing unless all have tracks."""
+    """Return sample frames with boxes, and warnings, per recording; [] unless all have tracks."""
     files = find_track_files(root / path for path in paths)
     recordings: list[dict[str, object]] = []
     for path in paths if len(files) == len(paths) else ():

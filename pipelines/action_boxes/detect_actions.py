@@ -42,7 +42,7 @@ class DetectActions(SplitArguments, kw_only=True):
     widen_last_stage: bool
     boxes: str  # "annotated", or a CSV file of detected person boxes
     min_box_score: float
-    max_labels_per_frame: Count | None  # (box, class) pairs; None for all
+    max_labels_per_frame: Count | None  # (box, class) pairs to evaluate; None for all
 
 
 def main(args: DetectActions) -> None:
@@ -89,7 +89,7 @@ def main(args: DetectActions) -> None:
 
 
 def _with_boxes(frames: list[KeyFrame], args: DetectActions) -> list[KeyFrame]:
-    """Return the frames with the boxes to score, dropping frames without any."""
+    """Return the key frames with annotated or detected person boxes; drop frames without boxes."""
     if args.boxes == ANNOTATED:
         return frames
     dataset = frames[0].video_id.split("/")[0]
@@ -151,7 +151,6 @@ def _scores(
 def _rows(
     frame: KeyFrame, is_true: bool, actions: Sequence[list[str]], scores: Sequence[list[float]]
 ) -> list[DetectionRow]:
-    """Build one row for each box of a frame."""
     video_id, timestamp = frame.video_id, frame.timestamp
     return [
         DetectionRow(video_id, timestamp, is_true, x1, y1, x2, y2, names, values)

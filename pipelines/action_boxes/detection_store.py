@@ -95,7 +95,7 @@ def _match_frame(
 
 
 def _greedy_match(overlaps: DoubleArray) -> BoolArray:
-    """Greedily match ranked detections to ground truth, given their IoU (D, G) with G > 0."""
+    """Flag true positives by greedy matching, given the IoU (detections by rank, true boxes)."""
     taken: set[int] = set()
     is_true_positive = np.zeros(len(overlaps), dtype=bool)
     for rank, overlap in enumerate(overlaps):

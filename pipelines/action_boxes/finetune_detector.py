@@ -1,6 +1,6 @@
-"""Command: train an action detector on the target's boxes, from random or pretrained weights.
+"""Command: train an action detector on annotated boxes, from random or pretrained weights.
 
-MoDist section 4.4, AVA. The network is a clip classifier applied to RoI-pooled features.
+This is MoDist's AVA experiment (section 4.4): a clip classifier applied to RoI-pooled features.
 """
 
 from collections import defaultdict
@@ -85,7 +85,7 @@ def box_logits(
 @dataclass(frozen=True)
 class AnnotatedFrames:
     classes: tuple[str, ...]  # every action of the split's training and test frames, sorted
-    evaluated: frozenset[str]  # those that the official evaluation covers
+    evaluated: frozenset[str]  # actions that the official evaluation covers
     train: list[KeyFrame]
     validation: list[KeyFrame]  # frames of the held-out videos, may be empty
     test: list[KeyFrame]
@@ -180,7 +180,7 @@ class FinetuneDetector(TrainingArguments, kw_only=True):
 
 
 def main(args: FinetuneDetector) -> None:
-    """Train on the split's annotated frames; an epoch is one pass over them."""
+    """Train on the split's annotated key frames; an epoch is one pass over these frames."""
     prepare(args.seed)
     recipe, source = args.recipe, clip_sources.open_clip_source(args.index, args.frames)
     if source.frames is None:

@@ -30,7 +30,7 @@ from pipelines.video.frame_store import FrameStore
 class KeyFrame(NamedTuple):
     video_id: str
     timestamp: int  # official timestamp, in seconds of the full movie
-    at_seconds: float  # time from the start of the file, if that is a trimmed movie
+    at_seconds: float  # seconds from the start of the trimmed movie (AVA: minutes 15 to 30)
     boxes: DoubleArray  # (M, 4), fractions of the frame's width and height
     actions: NDArray[np.bool_]  # (M, K), multi-hot labels
 

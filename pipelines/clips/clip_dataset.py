@@ -41,9 +41,9 @@ from pipelines.settings.evaluation import ViewsConfig
 from pipelines.video.frame_store import FrameReader, FrameStore
 
 Item = dict[str, Any]
-# (generator, number of clips, clip length, video length) -> start frames
+# Clip sampler: (RNG, number of clips, clip length, video length) -> start frame of each clip.
 DrawStarts = Callable[[np.random.Generator, int, int, int], IntArray]
-# (video id, first frame, last frame) -> class, or several labels of one clip
+# Label lookup: (video id, first frame, last frame) -> the clip's class index, or a tuple of them.
 LabelFunction = Callable[[str, int, int], int | tuple[int, ...]]
 
 
@@ -55,7 +55,7 @@ class SampleKey:
     seed: int
 
     def entries(self) -> Item:
-        """Return the item's ``index`` and ``seed`` entries, which fit into int64."""
+        """Return `index` and `seed` for a dataset item; the seed is halved to fit into int64."""
         return {"index": self.index, "seed": self.seed >> 1}
 
 
@@ -75,7 +75,7 @@ class ClipReader:
         flow: FlowStore | None,
         config: ClipConfig,
         label: LabelFunction | None,
-        videos: Sequence[str] = (),  # ids that the stores must contain
+        videos: Sequence[str] = (),  # video ids that the stores must contain
     ) -> None:
         self._stores = [store for store in (frames, flow) if store is not None]
         sizes = {store.size for store in self._stores}
@@ -162,7 +162,7 @@ class ClipDataset(Dataset[Item]):
         return len(self._videos)
 
     def __getitem__(self, key: SampleKey) -> Item:
-        """Return the clips of one video, deterministically for a given key."""
+        """Sample and augment the clips of one video; the same key always gives the same clips."""
         config, reader = self._config, self._reader
         video_id = self._videos[key.index]
         rng = np.random.default_rng([key.seed, key.index])
@@ -205,7 +205,7 @@ class ViewDataset(Dataset[Item]):
         return len(self._videos)
 
     def __getitem__(self, index: int) -> Item:
-        """Return all views of one video, ordered by clip, then by crop."""
+        """Return every spatial crop of every test clip of a video, ordered by clip, then crop."""
         video_id, reader = self._videos[index], self._reader
         shape = reader.clip_frames(video_id).length, reader.num_frames(video_id)
         starts = view_starts(self._views, self._seed, video_id, *shape)

@@ -1,4 +1,4 @@
-"""Batched colour jitter and random greyscale, with parameters sampled separately.
+"""Colour jitter and random greyscale for batches of clips: sample parameters, then apply them.
 
 Shapes: F frames, B clips, T frames per clip.
 
@@ -37,7 +37,7 @@ _STREAM = 3
 class Colours:
     """Colour jitter parameters of F frames; every array has shape ``(F,)``."""
 
-    # Factors, 1 for no change.
+    # Multiplicative jitter factors; 1 leaves the frame unchanged.
     brightness: NDArray[np.float32]
     contrast: NDArray[np.float32]
     saturation: NDArray[np.float32]
@@ -46,22 +46,22 @@ class Colours:
     is_grey: NDArray[np.bool_]  # whether to convert the frame to greyscale
 
     def repeated(self, count: int) -> "Colours":
-        """Repeat each row `count` times, turning per-clip rows into per-frame rows."""
+        """Repeat each clip's jitter parameters `count` times, once for each of its frames."""
         return Colours(*(np.repeat(getattr(self, item.name), count) for item in fields(self)))
 
     @property
     def amounts(self) -> FloatArray:
-        """Parameters of the four operations, shape ``(F, 4)``."""
+        """Brightness, contrast and saturation factors and hue shift, shape ``(F, 4)``."""
         return np.stack([getattr(self, name) for name in OPERATIONS], axis=1)
 
     @property
     def is_applied(self) -> NDArray[np.bool_]:
-        """Mask ``(F, 4)`` of non-identity operations; skipping the rest avoids rounding errors."""
+        """Mask ``(F, 4)`` of operations that change a frame; no-ops would add rounding errors."""
         return self.amounts != np.array([*IDENTITY.values()], np.float32)
 
 
 def draw_colours(rngs: Iterable[np.random.Generator], config: ColourConfig, count: int) -> Colours:
-    """Sample `count` independent rows from each generator, concatenated in order.
+    """Sample `count` sets of colour jitter parameters from each RNG, concatenated in order.
 
     The same random numbers are always consumed, so disabling one operation does not change the
     others.
@@ -94,7 +94,7 @@ def recoloured(
     mean: Sequence[float] = (0, 0, 0),
     std: Sequence[float] = (1, 1, 1),
 ) -> Tensor:
-    """Apply one row of `colours` to each frame, then normalise with `mean` and `std`.
+    """Colour-jitter each frame with its own parameters, then normalise with `mean` and `std`.
 
     Takes frames ``(B, T, 3, H, W)``, uint8 or float in 0..1, and returns clips ``(B, 3, T, H, W)``.
     A frame's result is bitwise independent of the other frames.
@@ -115,7 +115,7 @@ def recoloured_per_frame(
     steps = np.where(np.take_along_axis(colours.is_applied, order, 1), order, kernel.NOTHING)
     greying = np.where(colours.is_grey, kernel.GREY, kernel.NOTHING)
     steps = np.insert(steps, 0 if grey_first else len(OPERATIONS), greying, axis=1)
-    # Split at the contrast step: its frame mean is computed by torch to match torch's rounding.
+    # Run the kernel in two parts, so that torch computes the mean luma for contrast, as on GPUs.
     is_late = np.cumsum(steps == kernel.CONTRAST, axis=1) > 0
     early, late = np.where(is_late, kernel.NOTHING, steps), np.where(is_late, steps, kernel.NOTHING)
     result = torch.empty(frames.transpose(1, 2).shape)
@@ -237,7 +237,7 @@ def _spread(factor: Tensor) -> Tensor:
     return factor[:, None, None, None]
 
 
-# In the order of `OPERATIONS`.
+# The function of each colour operation, in the order of `OPERATIONS`.
 _ADJUSTMENTS = (adjust_brightness, adjust_contrast, adjust_saturation, adjust_hue)
 
 

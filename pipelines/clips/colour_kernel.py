@@ -16,7 +16,7 @@ Plane = NDArray[np.float32]
 # Flat buffer of F frames, and the offset of each channel in it, shape ``(F, 3)``.
 Frames = tuple[NDArray[Any], IntArray]
 
-# Steps; the first four are `pipelines.clips.colour.OPERATIONS`.
+# Codes of the colour operations; the first four index `pipelines.clips.colour.OPERATIONS`.
 BRIGHTNESS, CONTRAST, SATURATION, HUE, GREY, NOTHING = range(6)
 
 _FLOAT = np.float32
@@ -137,7 +137,7 @@ def finish(
     means: Plane,
     mean_std: Plane,
 ) -> None:
-    """Apply the remaining steps, with contrast relative to `means` ``(F,)``, and normalise.
+    """Apply the colour operations from contrast on, given each frame's mean luma, and normalise.
 
     `mean_std` ``(2, 3)`` holds the mean and standard deviation of each channel.
     """

@@ -87,8 +87,8 @@ def random_starts(
 ) -> IntArray:
     """Sample independent, uniformly distributed start frames.
 
-    MotionFit does not specify the spacing of a video's clips (section 3.1), and only the order loss
-    would constrain it.
+    MotionFit (section 3.1) does not specify how a video's clips are spaced. Only its clip-order
+    loss needs consecutive clips; see `consecutive_starts`.
     """
     return rng.integers(0, last_start(length, video_frames) + 1, size=num_clips)
 
@@ -112,7 +112,7 @@ def consecutive_starts(
 
 
 def uniform_starts(num_clips: int, length: int, video_frames: int) -> IntArray:
-    """Return evenly spaced starts from frame 0 to the last possible one; one clip is centred.
+    """Return start frames of clips spread evenly over the video; a single clip is centred.
 
     This is VCOP's test protocol (xudejing/video-clip-order-prediction, datasets/ucf101.py) in exact
     integer arithmetic: clip centres are ``np.linspace(clip / 2, length - clip / 2, num_clips)``,
@@ -125,7 +125,7 @@ def uniform_starts(num_clips: int, length: int, video_frames: int) -> IntArray:
 
 
 def dense_starts(length: int, step: int, video_frames: int) -> IntArray:
-    """Return sliding-window starts, `step` frames apart.
+    """Return the start frames of sliding-window clips, `step` frames apart.
 
     If at least half a step remains uncovered, a final clip is aligned with the end of the video.
     """

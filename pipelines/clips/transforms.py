@@ -55,7 +55,7 @@ def random_crop(
     The same random numbers are always consumed, so enabling flips does not move the crops.
     """
     rows, columns = _max_offsets(size, side)
-    # A single vectorised call takes twice as long.
+    # Three scalar calls of `rng.integers` are twice as fast as one vectorised call.
     top, left, coin = (int(rng.integers(count)) for count in (rows + 1, columns + 1, 2))
     return Crop(top, left, side, is_flipping and coin == 1)
 
@@ -69,7 +69,7 @@ def centre_crop(size: tuple[int, int], side: int) -> Crop:
 def spread_crops(size: tuple[int, int], side: int, count: int) -> list[Crop]:
     """Return `count` crops evenly spaced along the longer side; a single crop is centred.
 
-    Three give SlowFast's spatial crops (facebookresearch/SlowFast, slowfast/datasets/transform.py,
+    Three crops match SlowFast's test (facebookresearch/SlowFast, slowfast/datasets/transform.py,
     uniform_crop): left, centre and right, or top, centre and bottom for portrait videos.
     """
     middle = centre_crop(size, side)

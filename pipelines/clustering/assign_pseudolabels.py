@@ -1,4 +1,4 @@
-"""Command: label each temporal unit of the source videos with its nearest cluster."""
+"""Command: pseudo-label each clip, segment or whole source video with its nearest cluster."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -19,7 +19,7 @@ RULE = "assign_pseudolabels"
 
 
 class PseudoLabel(NamedTuple):
-    """One row per temporal unit. A video's rows are contiguous and in temporal order.
+    """One row per temporal unit (clip, segment or video), grouped by video and in temporal order.
 
     The stamp also has `num_clusters`.
     """
@@ -35,7 +35,7 @@ class Diagnostic(NamedTuple):
     """Statistics of the cluster assignments."""
 
     cluster: int  # Cluster index, or -1 for the whole clustering.
-    # One of size, num_videos and mean_distance. Cluster -1 has entropy_bits, inertia and more.
+    # Statistic: size, num_videos or mean_distance; for cluster -1, entropy_bits, inertia and more.
     measure: str
     value: float  # Value of the measure.
 
@@ -44,7 +44,7 @@ PSEUDOLABEL_SCHEMA, DIAGNOSTICS_SCHEMA = schema_of(PseudoLabel), schema_of(Diagn
 
 
 class LabelledUnits(NamedTuple):
-    """The S temporal units of a video. All arrays have shape (S,); frame ranges are inclusive."""
+    """Pseudo-labels of a video's S clips or segments; arrays are (S,), frame ranges inclusive."""
 
     video_id: str
     first_frame: NDArray[np.int64]
@@ -56,7 +56,7 @@ class LabelledUnits(NamedTuple):
 def write_pseudolabels(
     path: Path, videos: Iterable[LabelledUnits], num_clusters: int, stamp: Mapping[str, str]
 ) -> pd.DataFrame:
-    """Write the units of all videos in the given order, and return the table."""
+    """Write one row per pseudo-labelled clip or segment, and return the table."""
     video_ids, *columns = zip(*videos, strict=True)
     names = LabelledUnits._fields[1:]
     table = pd.DataFrame(dict(zip(names, map(np.concatenate, columns), strict=True)))
@@ -90,7 +90,7 @@ class PseudoLabels:
         )
 
     def lookup(self, video_id: str, first_frame: int, last_frame: int) -> int:
-        """Return the label of the unit that overlaps a clip most.
+        """Return the pseudo-label of the temporal unit (e.g. segment) that a clip overlaps most.
 
         Ties go to the unit closest to the clip's centre, then to the earlier one. A clip without
         overlap (at the unsampled end of a video) gets the nearest unit.

@@ -30,12 +30,12 @@ class VectorClustersLayout:
     """Several K-means clusterings of the source videos' Fisher vectors."""
 
     centres: Annotated[np.float32, "clusterings, clusters, sketch_size"]  # Cluster centres.
-    seeds: Annotated[np.int64, "clusterings"]  # Seeds of the initialisations.
+    seeds: Annotated[np.int64, "clusterings"]  # Random seed of each K-means run.
     # Sum of the squared distances of the videos to their centres.
     inertia: Annotated[np.float64, "clusterings"]
     num_iterations: Annotated[np.int64, "clusterings"]  # Number of Lloyd iterations.
     num_videos: int  # Number of videos that the centres were fitted to.
-    method: str  # Value of the ignored setting `method`, faiss or sklearn.
+    method: str  # The setting `method` (faiss or sklearn), which has no effect on the result.
     init: str  # Initialisation, k-means++ or random.
 
 
@@ -53,9 +53,9 @@ class VectorDiagnostic(NamedTuple):
 
     clustering: int  # Clustering index, from 0.
     cluster: int  # Cluster index, or -1 for the whole clustering.
-    # A cluster has size and mean_distance. Cluster -1 has num_videos, num_empty, inertia,
-    # entropy_bits and more, nmi_labels if there are labels, and nmi_clustering_j for every other
-    # clustering j.
+    # Name of the statistic: size or mean_distance for a cluster. Cluster -1 has num_videos,
+    # num_empty, inertia, entropy_bits and more, nmi_labels if there are labels, and
+    # nmi_clustering_j for every other clustering j.
     measure: str
     value: float  # Value of the measure.
 
@@ -66,7 +66,6 @@ ASSIGNMENT_SCHEMA, VECTOR_DIAGNOSTICS_SCHEMA = schema_of(Assignment), schema_of(
 def write_vector_clusters(
     args: "ClusterVectors", runs: Sequence[Clustering], num_videos: int
 ) -> None:
-    """Write all clusterings, and the number of videos that they were fitted to."""
     config = args.clustering
     datasets = {
         "centres": np.stack([run.centres for run in runs]),
@@ -89,7 +88,7 @@ def write_assignments(
     distances: NDArray[np.float32],
     stamp: Mapping[str, str],
 ) -> None:
-    """Write the clusters (M, V) and distances (M, V) of V videos in M clusterings."""
+    """Write each video's cluster and distance to its centre; arrays are (clusterings, videos)."""
     num_clusterings, num_videos = clusters.shape
     frame = pd.DataFrame(
         {
@@ -103,7 +102,7 @@ def write_assignments(
 
 
 def read_assignments(path: Path) -> tuple[tuple[str, ...], NDArray[np.int64]]:
-    """Return V video ids and their clusters (M, V)."""
+    """Return the sorted video ids and their cluster indices, shape (clusterings, videos)."""
     frame = read_table(path, ASSIGNMENT_SCHEMA, RULE)
     table = frame.pivot_table("cluster", "clustering", "video_id", sort=True)
     is_complete = bool(table.notna().all(axis=None))
@@ -151,7 +150,7 @@ def main(args: ClusterVectors) -> None:
 def _source_vectors(
     args: ClusterVectors, labels: Mapping[str, str | None]
 ) -> Iterator[tuple[list[str], FloatArray]]:
-    """Yield the ids and vectors (V, S) of each shard, skipping videos outside the source."""
+    """Yield each shard's video ids and Fisher vectors, keeping only the videos in `labels`."""
     num_videos = 0
     for part in stream_vectors(args.vectors):
         rows = [row for row, video_id in enumerate(part.video_ids) if video_id in labels]
@@ -180,7 +179,7 @@ def _fit(vectors: FloatArray, config: VectorsConfig) -> list[Clustering]:
 def _assign(
     shards: Iterator[tuple[list[str], FloatArray]], runs: Sequence[Clustering]
 ) -> tuple[list[str], NDArray[np.int64], FloatArray]:
-    """Return the sorted ids of the V source videos, and their clusters and distances (M, V)."""
+    """Return sorted video ids, then nearest clusters and distances, each (clusterings, videos)."""
     ids: list[str] = []
     clusters, distances = [], []
     for video_ids, vectors in shards:

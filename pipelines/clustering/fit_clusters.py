@@ -33,9 +33,9 @@ class ClustersLayout:
 
     centres: Annotated[np.float32, "clusters, features"]  # Cluster centres.
     granularity: str  # One of clip, segment-actionbytes, segment-thirds and video.
-    percentile: float  # The p of MotionFit's Equation 4, 0 to 100.
-    num_units: int  # Number of units that the centres were fitted to.
-    inertia: float  # Sum of the squared distances of these units to their centres.
+    percentile: float  # Percentile p that sets segment boundaries (MotionFit Eq. 4), 0 to 100.
+    num_units: int  # Number of clips, segments or videos that the centres were fitted to.
+    inertia: float  # Sum of the squared distances of the fitted samples to their centres.
     num_iterations: int  # Number of Lloyd iterations.
 
 
@@ -43,7 +43,7 @@ class ClustersLayout:
 class StoredClusters:
     clustering: Clustering
     units: UnitsConfig
-    num_units: int  # units that the centres were fitted to
+    num_units: int  # clips, segments or videos that the centres were fitted to
 
 
 def write_clusters(path: Path, clusters: StoredClusters, stamp: Mapping[str, str]) -> None:
@@ -73,7 +73,7 @@ NUM_THIRDS = 3
 def source_units(
     features: Sequence[Path], source: Path, config: UnitsConfig, task: str
 ) -> Iterator[VideoFeatures]:
-    """Yield the units of each source video that has features; `task` labels the progress bar."""
+    """Yield each source video's features, pooled by `make_units`; `task` is the progress label."""
     wanted = read_source(source)
     with Progress(task, len(wanted), "videos") as progress:
         for video in read_features(*features):
@@ -90,7 +90,7 @@ def source_units(
 
 
 def make_units(config: UnitsConfig, clips: VideoFeatures) -> VideoFeatures:
-    """Group the clips of one video, at least one, into units."""
+    """Average a video's clip features over each temporal unit (clip, segment or whole video)."""
     starts = _first_clips(config, clips.features)
     ends = np.append(starts[1:], len(clips.features))
     sums = np.add.reduceat(clips.features.astype(np.float64), starts, axis=0)
@@ -106,30 +106,30 @@ def _first_clips(config: UnitsConfig, features: NDArray[np.floating]) -> NDArray
     """Return the index of each unit's first clip, given clip features (T, D)."""
     clips = np.arange(len(features))
     if config.granularity == "clip":
-        # H = F, best in Table 2.
+        # One pseudo-label per clip, the best granularity in MotionFit's Table 2.
         return clips
     if config.granularity == "segment-thirds":
-        # The remainder goes to the first parts; with T < 3, each clip is a unit.
+        # Earlier thirds take the leftover clips; with under 3 clips, each is its own segment.
         return np.array([part[0] for part in np.array_split(clips, NUM_THIRDS) if len(part)])
     if config.granularity == "segment-actionbytes" and len(clips) > 1:
-        # Equation 4: a unit starts where the L1 distance to the previous clip exceeds tau. The
-        # paper specifies neither p nor whether the percentile is per video or global. We compute it
-        # per video, since only then is "the number of segments in a video directly proportional to
-        # its length".
+        # MotionFit Eq. 4: a segment starts where the L1 distance between successive clip features
+        # exceeds their p-th percentile. The paper leaves open p and whether the percentile is
+        # global. It is per video here, since only then is "the number of segments in a video
+        # directly proportional to its length".
         steps = np.abs(np.diff(features.astype(np.float64), axis=0)).sum(axis=1)
         tau = np.percentile(steps, config.percentile)
         return np.concatenate([[0], np.flatnonzero(steps > tau) + 1])
     return clips[:1]
 
 
-# A video's id, and the random keys (S,) and features (S, D) of its units.
+# For bottom-k sampling: a video's id, a random key (S,) per segment, and the features (S, D).
 Candidates = tuple[str, NDArray[np.float64], FloatArray]
 
 
 def sample_units(
     videos: Iterable[tuple[str, FloatArray]], max_units: int | None, seed: int
 ) -> tuple[FloatArray, int]:
-    """Draw a random sample of at most `max_units` units from a stream of (id, features (S, D)).
+    """Sample at most `max_units` feature rows (units) from a stream of (video id, features).
 
     Returns the sample (N, D), ordered by video id and time, and the total number of units.
 

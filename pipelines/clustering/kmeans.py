@@ -29,7 +29,7 @@ from pipelines.settings.clustering import FeatureClusters, KmeansStart, Recluste
 
 # Samples per batch in `assign`: 16 MB of distances at K = 1000.
 CHUNK_ROWS = 4096
-# PyTorch is used from this N * D * K, where an iteration takes about a second on one core.
+# Switch to PyTorch at this samples * features * clusters: about 1 s per iteration on one core.
 LARGE = 2 * 10**10
 # Cached because scanning for thread pools takes longer than a small clustering.
 _thread_pools = cache(ThreadpoolController)
@@ -39,7 +39,7 @@ _thread_pools = cache(ThreadpoolController)
 class Clustering:
     centres: FloatArray  # (K, D)
     inertia: float  # sum of squared distances of the fitted samples to their nearest centre
-    num_iterations: int  # below the limit if the centres converged
+    num_iterations: int  # Lloyd iterations run; fewer than the maximum if K-means converged
 
     def __str__(self) -> str:
         return f"inertia {self.inertia:.6g} after {self.num_iterations} iterations"
@@ -48,7 +48,7 @@ class Clustering:
 def initial_centres(
     features: FloatArray, num_clusters: int, init: KmeansStart, seed: int
 ) -> FloatArray:
-    """Select K samples as initial centres."""
+    """Select K samples as initial centres, at random or by k-means++."""
     if init == "random":
         rows = np.random.default_rng(seed).choice(len(features), num_clusters, replace=False)
         return features[rows]
@@ -91,7 +91,7 @@ def fit_kmeans(
 def _lloyd(
     features: FloatArray, centres: FloatArray, num_iterations: int
 ) -> tuple[FloatArray, int]:
-    """Return the centres and the number of iterations run; one thread keeps sums reproducible."""
+    """Run scikit-learn's K-means on one thread (reproducible); return centres and iterations."""
     with _thread_pools().limit(limits=1), warnings.catch_warnings():
         # Raised for fewer distinct samples than clusters; the diagnostics count empty clusters.
         warnings.simplefilter("ignore", ConvergenceWarning)
@@ -146,7 +146,7 @@ def describe_clusters(
     totals = {
         "num_empty": (size == 0).sum(),
         "inertia": np.square(distances, dtype=np.float64).sum(),
-        "entropy_bits": entropy(size, base=2),  # log2 K if balanced
+        "entropy_bits": entropy(size, base=2),  # log2(clusters) if all have the same size
         "min_size": size.min(),
         "median_size": np.median(size),
         "max_size": size.max(),

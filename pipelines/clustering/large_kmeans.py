@@ -46,7 +46,7 @@ def nearest(features: FloatArray, centres: FloatArray) -> tuple[IntArray, FloatA
 
 @contextmanager
 def _all_cores() -> Iterator[None]:
-    """Also use the cores of the data loaders, which are idle during clustering."""
+    """Temporarily give torch the cores of the data loader workers, idle during clustering."""
     before = torch.get_num_threads()
     names = "OMP_NUM_THREADS", "PIPELINE_NUM_WORKERS"
     torch.set_num_threads(max(before, sum(int(os.environ.get(name, "0")) for name in names)))

@@ -83,7 +83,7 @@ class TestScore(NamedTuple):
     """Top-1 accuracy on the test clips, in percent."""
 
     top1: float
-    low: float  # bounds of the 95 % confidence interval
+    low: float  # lower bound of the 95 % confidence interval
     high: float
     clips: int
 
@@ -92,12 +92,12 @@ def score_tests(right: Sequence[float], recordings: Sequence[str]) -> TestScore:
     """Return the accuracy with a Wilson interval that accounts for clustering by recording.
 
     Clips of one recording are correlated, so the interval uses the effective sample size from the
-    cluster-robust variance. A clip with an unknown recording must be given a unique one.
+    cluster-robust variance. Give each clip of unknown origin its own recording id.
     """
     scores, accuracy = np.asarray(right), fmean(right)
     _, groups, sizes = np.unique(recordings, return_inverse=True, return_counts=True)
     count = float(len(scores))
-    # The correlation can't be estimated at an accuracy of 0 or 1.
+    # The correlation within recordings can't be estimated at an accuracy of 0 or 1.
     if 1 < len(sizes) < count and 0 < accuracy < 1:
         deviations = np.bincount(groups, scores) - accuracy * sizes
         variance = len(sizes) / (len(sizes) - 1) * float(np.square(deviations).sum()) / count**2
@@ -107,7 +107,7 @@ def score_tests(right: Sequence[float], recordings: Sequence[str]) -> TestScore:
 
 
 class Repeat(NamedTuple):
-    """Key of one run of a table row; `draw` identifies the random subset of labelled videos."""
+    """Identifier of one repeat of an experiment; `draw` numbers the random subset of labels."""
 
     split: str
     seed: int
@@ -118,7 +118,7 @@ Values = Mapping[Repeat, float]
 
 
 class Summary(NamedTuple):
-    mean: float  # over splits, after averaging over seeds and draws
+    mean: float  # mean over splits of each split's mean over seeds and label subsets (draws)
     # Sample standard deviation over splits or, with one split, over seeds and draws. None for a
     # single value.
     std: float | None
@@ -127,8 +127,8 @@ class Summary(NamedTuple):
     low: float | None
     high: float | None
     num_splits: int
-    num_seeds: int  # per split and draw
-    num_draws: int  # per split
+    num_seeds: int  # training seeds per split and label subset
+    num_draws: int  # random subsets of the labelled videos per split
 
 
 def summarise(values: Values) -> Summary:

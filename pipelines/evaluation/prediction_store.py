@@ -39,7 +39,7 @@ def write_predictions(
     stamp: Mapping[str, str],
     classes: Sequence[str] = (),
 ) -> None:
-    """Write predictions, sorted by video id, and the names of the classes in their order."""
+    """Write predictions sorted by video id; `classes` names the entries of `probabilities`."""
     for row in predictions:
         if not all(map(math.isfinite, row.probabilities)):
             raise PipelineError(

@@ -55,7 +55,7 @@ class Retrieve(SplitArguments, kw_only=True):
 
 
 class Item(NamedTuple):
-    """A video, or one of its clips."""
+    """A query or gallery item of retrieval: a whole video or one of its clips."""
 
     video_id: str
     clip: int
@@ -106,7 +106,7 @@ def _features(
     video_ids: Sequence[str],
     description: str,
 ) -> Iterator[tuple[list[Item], FloatArray]]:
-    """Yield each video's items and their features (N, D)."""
+    """Yield each video's retrieval items (the video or its N clips) and their features (N, D)."""
     config, device = args.retrieval, next(model.parameters()).device
     dataset = ViewDataset(video_ids, source.frames, None, args.clips, num_clips=config.num_clips)
     for item in counted(build_view_loader(dataset, num_workers()), len(video_ids), description):

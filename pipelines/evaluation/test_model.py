@@ -1,7 +1,7 @@
-"""Command: classify held-out videos by averaging over several views.
+"""Command: classify held-out videos by averaging predictions over several clips and crops.
 
-MotionFit does not state its test protocol, so it gets VCOP's: 10 evenly spaced clips with a centre
-crop. See `pipelines.clips.clip_dataset` for the other papers' views.
+MotionFit does not state its test protocol, so VCOP's is used: 10 evenly spaced clips with a centre
+crop. See `pipelines.clips.clip_dataset` for the other papers' test protocols.
 """
 
 from pathlib import Path

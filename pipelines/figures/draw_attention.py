@@ -1,6 +1,6 @@
-"""Command: compare Grad-CAM maps of two fine-tuned networks on test videos, by outcome.
+"""Command: compare two networks' Grad-CAM maps on test videos, grouped by which one is correct.
 
-MoDist, Figure 3: linear probes of MoDist and of its RGB-only control.
+Follows MoDist's Figure 3, which compares linear probes of MoDist and of its RGB-only baseline.
 """
 
 from collections.abc import Sequence
@@ -52,7 +52,7 @@ def grad_cam(model: Classifier, clips: torch.Tensor, outputs: torch.Tensor) -> F
     return (enlarged / peaks[:, None, None, None]).cpu().numpy()
 
 
-# Videos shown per outcome.
+# Videos shown per outcome: both networks correct, both wrong, only the first, only the second.
 NUM_VIDEOS = 2
 
 
@@ -66,7 +66,6 @@ class DrawAttention(plotting.FigureArguments, kw_only=True):
 
 
 def main(args: DrawAttention) -> None:
-    """Draw up to NUM_VIDEOS videos of each outcome, evenly spread over their ids."""
     device = prepare(0)
     frames = FrameStore(args.frames)
     predictions = joined(*(read_predictions(path) for path in args.predictions))
@@ -105,7 +104,7 @@ def joined(first: pd.DataFrame, second: pd.DataFrame) -> pd.DataFrame:
 
 
 def outcomes(predictions: pd.DataFrame, names: Sequence[str]) -> list[tuple[str, pd.DataFrame]]:
-    """Return a heading and up to NUM_VIDEOS videos for each outcome that occurs."""
+    """Group videos by which networks are correct; return a heading and examples per group."""
     is_a = predictions["predicted_a"] == predictions["label"]
     is_b = predictions["predicted_b"] == predictions["label"]
     groups = [

@@ -23,7 +23,6 @@ class DrawClasses(plotting.FigureArguments, kw_only=True):
 
 
 def main(args: DrawClasses) -> None:
-    """Pool the predictions of all runs."""
     paths = args.predictions
     predictions = pd.concat([read_predictions(path) for path in paths])
     classes = sorted({*predictions["label"], *predictions["predicted"]})
@@ -39,10 +38,10 @@ def draw_classes(counts: IntArray, classes: Sequence[str], title: str) -> Figure
     `counts` has true classes as rows and predicted classes as columns.
     """
     totals = counts.sum(axis=1)
-    # Row-normalised, in percent; 0 for a class without test videos.
+    # Confusion matrix in percent of each true class; 0 for a class without test videos.
     percents = 100.0 * counts / np.maximum(1, totals[:, None])
     tested = np.flatnonzero(totals + counts.sum(axis=0))
-    # Classes that are only predicted come last.
+    # Sort by accuracy; classes that are predicted but have no test videos come last.
     ranks = np.where(totals, percents.diagonal(), -1)
     order = tested[np.argsort(-ranks[tested], kind="stable")]
     percents = percents[np.ix_(order, order)]

@@ -1,6 +1,6 @@
 """Command: plot a t-SNE embedding and cluster examples of a pretrained network's features.
 
-MoSI, Figure 5 (t-SNE with five clusters) and Video LA, Figures 2 and 3 (cluster members).
+Follows MoSI's Figure 5 (t-SNE with five clusters) and Video LA's Figures 2 and 3 (cluster members).
 """
 
 from collections.abc import Mapping, Sequence
@@ -27,7 +27,7 @@ from pipelines.training.clip_sources import num_workers, open_clip_source
 from pipelines.training.trainer import prepare
 from pipelines.video.frame_store import FrameStore
 
-# scikit-learn's default, capped at a third of the number of videos as t-SNE's authors advise.
+# t-SNE perplexity: scikit-learn's default. `main` caps it at a third of the number of videos.
 PERPLEXITY = 30.0
 MIN_VIDEOS = 4
 PICTURE_INCHES = 1.1
@@ -87,7 +87,7 @@ class DrawClusters(plotting.FigureArguments, kw_only=True):
 
 
 def main(args: DrawClusters) -> None:
-    """Draw up to MAX_VIDEOS videos of the source, evenly spread over their ids."""
+    """Embed and cluster up to MAX_VIDEOS source videos, taken at even intervals of the list."""
     device = prepare(args.seed)
     source, frames = open_clip_source(args.index), FrameStore(args.frames)
     labels = read_source(args.source)

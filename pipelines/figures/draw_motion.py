@@ -50,7 +50,7 @@ COUNTING_SIZE = (8, 8)
 
 
 class SheetTexts(NamedTuple):
-    """A motion sheet has four extra text chunks. `{video}` is the id without the dataset name."""
+    """Extra PNG text chunks of a motion sheet. `{video}` is the id without the dataset name."""
 
     video_id: str
     frames: str  # Indices of the displayed stored frames, as a JSON list.
@@ -68,9 +68,9 @@ class DrawMotion(plotting.FigureArguments, kw_only=True):
     video_id: str
     motion: MotionFigure
     frames: FramesConfig
-    flow: FlowConfig  # `flow.tvl1` also applies to the motion maps
+    flow: FlowConfig  # its TV-L1 parameters are also used for the motion maps
     raft: RaftParameters
-    edges: EdgeParameters  # `edges.size` also applies to the RAFT row
+    edges: EdgeParameters  # its `size` is also the resolution of the sheet's RAFT row
     max_height_px: int | None  # height limit for tracking and person detection
     people: PeopleParameters
     tracks: TrajectoryParameters
@@ -191,7 +191,7 @@ class Sheet:
         return rows
 
     def _flow(self, name: RowName) -> tuple[str, list[FlowArray | None]]:
-        """Return a flow row's label and fields; no fields if the method is unavailable."""
+        """Return the heading and flow fields of a sheet row; no fields if its method can't run."""
         config, is_stored = self._config, name == "flow"
         method = config.flow.source if is_stored else name
         text = f"RAFT {config.raft.variant}" if method == "raft" else method
@@ -214,7 +214,7 @@ class Sheet:
             flow, weights = build_flow(method, self._config.flow, self._config.raft)
         except ConfigError as error:
             log.warning("flow method %s is unavailable: %s", method, error)
-            # Drop the remedy from the figure; it is in the log.
+            # Show only the cause in the figure; the advice after the semicolon is in the log.
             return str(error).partition(";")[0]
         self.weights = weights or self.weights
         return flow
@@ -258,7 +258,7 @@ class Sheet:
 
     @cached_property
     def boxes(self) -> BoxesTable:
-        """Person boxes, up to the end of the last track through a displayed frame."""
+        """Person boxes; detection stops one trajectory length after the last displayed frame."""
         config, people = self._config, self._config.people
         if people.detector == "none":
             return BoxesTable([])

@@ -1,6 +1,6 @@
 """Command: compare a MoSI network's Grad-CAM maps with the optical flow magnitude.
 
-MoSI, Figures 1, 4 and 8: Grad-CAM of the last stage on real videos, without fine-tuning.
+Follows MoSI's Figures 1, 4 and 8: Grad-CAM of the last stage on real videos, without fine-tuning.
 """
 
 import math
@@ -28,7 +28,7 @@ from pipelines.training.clip_sources import open_clip_source
 from pipelines.training.trainer import prepare
 from pipelines.video.frame_store import FrameStore
 
-# Number of videos to analyse, and to show at each end of the ranking.
+# Number of videos to analyse, and to show with the highest and with the lowest correlation.
 MAX_VIDEOS = 200
 NUM_SHOWN = 4
 # Flow whose maximum magnitude is below this is treated as noise.
@@ -42,12 +42,12 @@ class DrawPretext(plotting.FigureArguments, kw_only=True):
     source: Path
     model: Path
     clips: ClipConfig
-    granularity: int  # K of the recipe
+    granularity: int  # MoSI's number of speeds per direction, K
     axes: str
 
 
 class Saliency(NamedTuple):
-    agreement: float  # correlation of heat and magnitude; NaN if undefined
+    agreement: float  # Pearson correlation of Grad-CAM and flow magnitude; NaN if undefined
     video_id: str
     image: plotting.ImageArray  # middle frame of the clip, RGB (H, W, 3)
     heat: FloatArray  # Grad-CAM averaged over the clip, (H, W)
@@ -117,7 +117,7 @@ def agreement(heat: FloatArray, magnitude: FloatArray) -> float:
 
 
 def speed_name(right: int, down: int) -> str:
-    """Describe a label by the motion of the image content, which is opposite to the window's.
+    """Describe a MoSI label as the motion of the image content, opposite to the crop window's.
 
     >>> speed_name(2, 0), speed_name(0, -1), speed_name(0, 0)
     ('moves left, speed 2', 'moves down, speed 1', 'stands still')
@@ -130,7 +130,7 @@ def speed_name(right: int, down: int) -> str:
 
 
 def grid_rows(saliencies: list[Saliency]) -> list[plotting.GridRow]:
-    """Build rows for the NUM_SHOWN highest and lowest correlations, ignoring NaN."""
+    """Build figure rows for the videos whose Grad-CAM correlates most and least with the flow."""
     ordered = sorted(
         (saliency for saliency in saliencies if not math.isnan(saliency.agreement)), reverse=True
     )

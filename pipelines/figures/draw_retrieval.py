@@ -41,7 +41,7 @@ def main(args: DrawRetrieval) -> None:
 
 
 def select_queries(retrieved: pd.DataFrame, num_queries: int) -> pd.DataFrame:
-    """Select up to `num_queries` / 2 correct and as many wrong queries, evenly spaced by id."""
+    """Select up to `num_queries` queries: half with a correct nearest neighbour, half without."""
     nearest = [labels[0] for labels in retrieved["neighbour_labels"]]
     is_correct = np.array(nearest, dtype=object) == retrieved["label"].to_numpy()
     parts = [retrieved[is_correct], retrieved[~is_correct]]
@@ -53,7 +53,7 @@ def select_queries(retrieved: pd.DataFrame, num_queries: int) -> pd.DataFrame:
 def retrieval_rows(
     queries: pd.DataFrame, pictures: Mapping[str, plotting.ImageArray], num_neighbours: int
 ) -> list[plotting.GridRow]:
-    """Build one row per query: its frame, then its neighbours' frames, captioned by outcome."""
+    """Build one row per query: its frame, then its neighbours', captioned correct or wrong."""
     rows = []
     for query in queries.to_dict("records"):
         shown = [query["video_id"], *query["neighbours"][:num_neighbours]]

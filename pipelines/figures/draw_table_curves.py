@@ -1,4 +1,4 @@
-"""Command: plot a table's accuracy against the parameter that varies between its rows."""
+"""Command: plot the accuracies in a results table against the parameter that its rows vary."""
 
 import math
 from pathlib import Path
@@ -41,7 +41,7 @@ def main(args: DrawTableCurves) -> None:
 
 
 def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: str) -> Figure:
-    """Plot one panel per measure: measured values with error bars, published ones hollow.
+    """Plot one panel per metric: our results with error bars, published ones as hollow markers.
 
     Missing values are omitted.
     """
@@ -65,7 +65,7 @@ def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: s
 
 
 def read_points(table: pd.DataFrame, measure: str) -> pd.DataFrame:
-    """Extract one measure by row from a `build_table` table, in percent; NaN if missing."""
+    """Return one metric's mean, std and published value for each row of a results table."""
     rows = table[(table["measure"] == measure) & (table["status"] != "published")]
     return rows.set_index("row")[["mean", "std", "published"]].apply(pd.to_numeric)
 

@@ -16,7 +16,7 @@ WORDS = {
     "cluster_largest": "largest cluster (fraction)",
 }
 NUM_COLUMNS = 3
-# Longer curves are plotted without markers.
+# Curves with more points than this are plotted without markers.
 MAX_MARKERS = 40
 
 

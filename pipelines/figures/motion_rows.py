@@ -30,7 +30,7 @@ RED, GREEN, BLUE = (
     (0, 255, 255, 255, 0, 0, 0),
     (0, 0, 0, 255, 255, 255, 0),
 )
-# Brightness factor for speeds above the limit.
+# Brightness factor that darkens flow faster than the colour scale's maximum.
 BEYOND = 0.75
 
 
@@ -66,14 +66,14 @@ Frames = Mapping[int, FrameArray]
 
 
 class Row(NamedTuple):
-    """A row's label and images; `pictures` is empty for a text-only row."""
+    """Heading and images of a contact sheet row; `pictures` is empty for a text-only row."""
 
     label: str
     pictures: Sequence[FrameArray | None]
 
 
 class Tracks(NamedTuple):
-    """Points ``(N, 16, 2)`` and last frames ``(N,)`` of tracks, out of `num_kept` read."""
+    """Points ``(N, 16, 2)`` and last frames of the tracks to draw; `num_kept` counts all tracks."""
 
     points: FloatArray
     last_frames: IntArray
@@ -91,9 +91,9 @@ BOX_COLOUR = (255, 220, 0)
 BOX_RIM = (0, 0, 0)
 # Brightness of the frame behind the tracks.
 DIMMING = 0.55
-# More tracks would clutter the frame.
+# Maximum number of tracks drawn on a frame, to avoid clutter.
 MAX_TRAILS = 500
-# Tracks that have moved less than this so far are omitted.
+# A track is not drawn if its path up to the displayed frame spans fewer px than this.
 MIN_TRAIL_PX = 1.0
 # Fractional bits of point coordinates in OpenCV's drawing functions.
 _SHIFT = 4
@@ -117,7 +117,7 @@ def forward_flow(
 
 
 def flow_limit(*rows: Sequence[FlowArray | None]) -> float:
-    """Return a shared colour scale limit for rows of flow, relative to the frame width."""
+    """Return the speed that saturates the colour scale of all rows, as a fraction of the width."""
     limits = [
         float(np.quantile(np.hypot(*field), 1 - FAST_SHARE)) / field.shape[2]
         for fields in rows
@@ -257,7 +257,7 @@ def _colours(trails: Sequence[FloatArray]) -> list[tuple[int, int, int]]:
         return []
     displacements = np.stack([trail[-1] - trail[0] for trail in trails])
     units = displacements / np.maximum(np.hypot(*displacements.T), 1e-6)[:, None]
-    # Stay just below the limit, so that rounding does not darken any hue.
+    # Shrink the unit vectors slightly: `flow_colours` darkens any that round to a length above 1.
     colours = flow_colours(np.asarray(units.T[:, None] * 0.999, np.float32), 1.0)[0].tolist()
     return [(red, green, blue) for red, green, blue in colours]
 

@@ -160,8 +160,8 @@ class FigureTexts(NamedTuple):
     """
 
     artifact: str  # The text "figure", or "motion sheet".
-    version: str  # Version of these chunks.
-    title: str  # Figure title. A motion sheet's has the video's id, size, length and frame rate.
+    version: str  # Format version of the text chunks.
+    title: str  # Figure title; for a motion sheet, the video's id, size, length and frame rate.
     stamp: str  # Provenance, as JSON.
 
 

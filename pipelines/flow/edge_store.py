@@ -36,7 +36,7 @@ class MapKind(NamedTuple):
     limit: float  # absolute values are clipped to this
 
 
-# edges: 0 to 10, see `sobel_edges`. frame-difference: grey levels, 0 to 255. raw-flow: px.
+# Values are 0 to 10 for edges, grey levels (0 to 255) for frame-difference, and px for raw-flow.
 MAP_KINDS = {
     "edges": MapKind(1, "uint8", 25.5, MAX_EDGE),
     "frame-difference": MapKind(1, "uint8", 1.0, 255.0),
@@ -67,7 +67,7 @@ def frame_difference(earlier: FrameArray, current: FrameArray) -> MapArray:
 def motion_maps(
     frames: Iterable[FrameArray], kind: str, frame_gap: int, flow: FlowStream | None
 ) -> Iterator[MapArray]:
-    """Yield a map ``(C, H, W)`` for each frame from index `frame_gap` on."""
+    """Yield a motion map ``(C, H, W)`` for each frame from index `frame_gap` on."""
     if kind == "frame-difference":
         for earlier, current in lagged(frames, frame_gap):
             yield frame_difference(earlier, current)[None]
@@ -79,7 +79,7 @@ def motion_maps(
 
 
 def strength(values: MapArray) -> float:
-    """Return the mean magnitude of a map over its pixels.
+    """Return the mean magnitude of a motion map over its pixels.
 
     MoDist samples motion clips where this exceeds a threshold (section 3.2).
     """
@@ -105,7 +105,7 @@ def decode(codes: CodeArray, kind: str) -> MapArray:
 ARTIFACT = "edges"
 VERSION = 1
 RULE = "extract_edges"
-# Strided clips skip maps. Chunks smaller than a map avoid decompressing the skipped ones.
+# HDF5 chunks are smaller than one motion map, so strided reads don't decompress skipped maps.
 CHUNK_VALUES = 2**14
 
 
@@ -151,7 +151,7 @@ EDGE_INDEX_SCHEMA = schema_of(IndexedEdges)
 
 
 class EdgeSettings(NamedTuple):
-    """Settings shared by all maps of a shard."""
+    """Settings shared by all motion maps of a shard."""
 
     kind: str  # a key of `MAP_KINDS`
     frame_gap: int  # distance between the two compared frames
@@ -180,7 +180,7 @@ class EdgeShardWriter(ShardWriter):
         self._means: list[float] = []
 
     def add(self, video_id: str, fps: float, maps: Iterable[MapArray]) -> int:
-        """Append one video and return its number of maps; roll back if `maps` raises.
+        """Append a video's motion maps and return their number; roll back if `maps` raises.
 
         `maps` must yield at least one array ``(C, H, W)``, all of one size, starting at frame
         `frame_gap`.
@@ -264,7 +264,7 @@ class EdgeStore(ShardReader):
     def bands(
         self, video_id: str, frame_indices: IntArray, top: int, height: int
     ) -> Iterator[CodeArray]:
-        """Yield read-only codes ``(C, height, W)`` of each frame's map, from pixel row `top` on."""
+        """Yield `height` pixel rows from `top` of each frame's quantised motion map, read-only."""
         rows = self._map_rows(video_id, frame_indices)
         if self._fits_cache or MAP_KINDS[self.kind].num_channels > 1:
             yield from (codes[:, top : top + height] for codes in self.rows(video_id, rows))
@@ -298,7 +298,7 @@ class EdgeStore(ShardReader):
         return np.asarray(self.stored(shard, "means", first, first + count), np.float32)
 
     def _num_values(self, video_id: str) -> int:
-        """Return the number of values per map."""
+        """Return channels * height * width of the video's motion maps."""
         return MAP_KINDS[self.kind].num_channels * math.prod(self.sizes[video_id])
 
     def _settings_of(self, shard: int) -> EdgeSettings:

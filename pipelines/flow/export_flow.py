@@ -18,7 +18,7 @@ from pipelines.io.progress import Progress
 from pipelines.settings.motion import ExportFlowConfig
 from pipelines.video.decoding import FlowArray
 
-# Codes follow the usual ``(flow + bound) * 255 / (2 * bound)``, shifted by half a step so that zero
+# Pixel values are ``(flow + bound) * 255 / (2 * bound)``, shifted by half a step so that zero
 # flow is exactly 128. Within the bound, the error is at most ``bound / 255`` (before JPEG).
 #
 # The archive is reproducible: members are uncompressed, dated 1980 and in shard order.
@@ -41,8 +41,8 @@ class Description(TypedDict):
 
     artifact: str  # The text "flow images".
     version: int  # Version of this format.
-    bound_px: float  # Components are clipped to this, in px.
-    zero_code: int  # Code for zero flow.
+    bound_px: float  # Flow components are clipped to this magnitude, in px.
+    zero_code: int  # Pixel value that means zero flow.
     px_per_code: float  # Quantisation step, in px.
     axes: str  # Description of the directions and the unit.
     source: str  # Optical flow method.
@@ -52,7 +52,7 @@ class Description(TypedDict):
 
 
 def to_codes(flow: FlowArray, bound_px: float) -> NDArray[np.uint8]:
-    """Map px in ``[-bound_px, bound_px]`` to 0..255 with zero at 128; any shape."""
+    """Quantise flow of any shape from ``[-bound_px, bound_px]`` to 0..255, with zero at 128."""
     steps = np.rint(np.asarray(flow, np.float64) * (NUM_STEPS / (2 * bound_px)))
     return np.asarray(np.clip(ZERO_CODE + steps, 0, NUM_STEPS), dtype=np.uint8)
 

@@ -1,7 +1,7 @@
 """Command: compute the motion maps of one shard's videos (MoDist, section 3.2).
 
 Maps are computed from the stored frames or, if a size is configured, from the original videos.
-These are subsampled exactly like the stored frames, so frame indices match.
+Originals are subsampled in time like the stored frames, so frame indices match.
 """
 
 import os
@@ -62,7 +62,7 @@ def main(args: ExtractEdges) -> None:
 
 
 def _sources(args: ExtractEdges) -> tuple[dict[str, Source], tuple[int, int]]:
-    """Return unopened sources by video id, and the map size ((0, 0) if it varies)."""
+    """Return a lazy frame reader per video id, and the motion map size ((0, 0) if it varies)."""
     size = args.edges.size
     if size is None:
         if args.frames is None:

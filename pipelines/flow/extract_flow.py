@@ -42,7 +42,7 @@ class FlowLayout(ShardLayout):
     field_offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first field.
     # Flow in 1/64 px per stored frame. Channel 0 is rightward and channel 1 downward.
     fields: Annotated[np.int16, "fields, 2, height, width"]
-    bound_px: float  # Components are clipped to this, in px.
+    bound_px: float  # Flow components are clipped to this magnitude, in px.
     units_per_px: int  # Divide `fields` by this to get px.
     axes: str  # Description of the axes of `fields`.
     source: str  # Optical flow method: tvl1, tvl1-opencv or raft.

@@ -6,7 +6,7 @@ from pipelines.video.shards import IndexArguments, index_shards
 
 
 class IndexEdges(IndexArguments):
-    """Shards of motion maps."""
+    """Arguments for indexing a dataset's motion map shards."""
 
 
 def main(args: IndexEdges) -> None:

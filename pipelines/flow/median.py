@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from pipelines.io.compiling import compiled_loops
 from pipelines.io.vectors import Value, Vectors, vector_loop
 
-Five = list[Value]  # ascending
+Five = list[Value]  # five values, sorted in ascending order
 
 
 def _sort(a: Value, b: Value) -> tuple[Value, Value]:
@@ -76,16 +76,16 @@ def _medians(
 ) -> None:
     """Compute two output rows from six input rows of sorted five-pixel runs.
 
-    Both outputs share the middle four rows. The previous call merged the upper two and left their
-    even, then odd, elements at `upper_at`. This call merges the lower two into `new` for the next
-    one. `above` and `below` each contribute to one output only.
+    Both 5 x 5 windows share the middle four rows. The previous call merged the upper two and stored
+    them at `upper_at` (even ranks, then odd). This call merges the lower two into `new` for the
+    next call. The rows `above` and `below` each belong to one window only.
     """
     merged = _merge(_read(lines, upper), _read(lines, lower))
     even, odd = merged[::2], merged[1::2]
     _write(lines, new, even)
     _write(lines, new + 5, odd)
     v, w = _merge(_read(lines, upper_at), even), _merge(_read(lines, upper_at + 5), odd)
-    # Of these 20 values, the 7 smallest and 7 largest can't be the median of 25.
+    # Of the 20 values that both windows share, only the middle 6 can be the median of 25.
     common = (*_sort(w[3], v[4]), *_sort(w[4], v[5]), *_sort(w[5], v[6]))
     lines[out, 0] = _reorder(_middle(common, _read(lines, above)))
     lines[out + 1, 0] = _reorder(_middle(common, _read(lines, below)))
@@ -123,7 +123,7 @@ def median(values: NDArray[np.float32], first: int, pitch: int, size: tuple[int,
         row[width + 2] = row[width + 3] = row[width + 1]
         _sort_fives(length, (row, lines, y % 6 * 5))
         if y % 2:
-            # Compute output rows y - 3 and y - 2; the first two passes only merge pairs.
+            # Compute output rows y - 3 and y - 2; at y = -1 and 1, only the row merge is used.
             above, upper, lower, below = (y - 5) % 6, (y - 2) % 6, (y - 1) % 6, y % 6
             upper_at, new = pairs + y // 2 % 2 * 10, pairs + (y // 2 + 1) % 2 * 10
             rows = (above * 5, upper * 5, lower * 5, below * 5, upper_at, new, results)

@@ -34,13 +34,13 @@ from pipelines.settings.motion import RaftParameters
 from pipelines.settings.values import short_side_size
 from pipelines.video.decoding import FlowArray, FrameArray, resized
 
-# ptlflow's names of the large and the small network.
+# RAFT variant -> ptlflow's model name; "things" is the full-size network.
 MODELS = {"things": "raft", "small": "raft_small"}
 STRIDE_PX = 8
 # The coarsest correlation level has stride 64 and needs two cells for interpolation.
 MIN_SIDE_PX = 128
 DOWNLOAD_SECONDS = 30.0
-# Limits per GPU batch: frame pairs, and entries of their correlation volumes (1 GB).
+# Maximum number of frame pairs, and of correlation volume entries (1 GB), in one GPU batch.
 GPU_PAIRS = 16
 GPU_CORRELATIONS = 2**28
 

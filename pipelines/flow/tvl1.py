@@ -32,7 +32,7 @@ class PreparedFrame(NamedTuple):
     """Image pyramid of a frame, finest level first."""
 
     images: list[FloatArray]  # (H, W), 0..255
-    stacks: list[FloatArray]  # `padded_stack` of each image
+    stacks: list[FloatArray]  # each image with its gradients, see `padded_stack`
 
 
 class Tvl1Solver:

@@ -33,7 +33,7 @@ def _update_flow(
     theta: Value,
     changes: Vectors | None = None,
 ) -> None:
-    """Update one row of u, optionally accumulating the squared change per column in `changes`.
+    """Update one row of the flow u, adding each pixel's squared change to `changes` if given.
 
     The three cases of the thresholding step (Zach et al. 2007, Eq. 15) reduce to clamping -rho /
     |g|^2 to [-bound, bound].
@@ -79,7 +79,7 @@ def iterate(
     limit: float,
     max_iterations: int,
 ) -> bool:
-    """Run the inner iterations on u and p, and return whether they converged.
+    """Alternately update the flow u and the dual variables p; return whether u converged.
 
     Each iteration is one pass that reads 10 planes and writes 6: dual row y - 1 is updated right
     after flow row y, while both are in the L1 cache.

@@ -50,7 +50,7 @@ def _fill(image: Array, stack: Array) -> None:
 
 
 def _weigh(t: Value, weights: Vectors, first: int) -> None:
-    """Write the cubic weights of pixels -1, 0, 1, 2 at `t` in 0..1 (Keys 1981, a = -0.75)."""
+    """Write the 4 cubic convolution weights for subpixel offset `t` (Keys 1981, a = -0.75)."""
     rest = 1 - t
     before, after = t * (rest * rest) * -0.75, t * t * rest * -0.75
     at = t.call("fma", 1.25, -2.25).call("fma", t * t, 1)
@@ -76,7 +76,7 @@ def _locate(
     weights to `weights` ``(8, W)``.
     """
     first = right.like(1 - _MARGIN)
-    # Clamping also moves NaN into the margin.
+    # Clamp to the padded image; NaN coordinates also end up in the zero padding.
     across = (u1[0] + columns[0]).max(first).min(right)
     down = (u2[0] + row).max(first).min(bottom)
     left, above = across.call("floor"), down.call("floor")
@@ -133,7 +133,7 @@ def _linearise(
 
 @compiled_loops
 def warp(stack: Array, image: Array, planes: Array, pitch: int) -> None:
-    """Fill the planes ix, iy, rho and inverse of `tvl1_kernel` for the current flow.
+    """Warp the next frame by the current flow; write its gradients and residual into `planes`.
 
     `stack` is the next frame's `padded_stack`, `image` ``(H, W)`` the previous frame.
     """

@@ -1,7 +1,7 @@
 """Command: import published weights as a pretrained backbone.
 
-The output has the format of any pretraining command's, so recipes, teachers and leaderboard rows
-can start from it. Skipped keys are logged and recorded in the model's notes.
+The output is a model file like those of the pretraining commands, so any training run can start
+from it. Checkpoint keys outside the backbone are skipped, logged and listed in the model's notes.
 """
 
 import hashlib
@@ -43,7 +43,7 @@ from pipelines.models.weights import ModelMeta, read_checkpoint, save_model
 STAGES = ("layer1", "layer2", "layer3", "layer4")
 PROBLEMS_SHOWN = 8
 OURS = "ours"
-# Missing from checkpoints older than PyTorch 0.4.1, and irrelevant to the output.
+# Batch norm's step counter may be missing (before PyTorch 0.4.1); it doesn't affect the output.
 OPTIONAL = "num_batches_tracked"
 
 
@@ -51,11 +51,11 @@ OPTIONAL = "num_batches_tracked"
 class KeyMap:
     """Mapping from a published checkpoint layout to one architecture."""
 
-    # Published module -> module of the backbone; the longest match wins.
+    # Module name in the checkpoint -> module name in our backbone; the longest prefix wins.
     modules: Mapping[str, str]
     # Prefixes that the published keys may have, outermost first.
     wrappers: tuple[str, ...] = ("module.",)
-    # Adapts a published tensor to the shape of ours.
+    # Function that reshapes a checkpoint tensor to match the backbone's, as in kernel inflation.
     fit: Callable[[torch.Tensor, torch.Tensor], torch.Tensor] = lambda published, _: published
 
     @property
@@ -70,7 +70,7 @@ class KeyMap:
         return key
 
     def target(self, key: str) -> str | None:
-        """Translate a stripped key to the backbone's, or return None if it is not mapped."""
+        """Translate an unprefixed checkpoint key to the backbone's key; None if unmapped."""
         parts = key.split(".")
         for length in range(len(parts) - 1, 0, -1):
             module = self.modules.get(".".join(parts[:length]))
@@ -113,7 +113,7 @@ def load_weights(
 def _mapped(
     key_map: KeyMap, state: Mapping[str, torch.Tensor], expected_state: Mapping[str, torch.Tensor]
 ) -> tuple[dict[str, torch.Tensor], list[str], list[str]]:
-    """Return the tensors under our names, the skipped keys and a list of mismatches."""
+    """Rename checkpoint tensors to the backbone's keys; also list skipped keys and mismatches."""
     filled: dict[str, torch.Tensor] = {}
     skipped, problems = [], []
     for key, published in state.items():
@@ -157,7 +157,7 @@ def _same(names: tuple[str, ...]) -> dict[str, str]:
 
 
 def _vcop() -> dict[str, str]:
-    """Map R2Plus1DNet of models/r21d.py, whose stages have one `block1` and empty `blocks`."""
+    """Map the module names of VCOP's R2Plus1DNet (models/r21d.py, one block per stage) to ours."""
     modules = {"bn1": "stem.4", **_factorised("conv1", "stem")}
     for index, stage in enumerate(STAGES, start=2):
         theirs, ours = f"conv{index}.block1", f"{stage}.0"
@@ -176,7 +176,7 @@ def _factorised(theirs: str, ours: str) -> dict[str, str]:
 
 
 def _mosi_stages(num_blocks: int, branch: Mapping[str, str]) -> dict[str, str]:
-    """Map the stages of TAdaConv's ResNet3D: conv2 to conv5, with blocks res_1, res_2, ..."""
+    """Map the module names of TAdaConv's ResNet3D stages (conv2.res_1, ...) to ours."""
     modules: dict[str, str] = {}
     for index, stage in enumerate(STAGES, start=2):
         for block in range(num_blocks):
@@ -188,13 +188,13 @@ def _mosi_stages(num_blocks: int, branch: Mapping[str, str]) -> dict[str, str]:
 
 
 def _mosi_r2d3d() -> dict[str, str]:
-    """Map R2D3DBranch with DownSampleStem."""
+    """Map the module names of MoSI's R-2D3D (TAdaConv's R2D3DBranch, DownSampleStem) to ours."""
     branch = {"a": "conv1", "a_bn": "bn1", "b": "conv2", "b_bn": "bn2"}
     return {"conv1.a": "stem.0", "conv1.a_bn": "stem.1", **_mosi_stages(2, branch)}
 
 
 def _mosi_r2plus1d() -> dict[str, str]:
-    """Map R2Plus1DBranch with R2Plus1DStem."""
+    """Map the module names of MoSI's R(2+1)D (TAdaConv's R2Plus1DBranch, R2Plus1DStem) to ours."""
     stem = {"a1": "stem.0", "a1_bn": "stem.1", "a2": "stem.3", "a2_bn": "stem.4"}
     branch: dict[str, str] = {}
     for letter, ours in (("a", "conv1"), ("b", "conv2")):
@@ -204,7 +204,7 @@ def _mosi_r2plus1d() -> dict[str, str]:
 
 
 def _slowfast() -> dict[str, str]:
-    """Map the single-pathway ResNet of video_model_builder.py, stages s1 to s5."""
+    """Map the module names of SlowFast's single-pathway ResNet (stages s1 to s5) to ours."""
     modules = {"s1.pathway0_stem.conv": "stem.0", "s1.pathway0_stem.bn": "stem.1"}
     for index, stage in enumerate(STAGES):
         for block in range(SLOW_R50_DEPTHS[index]):
@@ -218,7 +218,7 @@ def _slowfast() -> dict[str, str]:
 
 
 def _severe() -> dict[str, str]:
-    """Map torchvision's names, numbered stages and CtP's convolution names."""
+    """Map SEVERE's R(2+1)D-18 module names (torchvision's, numbered or CtP's) to ours."""
     parts = {"conv_s": "0", "bn_s": "1", "conv_t": "3"}
     modules = _same(("stem", *STAGES)) | {"stem.bn_t": "stem.4"}
     modules |= {str(number): stage for number, stage in enumerate(("stem", *STAGES))}
@@ -234,12 +234,12 @@ def _severe() -> dict[str, str]:
 
 
 def _resnet() -> dict[str, str]:
-    """Map torchvision's 2D ResNets and 3D-ResNets, whose names differ only in the stem."""
+    """Map the module names of torchvision's and Hara's ResNets to ours; only the stem differs."""
     return {"conv1": "stem.0", "bn1": "stem.1", **_same(STAGES)}
 
 
 def _s3d() -> dict[str, str]:
-    """Map S3D.features by index; pooling layers have no tensors."""
+    """Map the numbered layers of torchvision's `S3D.features` to our named stages."""
     return {
         f"features.{position}": f"{stage}.{position - span.start}"
         for stage, span in S3D_STAGES.items()
@@ -257,7 +257,7 @@ def _mvit() -> dict[str, str]:
 
 
 def _swin() -> dict[str, str]:
-    """Map Swin's alternating stages and patch mergings; each merging starts one of our stages."""
+    """Map torchvision's Video Swin module names to ours, where patch merging starts a stage."""
     modules = {"patch_embed": "stem.patch_embed", "features.0": "layer1.0"}
     for index, stage in enumerate(STAGES[1:], start=1):
         modules[f"features.{2 * index - 1}"] = f"{stage}.0"
@@ -266,7 +266,7 @@ def _swin() -> dict[str, str]:
 
 
 SLOW_R50_DEPTHS = (3, 4, 6, 3)
-# Key prefixes used by these methods, outermost first.
+# Key prefixes in the checkpoints of the SEVERE benchmark's methods, outermost first.
 SEVERE_WRAPPERS = (
     "module.",
     "encoder_q.",
@@ -280,7 +280,7 @@ _HARA = KeyMap(_resnet())
 _IMAGENET = KeyMap(_resnet(), fit=_inflated)
 _S3D = KeyMap(_s3d())
 
-# Backbone -> layout -> map.
+# Key maps by backbone name, then by checkpoint layout.
 KEY_MAPS: dict[str, dict[str, KeyMap]] = {
     "r2plus1d-18": {
         "torchvision": KeyMap(_same(("stem", *STAGES))),
@@ -294,7 +294,7 @@ KEY_MAPS: dict[str, dict[str, KeyMap]] = {
     "slow-r18": {"imagenet": _IMAGENET},
     "slow-r50": {
         "imagenet": _IMAGENET,
-        # Our stem kernel spans five frames, theirs one.
+        # Our stem kernel spans five frames and SlowFast's one, so pad it with zeros in time.
         "slowfast": KeyMap(_slowfast(), ("module.", "backbone."), fit=_centred),
     },
     "s3d": {"torchvision": _S3D},

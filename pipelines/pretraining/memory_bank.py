@@ -26,7 +26,7 @@ from pipelines.training.trainer import Training
 
 # Embeds all videos of the bank with the current network, (N, D).
 EmbedVideos = Callable[[Classifier], Tensor]
-# Argument of `part_seed`.
+# Id from which `part_seed` derives the seed that initialises the embedding layer.
 EMBEDDING_LAYER = 1
 
 
@@ -53,7 +53,7 @@ class MemoryBank(nn.Module):
         self.register_buffer("rows", functional.normalize(uniform, dim=1))
 
     def fill(self, embeddings: Tensor) -> None:
-        """Replace all rows with the L2-normalised embeddings (N, D)."""
+        """Replace the whole memory bank with the L2-normalised embeddings (N, D)."""
         length = embeddings.norm(dim=1, keepdim=True)
         if not bool(((length > 0) & length.isfinite()).all()):
             raise ValueError("an embedding for the memory bank is zero or not finite")
@@ -61,7 +61,7 @@ class MemoryBank(nn.Module):
 
     @torch.no_grad()
     def update(self, index: Tensor, embeddings: Tensor) -> None:
-        """Update rows to m * row + (1 - m) * embedding, L2-normalised.
+        """Update bank rows to momentum * row + (1 - momentum) * embedding, L2-normalised.
 
         `index` (B,) and the unit `embeddings` (B, D) cover all processes. Several clips of one
         video are averaged. A row whose update has a norm near zero is left unchanged.
@@ -123,9 +123,9 @@ class BankTask(Task):
         return embeddings, index, seeds
 
     def health(self, embeddings: Tensor, index: Tensor) -> dict[str, Tensor]:
-        """Return monitors of collapse.
+        """Return two statistics that reveal a collapse of the embeddings.
 
-        own_similarity is the mean similarity to the video's own row. spread is 1 minus the squared
+        own_similarity is the mean similarity to the video's bank row. spread is 1 minus the squared
         norm of the mean embedding over all processes: 0 for identical embeddings, (n - 1) / n for n
         orthogonal ones.
         """
@@ -158,7 +158,7 @@ def bank_parts(
 
 
 def bank_training(context: Context, task: BankTask) -> Training:
-    """Set up training on random clips of the bank's videos."""
+    """Set up training on random clips of the videos in the memory bank."""
     videos = task.bank.video_ids
     batches = training_batches(
         context.source, videos, context.clips, None, context.recipe, context.seed

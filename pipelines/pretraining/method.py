@@ -40,16 +40,16 @@ log = logging.getLogger(__name__)
 # used, so test labels stay unseen. A quarter of them are queries, split by recording group where
 # groups are known, and the rest are the gallery.
 
-# Fraction of query videos. The seed is fixed, so that scores are comparable between runs.
+# Fraction of labelled videos used as k-NN queries. A fixed seed keeps runs comparable.
 QUERY_FRACTION = 0.25
 SEED = 0
 NUM_NEIGHBOURS = 20
-# Wu et al., "Unsupervised Feature Learning via Non-Parametric Instance Discrimination", CVPR 2018.
+# Temperature of the k-NN vote weights, from Wu et al.'s instance discrimination (CVPR 2018).
 VOTE_TEMPERATURE = 0.07
 
 
 def knn_monitor(args: "PretrainArguments") -> Mapping[str, Measure]:
-    """Return the measure `neighbour_top1` for `engine.train`, or {} if it is not configured.
+    """Return the k-NN accuracy metric `neighbour_top1` for `engine.train`; {} if it is disabled.
 
     Each video is represented by the mean feature of `VALIDATION_CLIPS` evenly spaced clips.
     """
@@ -100,7 +100,7 @@ def neighbour_top1(features: Tensor, labels: Tensor, queries: Tensor, truth: Ten
 
     Neighbours vote with weight `exp(cosine / temperature)` (Wu et al., section 3.4).
     """
-    # Slow to import.
+    # Import lazily: scikit-learn is slow to load.
     from sklearn.neighbors import KNeighborsClassifier
 
     classifier = KNeighborsClassifier(
@@ -116,9 +116,9 @@ RULE = "pretrain"
 
 
 class PretrainArguments(TrainingArguments, kw_only=True):
-    """Arguments of the pretraining commands, which ignore the source's labels."""
+    """Arguments of the pretraining commands, which ignore any class labels of the videos."""
 
-    source: Path  # table of the source's videos
+    source: Path  # table of the pretraining videos
     edges: Files = ()  # shards of motion maps
     init_from: Path | None = None  # trained network to start from
     assignments: Path | None = None  # cluster assignments of the videos' Fisher vectors
@@ -143,7 +143,7 @@ class Context:
     device: torch.device
     init_from: Classifier | None  # trained network that the recipe starts from, or None
     # Cluster assignments of the Fisher vectors (`pipelines.clustering.cluster_vectors`); None
-    # without a prior.
+    # unless the recipe uses the IDT prior.
     assignments: Path | None = None
     # Shards of Fisher vectors, see `pipelines.trajectories.encode_fisher`.
     vectors: Files = ()

@@ -34,7 +34,7 @@ from pipelines.video.decoding import resized
 from pipelines.video.frame_store import FrameStore
 from pipelines.video.ragged_store import RowCache
 
-# Per-process cache of candidate start frames, enough for thousands of videos.
+# Size of each process's cache of motion clip start frames, enough for thousands of videos.
 CANDIDATES_MB = 16
 
 
@@ -44,8 +44,8 @@ class MapScale(NamedTuple):
     Loaders pass the integer codes, which take a quarter of the memory of float32.
     """
 
-    units_per_value: float = 1.0  # as in `MapKind`
-    full_value: float = 1.0  # the value that is mapped to 1
+    units_per_value: float = 1.0  # quantisation scale: integer code / this = map value
+    full_value: float = 1.0  # map value that becomes 1 in the network input
 
     def __call__(self, codes: torch.Tensor) -> torch.Tensor:
         """Return float32 values in [0, 1], or in [-1, 1] for raw flow."""
@@ -150,7 +150,7 @@ def moving_starts(
 def synchronous_starts(
     rng: np.random.Generator, visual_length: int, video_frames: int, candidates: IntArray
 ) -> tuple[IntArray, IntArray]:
-    """Sample RGB and motion starts without temporal jitter: v^q with m^k, and v^k with m^q.
+    """Sample start frames so that each modality's query coincides with the other modality's key.
 
     An RGB clip that would overrun the video starts as late as possible instead.
     """
@@ -165,7 +165,7 @@ def motion_indices(start: int, frames: ClipFrames, first_frame: int, video_frame
 
 
 def _pick(rng: np.random.Generator, candidates: IntArray) -> IntArray:
-    """Sample two candidates uniformly with replacement."""
+    """Sample the query's and the key's start frame from `candidates`, with replacement."""
     indices = np.floor(rng.random(2) * len(candidates)).astype(np.int64)
     return candidates[indices]
 
@@ -178,8 +178,8 @@ def _pick(rng: np.random.Generator, candidates: IntArray) -> IntArray:
 # (query, then key; augmented but not normalised) and ``first_frame`` ``(2,)``. With motion it also
 # has ``motion`` ``(2, C, U, S', S')`` as integer codes and ``motion_first_frame`` ``(2,)``.
 #
-# With jittered pairing, a sample's RGB clips are the same with and without motion, so the RGB-only
-# control differs only in its loss.
+# If RGB and motion clips are sampled independently ("jittered" pairing), the RGB clips are the same
+# without motion maps, so the RGB-only baseline differs only in its loss.
 #
 # RGB clips get torchvision's `RandomResizedCrop` (Szegedy et al.) and SimCLR's Gaussian blur (Chen
 # et al. 2020, appendix A), with the same parameters for all frames of a clip.
@@ -216,7 +216,7 @@ class QueryKeyDataset(Dataset[Item]):
         return len(self._videos)
 
     def __getitem__(self, key: SampleKey) -> Item:
-        """Return the clips of one video, deterministically for a given key."""
+        """Return a video's query and key clips; the same `SampleKey` gives the same clips."""
         video_id, motion = self._videos[key.index], self._motion
         visual_starts, motion_starts = self._starts(video_id, _stream(key, STARTS))
         item: Item = {
@@ -240,7 +240,7 @@ class QueryKeyDataset(Dataset[Item]):
         moving = motion.candidates(video_id)
         if motion.config.pairing == "synchronous":
             return synchronous_starts(rng, length, video_frames, moving)
-        # Jittered: v^q and v^k anywhere, m^q and m^k among the `moving_starts`.
+        # Independent sampling: RGB clips start anywhere, motion clips where there is enough motion.
         return random_starts(rng, NUM_CLIPS, length, video_frames), _pick(rng, moving)
 
     def _rgb(self, video_id: str, starts: IntArray, key: SampleKey) -> NDArray[np.uint8]:

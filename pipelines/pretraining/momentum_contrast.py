@@ -90,7 +90,7 @@ class MemoryQueue(nn.Module):
         self.register_buffer("next_row", torch.zeros((), dtype=torch.int64))
 
     def is_excluded(self, video_index: Tensor) -> Tensor:
-        """Return a mask ``(B, R)`` of the rows that are empty or from each query's own video."""
+        """Return a mask (queries, queue rows) of unfilled rows and keys of the query's video."""
         return (video_index[:, None] == self.video_index) | (self.video_index == EMPTY)
 
     @torch.no_grad()
@@ -144,7 +144,7 @@ def forward_shuffled(
 
 
 class Embeddings(NamedTuple):
-    """Queries, keys and negatives of one modality."""
+    """MoCo query, key and negative embeddings of one modality (RGB or motion)."""
 
     query: Tensor  # ``(B, D)``, from the online encoder
     key: Tensor  # ``(B, D)``, from the momentum encoder, same videos in the same order
@@ -154,7 +154,7 @@ class Embeddings(NamedTuple):
 
 
 def info_nce(embeddings: Embeddings, temperature: float) -> Tensor:
-    """Return the InfoNCE loss IN(q, k, {n}) of Equation 1.
+    """Return the InfoNCE loss of queries against their keys and negatives (MoDist, Equation 1).
 
     A query whose negatives are all masked has zero loss and zero gradient.
     """

@@ -1,6 +1,6 @@
 """Command: pretrain by clip order prediction (VCOP, Xu et al. 2019).
 
-This equals MotionFit's loss with lambda = 0 on RGB (section 4.3).
+This equals MotionFit's loss on RGB with the classification weight lambda set to 0 (section 4.3).
 """
 
 import functools
@@ -20,7 +20,7 @@ from pipelines.training.trainer import Training
 
 
 class ClipOrder(Task):
-    """Cross-entropy over the R! orders of a video's clips (VCOP)."""
+    """Clip order prediction (VCOP): cross-entropy over all permutations of a video's clips."""
 
     def __init__(self, model: Classifier, num_clips: int, seed: int) -> None:
         """Wrap a backbone; `seed` initialises the order head."""

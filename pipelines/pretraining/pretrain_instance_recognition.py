@@ -24,7 +24,7 @@ from pipelines.training.trainer import Training
 # (`nce`; pvtokmakov/video_cluster at e8b6b4c, LocalAggregation/src/objectives/instance.py) uses the
 # noise-contrastive estimation of Wu et al., with a constant in place of the sum.
 
-# The official code's Z for any dataset: Wu et al.'s estimate for ImageNet's 1,281,167 images.
+# NCE partition function Z: Wu et al.'s ImageNet estimate, which the official code always uses.
 IMAGENET_NORMALISER = 2876934.2
 EPSILON = 1e-7
 
@@ -37,7 +37,7 @@ def softmax_loss(
 ) -> torch.Tensor:
     """Return the mean cross-entropy of the positive against the sampled negatives.
 
-    With all N - 1 other rows as negatives, this is exactly Equation 2.
+    With all other videos of the memory bank as negatives, this is exactly Video LA's Equation 2.
     """
     logits = torch.cat([positive_B[:, None], negative_BK], dim=1) / temperature
     return functional.cross_entropy(logits, logits.new_zeros(len(logits), dtype=torch.int64))
@@ -68,7 +68,7 @@ def nce_loss(
 def draw_negatives(
     form: str, seeds: torch.Tensor, index: torch.Tensor, num_videos: int, num_negatives: int
 ) -> torch.Tensor:
-    """Sample bank indices (B, K) of negatives without replacement, excluding each own video.
+    """Sample memory bank indices (B, K) of negatives: distinct videos other than the clip's own.
 
     The form `nce` samples with replacement from all videos, as the official code does.
     """
@@ -88,18 +88,17 @@ LOSSES = {"softmax": softmax_loss, "nce": nce_loss}
 
 
 class InstanceRecognition(BankTask):
-    """Contrast each clip with its video's bank row and K sampled negatives."""
+    """Contrastive task: the positive is the video's memory bank row, the negatives other rows."""
 
     options: InstanceRecognitionOptions
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        """Return the loss and the collapse monitors."""
         embeddings, index, seeds = self.embed(batch)
         num_videos, rows, options = len(self.bank.video_ids), self.bank.rows, self.options
         negatives = draw_negatives(options.form, seeds, index, num_videos, options.num_negatives)
         # Gather the rows (B, K, D); `embedding` is three times faster than indexing.
         negative_rows = functional.embedding(negatives.to(rows.device), rows)
-        # In full precision, as `contrast_logits` does.
+        # Disable autocast: dividing by the temperature amplifies half-precision errors.
         with torch.autocast(rows.device.type, enabled=False):
             embeddings = embeddings.to(rows.dtype)
             positive = (embeddings * rows[index]).sum(dim=1)

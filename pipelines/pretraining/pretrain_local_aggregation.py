@@ -53,14 +53,14 @@ EPSILON = 1e-7
 
 
 def background_neighbours(similarity_BN: torch.Tensor, num_neighbours: int) -> torch.Tensor:
-    """Return B_i, the indices (B, K) of the K most similar bank rows, unsorted."""
+    """Return each clip's background neighbours: its K most similar memory bank rows, unsorted."""
     return similarity_BN.detach().topk(num_neighbours, dim=1, sorted=False).indices
 
 
 def close_neighbours(
     clusters_MN: torch.Tensor, index_B: torch.Tensor, neighbours_BK: torch.Tensor
 ) -> torch.Tensor:
-    """Return a mask (B, K) of the background neighbours in C_i, the close neighbours.
+    """Return a mask (B, K) of the background neighbours that are also close neighbours.
 
     A neighbour is close if it shares a cluster with the clip's video, `index_B`, in any clustering.
     """
@@ -71,17 +71,17 @@ def close_neighbours(
 def local_aggregation_loss(
     similarity_BK: torch.Tensor, is_close_BK: torch.Tensor, temperature: float
 ) -> torch.Tensor:
-    """Return the batch mean of -ln(P(C_i and B_i | d) / P(B_i | d) + 1e-7) (Equations 3 and 4).
+    """Return the mean of -ln(P(close neighbours) / P(background neighbours) + 1e-7) over clips.
 
-    The normaliser of Equation 2 cancels. A clip without close neighbours has a loss of -ln 1e-7 and
-    no gradient.
+    These are Video LA's Equations 3 and 4; the softmax normaliser cancels in the ratio. A clip
+    without close neighbours has a loss of -ln 1e-7 and no gradient.
     """
     probability_BK = torch.softmax(similarity_BK / temperature, dim=1)
     close_B = torch.where(is_close_BK, probability_BK, torch.zeros_like(probability_BK)).sum(dim=1)
     return -torch.log(close_B + EPSILON).mean()
 
 
-# Rows of the bank (N, D) -> clusters (M, N).
+# Clustering function: memory bank (N, D) -> cluster indices (M, N) of N videos in M clusterings.
 Cluster = Callable[[FloatArray], IntArray]
 # Value of `clusters` before the first clustering.
 UNKNOWN = -1
@@ -91,10 +91,10 @@ class LocalAggregation(memory_bank.BankTask):
     """Pull each clip towards its close neighbours, relative to its background neighbours."""
 
     options: LocalAggregationOptions
-    clusters: Tensor  # (M, N) int64 buffer
+    clusters: Tensor  # cluster index of each video, (clusterings, videos) int64
     entropy: Tensor  # entropy of the cluster sizes in bits, a scalar buffer
     largest: Tensor
-    # Agreement of the last two clusterings, a scalar buffer; 0 before there are two.
+    # Normalised mutual information of this epoch's and the last epoch's clusters; 0 at first.
     continuity: Tensor
 
     def __init__(
@@ -136,7 +136,7 @@ class LocalAggregation(memory_bank.BankTask):
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the loss, the fraction of close neighbours, and bank and cluster monitors."""
         embeddings, index, _ = self.embed(batch)
-        # In full precision, as `contrast_logits` does.
+        # Disable autocast: dividing by the temperature amplifies half-precision errors.
         with torch.autocast(self.bank.rows.device.type, enabled=False):
             similarity = embeddings.to(self.bank.rows.dtype) @ self.bank.rows.T
         neighbours = background_neighbours(similarity, self.options.num_neighbours)
@@ -153,7 +153,7 @@ class LocalAggregation(memory_bank.BankTask):
 
 
 def cluster_rows(rows: FloatArray, options: ReclusteringConfig) -> IntArray:
-    """Run M K-means clusterings, divided among the processes: (N, D) -> (M, N)."""
+    """Run K-means with several seeds, shared among processes; return labels (seeds, videos)."""
     assignments = np.zeros((options.num_clusterings, len(rows)), np.int64)
     for number in range(rank(), options.num_clusterings, num_processes()):
         clustering = fit_kmeans(rows, options.num_clusters, options, options.first_seed + number)
@@ -162,7 +162,7 @@ def cluster_rows(rows: FloatArray, options: ReclusteringConfig) -> IntArray:
 
 
 def entropy_bits(clusters: IntArray) -> float:
-    """Return the mean entropy of cluster sizes over clusterings (M, N); log2 K if balanced."""
+    """Return the entropy of the cluster sizes in bits, averaged over the clusterings (rows)."""
     sizes = [np.unique(labels, return_counts=True)[1] for labels in clusters]
     return float(np.mean([entropy(cluster_sizes, base=2) for cluster_sizes in sizes]))
 
@@ -182,7 +182,7 @@ def agreement(before: IntArray, after: IntArray) -> float:
 def _available_videos(
     what: str, available: Sequence[str], videos: Sequence[str]
 ) -> tuple[list[str], list[int]]:
-    """Return the videos that are in `available`, in order, and their indices there."""
+    """Keep the `videos` that are in `available`; also return their indices in `available`."""
     position = {video_id: number for number, video_id in enumerate(available)}
     present = videos_with(f"trajectory {what}", position, videos)
     return present, [position[video_id] for video_id in present]
@@ -229,7 +229,7 @@ def _clusters(
     vectors = stored.vectors[indices]
 
     def cluster(rows: FloatArray) -> IntArray:
-        # Concatenate without scaling: both parts have about unit norm.
+        # No scaling is needed: embeddings and Fisher vectors both have about unit norm.
         return cluster_rows(np.concatenate([rows, vectors], axis=1), kmeans)
 
     return present, None, cluster

@@ -1,6 +1,6 @@
 """Command: pretrain by contrasting RGB and motion clips (MoDist, Xiao et al. 2021).
 
-With only the visual term, this is the paper's RGB-only baseline and needs no motion maps.
+With only the RGB-to-RGB loss term, this is the paper's RGB-only baseline and needs no motion maps.
 
 Shapes: B videos per batch, 2 clips each (query, key), C channels, T frames, S x S px.
 """
@@ -46,7 +46,7 @@ from pipelines.video.frame_store import FrameStore
 # Video index that matches no row of a queue.
 NO_VIDEO = -2
 UNSCALED = MapScale()
-# Arguments of `part_seed`.
+# Ids from which `part_seed` derives a separate initialisation seed for each module.
 VISUAL_PROJECTION, MOTION_BACKBONE, MOTION_PROJECTION = range(1, 4)
 
 
@@ -163,7 +163,7 @@ class PretrainModist(PretrainArguments, kw_only=True):
 
 
 def build(context: Context, recipe: ModistRecipe) -> Training:
-    """Set up training on two RGB clips per video, and two motion clips if a term needs them."""
+    """Set up training on two RGB clips per video, plus two motion clips if the loss needs them."""
     options = recipe.options
     frames = _checked_frames(context, options)
     reader = _motion_reader(context, options)
@@ -190,7 +190,7 @@ def build(context: Context, recipe: ModistRecipe) -> Training:
 
 
 def _checked_frames(context: Context, options: ModistOptions) -> FrameStore:
-    """Validate the recipe against the options and return the frame store."""
+    """Check the recipe's inputs, clip count and batch norm groups; return the frame store."""
     recipe = context.recipe
     if context.source.frames is None:
         raise ConfigError("modist: every term needs RGB frames; add rgb to reads")
@@ -234,7 +234,7 @@ def _motion_reader(context: Context, options: ModistOptions) -> MotionReader | N
 def _task(
     context: Context, options: ModistOptions, reader: MotionReader | None
 ) -> MotionDistillation:
-    """Build both pathways; only the visual backbone can start from pretrained weights."""
+    """Build the RGB and motion encoders; only the RGB backbone can start from trained weights."""
     model = build_model(context, num_outputs=0)
     visual = Embedder(model.backbone, options.embedding_dim, part_seed(context, VISUAL_PROJECTION))
     motion = None

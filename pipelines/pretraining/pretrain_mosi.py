@@ -52,18 +52,18 @@ MOTION, MASK, COLOUR, FLIP = range(4)
 
 
 class Masks(NamedTuple):
-    """Static masks of M sequences; every array has shape ``(M,)``."""
+    """MoSI's static masks, which freeze a clip outside a square; one array entry per clip."""
 
     # The unmasked square in px, inside which the motion is visible.
     top: IntArray
     left: IntArray
     side: IntArray
-    # q, the index of the static frame shown outside the square (Eq. 3).
+    # Index of the frame that is shown, frozen, outside the square (q in MoSI's Eq. 3).
     frame: IntArray
 
 
 def label_pool(granularity: int, axes: str) -> IntArray:
-    """Return the speeds (x, y) of all labels (Eq. 1).
+    """Return the crop window's speed (x, y) for each pseudo motion class (MoSI, Eq. 1).
 
     In the order of the official code (TAdaConv sslgenerators/mosi: `speed_set`): the speeds of x
     ascending without 0, those of y, and no motion last.
@@ -78,7 +78,7 @@ def label_pool(granularity: int, axes: str) -> IntArray:
 
 
 def start_range(speeds: IntArray, granularity: int, room: int) -> tuple[IntArray, IntArray]:
-    """Return the first and last start position that keep the window inside the source.
+    """Return the first and last start position that keep the moving crop inside the image.
 
     The official code truncates the lower bound and clamps windows that overshoot by a fraction of a
     pixel. These bounds need no clamping.
@@ -106,7 +106,7 @@ def crop_positions(
 
 
 def source_side(config: PseudoMotionConfig, num_frames: int, crop_px: int) -> int:
-    """Return the source side L_s for clips of `num_frames` frames.
+    """Return the side L_s in px of the square image over which the crop of L px moves.
 
     With `reference_frames`, the per-frame step matches that of a clip of that length: L_s = L +
     (source_px - L) (N - 1) / (reference_frames - 1), rounded.
@@ -124,7 +124,7 @@ def source_side(config: PseudoMotionConfig, num_frames: int, crop_px: int) -> in
 
 
 def draw_starts(seed: int, pool: IntArray, granularity: int, room: int) -> IntArray:
-    """Sample uniform start positions (x, y) for one source's sequences, ``(C_T, 2)``."""
+    """Sample the crop window's start (x, y) for each pseudo motion of an image, (labels, 2)."""
     first, last = start_range(pool, granularity, room)
     return sample_generator(seed, MOTION).integers(first, last + 1)
 
@@ -132,7 +132,7 @@ def draw_starts(seed: int, pool: IntArray, granularity: int, room: int) -> IntAr
 def draw_masks(
     seed: int, count: int, ratio: tuple[float, float], crop_px: int, num_frames: int
 ) -> Masks:
-    """Sample the mask side, position and static frame for one source's `count` sequences."""
+    """Sample a static mask (size, position, frozen frame) for each of an image's `count` clips."""
     rng = sample_generator(seed, MASK)
     side = np.maximum(1, (rng.uniform(*ratio, count) * crop_px).astype(np.int64))
     top, left = rng.integers(0, (crop_px - side + 1)[None].repeat(2, 0))
@@ -176,7 +176,7 @@ class PseudoMotion:
         return self.num_labels if self.config.crop_per_label else 1
 
     def generate(self, sources: Tensor, seeds: list[int]) -> tuple[Tensor, Tensor]:
-        """Generate one sequence per label for every source, seeded per sample.
+        """Generate one clip per pseudo motion class from every source image, with a seed each.
 
         `sources` is ``(B, num_crops, 3, L_s, L_s)`` uint8. Returns normalised clips
         ``(M, 3, N, L, L)`` float32 and their labels ``(M,)``.
@@ -236,23 +236,23 @@ class PseudoMotion:
 
 
 def crop_windows(sources: Tensor, left: IntArray, top: IntArray, crop_px: int) -> Tensor:
-    """Crop the frames ``(M, N, 3, L, L)`` of all sequences from their sources.
+    """Crop moving windows from still images, giving M clips of N frames ``(M, N, 3, L, L)``.
 
-    `left` and `top` are ``(M, N)``. `sources` ``(S, 3, L_s, L_s)`` has one image per sequence or
-    one per C_T sequences.
+    `left` and `top` are ``(M, N)``. `sources` ``(S, 3, L_s, L_s)`` has one image per clip, or one
+    per group of consecutive clips.
     """
     device = sources.device
     source_index = torch.arange(len(sources), device=device).repeat_interleave(
         len(left) // len(sources)
     )
-    # Strided view of the windows at all P x P positions.
+    # Strided view of the crop at every possible position, without copying.
     windows = sources.unfold(2, crop_px, 1).unfold(3, crop_px, 1).permute(0, 2, 3, 1, 4, 5)
     rows, columns = torch.from_numpy(top).to(device), torch.from_numpy(left).to(device)
     return windows[source_index[:, None], rows, columns]
 
 
 def apply_static_mask(frames: Tensor, masks: Masks) -> Tensor:
-    """Return a copy of ``(M, N, C, L, L)`` with static frame q outside each mask (Eq. 3)."""
+    """Freeze each clip of ``(M, N, C, L, L)`` outside its mask's square (MoSI, Eq. 3)."""
     top, left, side, still = (
         torch.from_numpy(mask_part).to(frames.device)[:, None] for mask_part in masks
     )
@@ -285,7 +285,7 @@ class FrameDataset(Dataset[Item]):
         return len(self._videos)
 
     def __getitem__(self, key: SampleKey) -> Item:
-        """Return crops of one frame of a video, deterministically for a given key."""
+        """Return square crops of a random frame; the same key always gives the same crops."""
         video_id, side = self._videos[key.index], self._side_px
         rng = np.random.default_rng([key.seed, key.index])
         frame_index = int(rng.integers(self._frames.num_frames[video_id]))
@@ -321,7 +321,7 @@ class MotionClassification(Task):
         return {"loss": cross_entropy(logits, labels), "top1": accuracy}
 
     def score(self, batch: Batch) -> Tensor:
-        """Return 1 for each correctly classified sequence, else 0; shape (B * C_T,)."""
+        """Return 1 for each clip whose pseudo motion is classified correctly, else 0."""
         logits, labels = self._predict(batch)
         return (logits.argmax(-1) == labels).float()
 

@@ -1,4 +1,4 @@
-"""Command: MotionFit's self-training with pseudo-labels from other features.
+"""Command: MotionFit's self-training on clusters of Fisher vectors or of pretrained features.
 
 Every clip is labelled with its video's cluster, computed either from the Fisher vectors (the prior
 of Video LA + IDT) or from another recipe's features of the centre clip. None of the papers tries
@@ -72,7 +72,6 @@ class PretrainPseudoLabels(method.PretrainArguments, kw_only=True):
 
 
 def build(context: method.Context, recipe: PseudoLabelRecipe) -> Training:
-    """Compute the pseudo-labels and set up training on them."""
     options, clips, source = recipe.options, context.clips, context.source
     label, num_clusters = _labels(context, options)
     train = videos_with("pseudo-label", label, context.videos)

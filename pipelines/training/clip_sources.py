@@ -43,7 +43,7 @@ MAP_CACHE_MB = 128
 
 # Clips per validation video.
 VALIDATION_CLIPS = 4
-# Batch size of `centre_features`.
+# Batch size for computing the features of each video's centre clip.
 CENTRE_CLIPS = 32
 
 log = logging.getLogger(__name__)
@@ -76,7 +76,7 @@ class ClipSource:
     flow: FlowStore | None
 
     def usable(self, video_ids: Iterable[str]) -> list[str]:
-        """Keep the ids that were decoded; the others are listed in skipped.parquet."""
+        """Keep the ids of decoded videos; the others are listed in skipped.parquet."""
         return [video_id for video_id in video_ids if video_id in self.num_frames]
 
 
@@ -95,7 +95,7 @@ def open_clip_source(index: Files, frames: Files = (), flow: Files = ()) -> Clip
 def hold_out_at_random(
     video_ids: Sequence[str], fraction: float, seed: int
 ) -> tuple[list[str], list[str]]:
-    """Split ids randomly into sorted training and validation lists (MotionFit 4.2: about 10 %)."""
+    """Split video ids at random into training and validation ids, both sorted."""
     ids = sorted(video_ids)
     if not ids:
         raise DatasetError(
@@ -210,7 +210,7 @@ def num_workers() -> int:
 
 
 def videos_with(what: str, available: Container[str], videos: Sequence[str]) -> list[str]:
-    """Keep the videos that are in `available`, in order, and warn about the rest."""
+    """Keep the videos that are in `available`, and warn that the others have no `what`."""
     present = [video_id for video_id in videos if video_id in available]
     if not present:
         raise DatasetError(

@@ -18,8 +18,8 @@ from pipelines.training.trainer import ClipTrainingArguments, prepare, train_on_
 
 
 class DistillMotion(ClipTrainingArguments, kw_only=True):
-    source: Path  # table of the source's videos
-    teacher: Path  # motion network
+    source: Path  # table of the pretraining videos
+    teacher: Path  # trained optical flow network
     recipe: DistillationRecipe
 
 

@@ -40,7 +40,7 @@ class FirstError(ErrorHandler):
     """torchrun error handler that suppresses errors caused by another process's failure."""
 
     def record_exception(self, error: BaseException) -> None:
-        """Write the error report, after a delay if the error may be a secondary one.
+        """Write the error report, after a delay if another process's failure may be the cause.
 
         The delay lets torchrun terminate this process first. Otherwise two reports would race, and
         torchrun crashes if it reads a partial one.
@@ -74,9 +74,9 @@ def join() -> None:
             f"WORLD_SIZE is {os.environ['WORLD_SIZE']}, but {', '.join(missing)} is not set: "
             "start the command with torchrun, or unset WORLD_SIZE"
         )
-    # Import this before the group exists. Otherwise its functions bind the group as a default
-    # argument and keep it alive after `leave`, and gloo's threads occasionally abort the process at
-    # interpreter exit.
+    # Import `torch.distributed.nn` before the process group exists. Otherwise its functions bind
+    # the group as a default argument and keep it alive after `leave`, and gloo's threads
+    # occasionally abort the process at interpreter exit.
     import torch.distributed.nn
 
     local_device = device()

@@ -95,7 +95,7 @@ def _parsed(content: bytes) -> dict[str, Any]:
     return torch.load(io.BytesIO(content), weights_only=True, map_location="cpu")
 
 
-# (start, stop) -> the batches with those indices, deterministically. Each step consumes
+# Data source: (start, stop) -> the batches in that range, deterministically. Each step uses
 # `grad_accum_steps` batches, and each process gets its own part of every batch.
 Batches = Callable[[int, int], Iterable[Batch]]
 # A metric of a task, computed at each validation.
@@ -103,7 +103,7 @@ Measure = Callable[[Task], float]
 
 
 def ignore_row(row: Mapping[str, float]) -> None:
-    """Discard a history row."""
+    """Do nothing; this is the default `report` callback of `train`."""
 
 
 @dataclass
@@ -156,7 +156,7 @@ class Run:
             self.sums[name] = self.sums.get(name, 0.0) + value
 
     def means(self) -> dict[str, float]:
-        """Return the mean scalars since the last call, plus the step, and reset the sums."""
+        """Return the step and the mean of each logged value since the last call; reset the sums."""
         count = self.sums.pop("num_steps")
         row = {name: total / count for name, total in self.sums.items()}
         self.sums.clear()
@@ -196,7 +196,7 @@ def train(
     receives every history row, starting with the restored ones. `report_step` receives the number,
     loss and learning rate of every step.
     """
-    # Read the seed before resuming, which restores the seed of the last step.
+    # Read the run's seed first: resuming overwrites it with the seed of the last step.
     seed = torch.initial_seed()
     _begin(run, checkpoints, label)
     for row in run.history:
@@ -310,7 +310,6 @@ def take_step(
 
 
 def on_device(batch: Batch, device: torch.device) -> dict[str, Any]:
-    """Move the tensors of a batch to `device`."""
     return {
         key: value.to(device, non_blocking=True) if isinstance(value, Tensor) else value
         for key, value in batch.items()
@@ -356,7 +355,7 @@ def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:
 
 
 def _prepare_step(run: Run, seed: int) -> None:
-    """Run `before_step` with a seed shared by all processes, then seed each one separately."""
+    """Call `before_step` with the same seed on all processes, then give each its own seed."""
     if is_distributed():
         seed_step(seed, run.step)
     run.task.before_step(run.step)

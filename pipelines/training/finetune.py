@@ -1,4 +1,4 @@
-"""Command: train a classifier on the target's labels, from random or pretrained weights.
+"""Command: train a classifier on the target dataset, from random or pretrained weights.
 
 MotionFit (section 4.2) trains conv4, conv5 and fc and freezes the rest. The other papers'
 protocols, linear probing and few-label training are set in the config. With a teacher, the loss is
@@ -44,7 +44,7 @@ class Finetune(ClipTrainingArguments, kw_only=True):
     manifest: Path
     split: str
     init_from: Path | None = None  # checkpoint; random weights if omitted
-    teacher: Path | None = None  # motion network, for MARS
+    teacher: Path | None = None  # optical flow network to distil from, as in MARS
     labels: LabelsConfig = LabelsConfig()
     recipe: FinetuningRecipe
 

@@ -42,7 +42,7 @@ RULE = "the training rules"
 def write_history(
     path: Path, rows: Sequence[Mapping[str, float]], stamp: Mapping[str, str]
 ) -> None:
-    """Write a curve; columns that no row has are null."""
+    """Write a training curve; standard columns that the task did not log are null."""
     scalars = [
         sorted((name, value) for name, value in row.items() if name not in COLUMNS) for row in rows
     ]
@@ -51,7 +51,7 @@ def write_history(
 
 
 def read_history(path: Path) -> pd.DataFrame:
-    """Read a curve, expanding `scalars` into one column each, with nulls for missing values."""
+    """Read a training curve, with one column per name in `scalars`; missing values are null."""
     stored = read_table(path, HISTORY_SCHEMA, RULE)
     scalars = pd.DataFrame([dict(row) for row in stored.pop("scalars")], index=stored.index)
     return pd.concat([stored, scalars.reindex(columns=sorted(scalars))], axis=1)

@@ -18,7 +18,7 @@ from pipelines.io.errors import PipelineError, listed
 from pipelines.training.distributed import gather_lists, gather_rows, rank
 from pipelines.training.tasks import Task
 
-# Sample limit for spread and rank; the SVD of more rows takes seconds.
+# Maximum number of feature vectors for the collapse monitors; a larger SVD takes seconds.
 MAX_ROWS = 1024
 
 
@@ -68,7 +68,7 @@ def captured_features(task: Task, is_wanted: bool = True) -> Iterator[list[Tenso
 
 
 def feature_health(captured: list[Tensor]) -> dict[str, float]:
-    """Return spread and rank of the features of all processes, or {} if they are unavailable."""
+    """Return the standard deviation and effective rank of the captured features; {} if none."""
     if not captured:
         return {}
     features = gather_rows(captured[0].float())[:MAX_ROWS]
@@ -81,7 +81,7 @@ def feature_health(captured: list[Tensor]) -> dict[str, float]:
 # weights, memory banks and checkpoints are unchanged.
 
 FILE_NAME = "non_finite.json"
-# Number of names listed in the message; the file has all.
+# Maximum number of parameters or videos named in the error message; the report lists all.
 MAX_NAMED = 8
 
 

@@ -41,7 +41,7 @@ def _groups(
     config: OptimizerConfig,
     shares: Mapping[nn.Parameter, float],
 ) -> list[dict[str, Any]]:
-    """Group parameters by weight decay and multiplier; checkpoints expect decayed groups first."""
+    """Group parameters by weight decay and rate multiplier; decayed first, as in checkpoints."""
     by_kind: dict[tuple[bool, float], list[nn.Parameter]] = {}
     for parameter in filter(lambda candidate: candidate.requires_grad, parameters):
         # Normalisation layers and biases have one axis at most.

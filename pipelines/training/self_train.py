@@ -1,8 +1,8 @@
 """Command: self-train the appearance network on pseudo-labels (MotionFit section 3.2).
 
-M_RGB predicts the cluster of the unit (clip, segment or video) that contains each clip, with the
-motion teacher's multi-clip loss, plus the clip-order loss if lambda < 1. With `neighbour_labels` it
-also predicts the clusters of the previous and the next clip. The source's class labels are not
+The RGB network predicts the cluster of the unit (clip, segment or video) that contains each clip.
+The loss is cross-entropy, plus the clip-order loss if `class_weight` < 1. With `neighbour_labels`
+it also predicts the clusters of the previous and the next clip. The source's class labels are not
 used.
 """
 
@@ -26,7 +26,7 @@ from pipelines.training.trainer import prepare, train_on_clips
 
 
 class SelfTrain(ClassAndOrderArguments, kw_only=True):
-    pseudolabels: Path  # cluster of every unit of the source's videos
+    pseudolabels: Path  # cluster of each clip or segment of the pretraining videos
     init_from: Path | None = None  # checkpoint; random weights if omitted
     recipe: SelfTrainingRecipe
 

@@ -20,7 +20,7 @@ from pipelines.models.heads import Classifier, OrderHead
 # Labels are class or cluster indices from 0. All clips of a video share its class, while
 # pseudo-labels may differ between clips. Losses are in nats.
 
-# Label of a neighbour that does not exist.
+# Label of a previous or next clip that would extend beyond the video; the loss ignores it.
 NO_LABEL = -1
 # Index of the current clip in (previous, current, next).
 CURRENT = 1
@@ -260,7 +260,7 @@ class ClassAndOrder(Classification):
         self.head = OrderHead(model.backbone.num_features, num_clips, seed)
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        """Return the loss and the top-1 accuracy of classes or, with lambda = 0, of orders."""
+        """Return the loss and the top-1 class accuracy (order accuracy if `class_weight` is 0)."""
         features = self._features(batch)
         orders = orders_of(batch["seed"], features.shape[1])
         order_logits = self.head(shuffled(features, orders))
@@ -275,7 +275,7 @@ class ClassAndOrder(Classification):
         return {"loss": loss, "top1": accuracy, "order_top1": ordered}
 
     def score(self, batch: Batch) -> Tensor:
-        """Return 1 for each correct clip class (or order, with lambda = 0), else 0."""
+        """Return 1 for each correctly predicted class (order if `class_weight` is 0), else 0."""
         if self.class_weight > 0:
             return super().score(batch)
         features = self._features(batch)

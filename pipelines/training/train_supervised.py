@@ -1,4 +1,4 @@
-"""Command: train on the source's own labels, the upper bound of MotionFit Table 5."""
+"""Command: pretrain on the source dataset's labels, the upper bound in MotionFit's Table 5."""
 
 from pathlib import Path
 
@@ -15,7 +15,7 @@ from pipelines.training.trainer import ClipTrainingArguments, prepare, train_on_
 
 
 class TrainSupervised(ClipTrainingArguments, kw_only=True):
-    source: Path  # table of the source's videos
+    source: Path  # table of the pretraining videos
     recipe: SupervisedRecipe
 
 

@@ -1,7 +1,7 @@
-"""Command: train the teacher whose features become pseudo-labels (MotionFit section 3.1).
+"""Command: train the teacher whose features are clustered into pseudo-labels (MotionFit 3.1).
 
-M_MPLG is trained on flow with the multi-clip loss (Eq. 1), plus the clip-order loss (Eq. 2, 3) if
-lambda < 1. With modality rgb it is the appearance control, which may start from pretrained weights.
+The teacher is trained on optical flow with cross-entropy (Eq. 1), plus the clip-order loss (Eq. 2,
+3) if `class_weight` < 1. An RGB teacher is the baseline, and may start from pretrained weights.
 """
 
 import functools
@@ -62,9 +62,9 @@ def train_classifier(
     modality: str = "rgb",
     classes: tuple[str, ...] = (),
 ) -> None:
-    """Train on independent clips or, if lambda < 1, on consecutive clips of long enough videos.
+    """Train on independently sampled clips, or on consecutive ones if the order loss is used.
 
-    The paper does not specify the spacing of clips; with the order loss it follows VCOP.
+    MotionFit does not specify the spacing of clips; consecutive clips are spaced as in VCOP.
     """
     recipe = args.recipe
     options: dict[str, Any] = {"modality": modality, "classes": classes}

@@ -67,7 +67,7 @@ class Training:
     validate: Measure | None  # validation score, or None without held-out videos
     modality: str = "rgb"
     classes: tuple[str, ...] = ()  # class names; empty if the outputs are clusters
-    # Extra history columns, see `engine.train`.
+    # Extra metrics to compute at each validation, by column name in the training history.
     measures: Mapping[str, Measure] = field(default_factory=dict)
 
 

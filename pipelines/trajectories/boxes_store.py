@@ -107,7 +107,6 @@ def read_external_boxes(path: Path, video_ids: Iterable[str], min_score: float) 
 
 
 def _by_frame(table: pd.DataFrame) -> Iterator[FrameBoxes]:
-    """Yield the boxes grouped by video and frame."""
     boxes = table[[*CORNERS, "score"]].to_numpy(np.float32)
     for key, rows in table.groupby(["video_id", "frame"]).indices.items():
         video_id, frame = cast("tuple[str, int]", key)
@@ -125,7 +124,7 @@ def _by_frame(table: pd.DataFrame) -> Iterator[FrameBoxes]:
 
 Detector = Callable[[FrameArray], FloatArray]
 
-# OpenCV's HOG detector needs people about 100 px tall, so smaller frames are upscaled to this.
+# OpenCV's HOG detector needs people about 100 px tall, so smaller frames are scaled to this height.
 HOG_HEIGHT_PX = 360
 # Relative padding of the frame: the 128 px HOG window extends 16 px above and below a person.
 HOG_MARGIN = 0.15

@@ -56,7 +56,7 @@ KEYPOINTS: dict[str, tuple[Callable[[], cv2.Feature2D], int]] = {
     "orb": (partial(cv2.ORB.create, NUM_KEYPOINTS), cv2.NORM_HAMMING),
     "sift": (cv2.SIFT.create, cv2.NORM_L2),
 }
-"""Detector factory and descriptor norm, by name."""
+"""Keypoint detector's constructor and the norm for matching its descriptors, by name."""
 
 
 class CameraMotion:
@@ -126,7 +126,7 @@ def match_hamming(first: GrayArray, second: GrayArray) -> tuple[IntArray, IntArr
 
 @compiled_loops
 def _find_nearest(first: Words, second: Words, nearest: IntArray, nearest_back: IntArray) -> None:
-    """Find nearest neighbours between descriptors (N, W) and (W, M); ties go to the first."""
+    """Find Hamming nearest neighbours both ways between descriptors (N, words) and (words, M)."""
     num_bits = 64 * len(second) + 1
     row, least = np.empty(len(nearest_back), np.int32), np.full(len(nearest_back), num_bits)
     for i in range(len(nearest)):

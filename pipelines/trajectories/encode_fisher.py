@@ -41,7 +41,7 @@ from pipelines.video.shards import write_shard
 def fisher_vector(sums: Sums, mixture: DiagonalMixture, form: str = "paper") -> DoubleArray:
     """Return the unnormalised Fisher vector (2KD,) from one video's sufficient statistics.
 
-    See the comment above for `form`.
+    `form` is "paper" (whitened and weighted gradients) or "official" (the authors' code: neither).
     """
     s0 = sums.s0[:, None]
     first = sums.s1 - s0 * mixture.means
@@ -75,9 +75,9 @@ def normalise(vector: DoubleArray, power: float) -> FloatArray:
 
 @dataclass(frozen=True)
 class CountSketch:
-    outputs: NDArray[np.int16]  # h, (V,) int16 in [0, size)
-    signs: NDArray[np.int8]  # s, (V,) int8, -1 or 1
-    size: int  # S, the output dimension
+    outputs: NDArray[np.int16]  # output index of each input dimension, in [0, size)
+    signs: NDArray[np.int8]  # sign of each input dimension, -1 or 1
+    size: int  # output dimension
 
     def apply(self, vector: FloatArray) -> FloatArray:
         sums = np.bincount(self.outputs, weights=vector * self.signs, minlength=self.size)
@@ -122,7 +122,7 @@ class VectorsLayout:
 
 
 class VectorWriter(hdf5.ArtifactWriter):
-    """Writer of a shard's vectors; `shape` is the mixture's (K, D)."""
+    """Writer of a shard's Fisher vectors; `shape` is the mixture's (components, dimensions)."""
 
     def __init__(
         self,
@@ -170,7 +170,7 @@ class VectorWriter(hdf5.ArtifactWriter):
 
 @dataclass(frozen=True)
 class VideoVectors:
-    """Ids of V videos and their vectors (V, S)."""
+    """Video ids and their Fisher vectors, one row per video."""
 
     video_ids: tuple[str, ...]
     vectors: FloatArray
@@ -197,7 +197,7 @@ def stream_vectors(paths: Sequence[Path], name: str = "vectors") -> Iterator[Vid
 
 
 def read_all_vectors(paths: Sequence[Path]) -> VideoVectors:
-    """Read the vectors of all shards, sorted by video id."""
+    """Read the sketched Fisher vectors of all shards, sorted by video id."""
     parts = list(stream_vectors(paths))
     video_ids = sorted(video_id for part in parts for video_id in part.video_ids)
     rows = {video_id: row for row, video_id in enumerate(video_ids)}

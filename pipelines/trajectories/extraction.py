@@ -69,7 +69,7 @@ def extract_trajectories(
 
 
 class _Tracker:
-    """Tracking state of one video."""
+    """Dense trajectory tracker of one video: the latest frame's pyramid and the active tracks."""
 
     def __init__(
         self, image: GrayArray, people: FloatArray, parameters: TrajectoryParameters

@@ -1,8 +1,8 @@
 """Farneback optical flow at every level of an image pyramid.
 
 Each neighbourhood is approximated by a quadratic polynomial. Displacements are solved from the
-change in coefficients, averaged over a Gaussian window. Each frame is expanded once for both of its
-pairs.
+change in coefficients, averaged over a Gaussian window. A frame's polynomial expansion is computed
+once and used with both the previous and the next frame.
 
 - Flow fields are float32, (rightward, downward) in px of their level.
 - Polynomial coefficients are those of x, y, x^2, y^2 and xy, with x rightward and y downward.
@@ -80,9 +80,9 @@ POLY_RADIUS, POLY_SIGMA = 7, 1.5
 # Radius and sigma of the averaging window in px, and iterations per level.
 WINDOW_RADIUS, WINDOW_SIGMA = 5, 1.5
 ITERATIONS = 2
-# Weights by distance from the border, where displacements are less reliable.
+# Weights of pixels 0 to 4 px from the image border, where displacements are less reliable.
 BORDER_WEIGHTS = np.array([0.14, 0.14, 0.4472, 0.4472, 0.4472], np.float32)
-# Added to the determinant, so that textureless regions get zero flow.
+# Added to the determinant of each pixel's 2 x 2 system, so that textureless regions get zero flow.
 REGULARISATION = np.float32(1e-3)
 
 

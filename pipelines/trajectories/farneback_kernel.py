@@ -19,7 +19,7 @@ Weights = tuple[np.float32, ...]  # taps of a symmetric filter at distances 0, 1
 Row = tuple[FloatArray, ...]  # the channels of one image row
 
 VECTOR = 8  # float32 lanes per SIMD vector (AVX2)
-VECTORS = 16  # values per iteration of the short loops
+VECTORS = 16  # floats per unrolled loop iteration; rows are padded to a multiple of this
 ROWS = 4  # rows averaged together, channel by channel, so that shared inputs stay in the L1 cache
 
 
@@ -82,7 +82,7 @@ def expand(image: FloatArray, weight: Weights, out: FloatArray) -> None:
 def _column_moments(
     image: FloatArray, start: np.uint64, size: np.uint64, weight: Weights, moments: Row
 ) -> None:
-    """Compute the vertical moments of order 0, 1 and 2 for the row that begins at `start`."""
+    """Filter the image row at `start` vertically with the Gaussian g(y), y g(y) and y^2 g(y)."""
     plain, once, twice = moments
     for x in range(size // np.uint64(VECTORS) * np.uint64(VECTORS)):
         here = start + x
@@ -145,7 +145,7 @@ def improve(
     moved, still = np.zeros((5, pitch), np.float32), np.zeros(pitch, np.float32)
     sampled = moved[0], moved[1], moved[2], moved[3], moved[4]
     cells, fractions = np.empty(pitch, np.int32), np.empty((2, pitch), np.float32)
-    # Ring buffer of the systems of the rows in the window; row y is at y % ring_size.
+    # Ring buffer of the 2 x 2 systems of the rows being averaged; row y is at y % ring_size.
     systems = np.zeros((ring_size, count, pitch), np.float32)
     ring = systems.ravel()
     line, means = np.zeros(pitch + 2 * radius, np.float32), np.empty((ROWS, size), np.float32)
@@ -222,7 +222,7 @@ def _border_weights(size: int, length: int, border: FloatArray) -> FloatArray:
 
 @inner_loops
 def _sample_still(original: Row, here: Row, end: np.uint64, out: Row) -> None:
-    """Do `_sample` for zero flow; pixels from column `end` on count as outside the image."""
+    """Fast path of `_sample` for zero flow; columns from `end` on count as outside the image."""
     half, quarter = np.float32(0.5), np.float32(0.25)
     for x in range(np.uint64(len(original[0]) // VECTORS * VECTORS)):
         out[0][x], out[1][x] = here[0][x], here[1][x]
@@ -262,22 +262,22 @@ Neighbours = Callable[[Vectors, Value, Value], tuple[Value, Value]]
 
 
 def _load_contiguous(numbers: Vectors, cells: Value, offset: Value) -> tuple[Value, Value]:
-    """Load the values of consecutive cells and of their right neighbours."""
+    """Load consecutive pixels and their right neighbours, for bilinear interpolation."""
     first = cells.number(0) + offset
     return numbers.at(first, VECTOR), numbers.at(first + 1, VECTOR)
 
 
 def _gather(numbers: Vectors, cells: Value, offset: Value) -> tuple[Value, Value]:
-    """Load the values of arbitrary cells and of their right neighbours."""
+    """Gather the pixels at flat indices `cells` and their right neighbours into SIMD vectors."""
     pairs = [numbers.at(cells.number(lane) + offset, 2) for lane in range(VECTOR)]
-    # This order lets a single shuffle extract each result.
+    # In this lane order, one SIMD shuffle extracts the left pixels and one the right pixels.
     fours = [pairs[lane].pick(pairs[lane + 1], *range(4)) for lane in (0, 4, 2, 6)]
     first, last = fours[0].pick(fours[1], *range(8)), fours[2].pick(fours[3], *range(8))
     return first.pick(last, 0, 2, 8, 10, 4, 6, 12, 14), first.pick(last, 1, 3, 9, 11, 5, 7, 13, 15)
 
 
 def _sampler(neighbours: Neighbours) -> Any:  # noqa: ANN401 - see `vector_loop`
-    """Build the vector loop of `_sample` for one way of loading the second frame."""
+    """Build the SIMD bilinear interpolation loop; `neighbours` loads the second frame's pixels."""
 
     def sample(
         start: Value,

@@ -53,7 +53,6 @@ class ScatterAccumulator:
         self.count = 0
 
     def add(self, descriptors: FloatArray) -> None:
-        """Accumulate descriptors (N, F)."""
         for start in range(0, len(descriptors), CHUNK_ROWS):
             chunk = descriptors[start : start + CHUNK_ROWS].astype(np.float64)
             if self._origin is None:
@@ -102,10 +101,10 @@ class EncoderLayout:
     means: Annotated[np.float64, "components, axes"]  # Means of the components.
     variances: Annotated[np.float64, "components, axes"]  # Variances of the components.
     num_descriptors: int  # Number of training descriptors.
-    num_videos: int  # Number of videos that they were sampled from.
-    log_likelihood: float  # Mean per descriptor before the last update, in nats.
+    num_videos: int  # Number of videos that the training descriptors were sampled from.
+    log_likelihood: float  # Mean log-likelihood per descriptor before the last M-step, in nats.
     num_iterations: int  # Number of EM iterations of the best restart.
-    has_converged: int  # 1 if the tolerance was reached, else 0.
+    has_converged: int  # 1 if EM converged within the iteration limit, else 0.
 
 
 def write_encoder(
@@ -116,7 +115,6 @@ def write_encoder(
     num_descriptors: int,
     num_videos: int,
 ) -> None:
-    """Write the PCA, the mixture and the size of their training sample."""
     datasets = {
         "pca_mean": axes.mean,
         "pca_axes": axes.axes,

@@ -6,7 +6,7 @@ from pipelines.video.shards import IndexArguments, index_shards
 
 
 class IndexTracks(IndexArguments):
-    """Shards of tracks."""
+    """Arguments for indexing a dataset's trajectory shards."""
 
 
 def main(args: IndexTracks) -> None:

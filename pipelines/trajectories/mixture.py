@@ -27,7 +27,7 @@ from pipelines.io.arrays import DoubleArray, FloatArray, fill_buffer
 from pipelines.io.errors import PipelineError
 from pipelines.settings.motion import GmmConfig
 
-# Fastest of 512 to 4096 at D = 138, K = 256: 1 MB of posteriors stays in the cache.
+# Descriptors per E-step chunk: with 256 components, the 1 MB of posteriors stays in the CPU cache.
 CHUNK_ROWS = 1024
 # K-means initialisation: samples per component, and iterations.
 START_ROWS = 256
@@ -70,7 +70,7 @@ class MixtureStatistics:
             - 0.5 * np.log(2 * np.pi * mixture.variances).sum(axis=1)
             - 0.5 * (mixture.means**2 * precisions).sum(axis=1)
         )
-        # (2D, K)
+        # Shape (2D, K): log p(x, k) = [x, x^2] @ weights + constants.
         self._weights = np.concatenate(
             [mixture.means * precisions, -0.5 * precisions], axis=1
         ).T.astype(np.float32)
@@ -85,7 +85,7 @@ class MixtureStatistics:
         self.least_likely: list[tuple[float, FloatArray]] = []
 
     def add(self, descriptors: FloatArray) -> None:
-        """Accumulate finite descriptors (N, D)."""
+        """Accumulate the sufficient statistics of finite descriptors (N, D)."""
         # `_add_chunk` reports overflow with a clearer message.
         with np.errstate(over="ignore", invalid="ignore"):
             for start in range(0, len(descriptors), CHUNK_ROWS):
@@ -122,7 +122,7 @@ class MixtureStatistics:
 @dataclass(frozen=True)
 class MixtureFit:
     mixture: DiagonalMixture
-    log_likelihood: float  # mean log p(x) before the last update
+    log_likelihood: float  # mean log p(x) per descriptor, before the last M-step
     num_iterations: int
     has_converged: bool
 
@@ -130,7 +130,7 @@ class MixtureFit:
 def fit_mixture(
     descriptors: FloatArray, config: GmmConfig, seed: int, report: Callable[[], None] = lambda: None
 ) -> MixtureFit:
-    """Fit `num_restarts` times and return the likeliest fit; call `report` on each iteration."""
+    """Run EM `num_restarts` times and keep the highest likelihood; call `report` per iteration."""
     if len(descriptors) < config.num_components:
         raise PipelineError(
             f"cannot fit {config.num_components} components to {len(descriptors)} descriptors; "
@@ -196,7 +196,7 @@ def maximise(
 def _updated(
     sums: Sums, spare: list[FloatArray], variance_floor: float
 ) -> tuple[DiagonalMixture, int]:
-    """Run the M-step, moving empty components to `spare` rows; also return how many moved."""
+    """Run the M-step, re-centring empty components on `spare` descriptors, and count those."""
     empty = np.flatnonzero(sums.s0 < MIN_COUNT)
     counts = np.maximum(sums.s0, MIN_COUNT)[:, None]
     means = sums.s1 / counts

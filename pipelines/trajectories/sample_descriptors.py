@@ -63,14 +63,14 @@ ARTIFACT = "descriptor sample"
 VERSION = 1
 RULE = "sample_descriptors"
 
-# 0.9 MB; a video's sample is 500 rows in the paper.
+# Descriptors per HDF5 chunk (0.9 MB); Video LA samples 500 from each video.
 CHUNK_ROWS = 512
 
 
 class SampleLayout(hdf5.VideoRowsLayout):
     """Trajectory descriptors sampled from a subset of the source videos, to fit the encoder.
 
-    A shard without any of these videos is empty.
+    A shard is empty if none of its videos was sampled.
     """
 
     # Number of trajectories in each video before sampling.
@@ -87,7 +87,7 @@ class SampleWriter(hdf5.ArtifactWriter):
         self._num_tracks: list[int] = []
 
     def add(self, video_id: str, descriptors: FloatArray, num_tracks: int) -> None:
-        """Append a video's sample (R, 426) out of `num_tracks` trajectories."""
+        """Append a video's sampled descriptors (R, 426) and its total number of trajectories."""
         hdf5.append_rows(self._rows, descriptors)
         self._num_rows[video_id] = len(descriptors)
         self._num_tracks.append(num_tracks)

@@ -24,7 +24,7 @@ ARTIFACT = "tracks"
 VERSION = 1
 RULE = "track_trajectories"
 
-# 0.9 MB of descriptors: HDF5 keeps a chunk of up to 1 MB in memory until it is full.
+# Tracks per HDF5 chunk: 0.9 MB, which fits into HDF5's 1 MB chunk cache while it is written.
 CHUNK_ROWS = 1024
 _LAST_FRAME = INFO_COLUMNS.index("last_frame")
 _NO_TRACKS = TrackBatch(
@@ -126,12 +126,12 @@ class TrackArguments(ShardArguments, kw_only=True):
 
     videos: Path
     descriptors: DescriptorKind
-    tracks: TrajectoryParameters  # ignored for stored tracks
+    tracks: TrajectoryParameters  # tracking parameters; ignored if stored tracks are read
     max_height_px: int | None
     seed: int
-    root: Path | None = None  # dataset folder; computed descriptors need it and --boxes
+    root: Path | None = None  # dataset folder; needed with --boxes to compute trajectories
     boxes: Path | None = None
-    stored_tracks: Path | None = None  # track shard, for stored descriptors
+    stored_tracks: Path | None = None  # trajectory shard to read instead of computing them
     untracked: Path | None = None  # videos that were skipped when writing stored_tracks
 
 

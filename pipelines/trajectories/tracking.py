@@ -101,15 +101,15 @@ def _cell_histograms(
     cell_px: int,
     cells: FloatArray,
 ) -> None:
-    """Fill `cells` for the patches with top left `corners` (x, y); `order` sorts them by y."""
+    """Compute the 2 x 2 cell histograms of the patches at `corners`, from integral histograms."""
     height, width = lengths[0].shape
     lower, upper = np.empty((4, width), np.uint32), np.empty((4, width), np.uint32)
     bins = np.empty((4, width), np.int32)
     columns = np.zeros(width * PADDED_BINS, np.uint32)
     before = np.zeros((width + 1) * PADDED_BINS, np.uint32)
-    # Sums over each patch's two cell columns at the last edge passed, indexed like `order`.
+    # Per patch (sorted by y): integral histograms of its left and right half at the last cell edge.
     sums = np.empty((len(corners), 2, PADDED_BINS), np.uint32)
-    # For the upper, middle and lower edge: position in `order` of the next patch to reach it.
+    # Index in `order` of the next patch whose upper, middle and lower edge the row scan will reach.
     edges = np.zeros(3, np.int64)
     for y in range(height + 1):
         is_summed = False
@@ -145,7 +145,10 @@ def _finish_cells(
     sums: CountArray,
     cells: FloatArray,
 ) -> None:
-    """Fill the cells that end at a patch's upper (0), middle (1) or lower (2) edge."""
+    """Compute the histograms of the two cells above a patch's middle (1) or lower (2) `edge`.
+
+    At the upper edge (0), only store the integral histograms in `sums`.
+    """
     size = np.uint64(cell_px * PADDED_BINS)
     for side in range(2):
         start, side_sums = np.uint64(left * PADDED_BINS) + np.uint64(side) * size, sums[side]
@@ -153,7 +156,7 @@ def _finish_cells(
         if edge > 0:
             cell = cells[2 * side + edge - 1]
             for k in range(np.uint64(NUM_BINS)):
-                # numba subtracts in 64 bits.
+                # numba subtracts in 64 bits; cast back so that uint32 overflow cancels.
                 total = np.uint32(before[end + k] - before[start + k] - side_sums[k])
                 cell[k] = np.float32(total) * np.float32(1 / UNITS)
         if edge < 2:
@@ -170,7 +173,7 @@ def _split_votes(
     upper: CountArray,
     bins: NDArray[np.int32],
 ) -> None:
-    """Split each pixel's magnitude between two adjacent bins; still pixels vote for bin 8."""
+    """Split each magnitude between two orientation bins; tiny flow goes to HOF's zero bin."""
     per_bin = np.float32(NUM_ORIENTATIONS / 360.0)
     units, limit = np.float32(UNITS), np.float32(MAX_MAGNITUDE)
     for x in range(len(lengths)):
@@ -204,7 +207,7 @@ def _vote(
 
 @compiled_loops
 def _prefix_sums(columns: CountArray, out: CountArray) -> None:
-    """Compute exclusive prefix sums over the columns."""
+    """Sum the per-column histograms from left to right, giving a row of the integral histogram."""
     for k in range(np.uint64(len(columns))):
         out[k + np.uint64(PADDED_BINS)] = out[k] + columns[k]
 
@@ -217,7 +220,7 @@ CELL_PX = PATCH_PX // 2
 NUM_CELLS = 4
 # Added to each bin's sum, so that a patch without any motion has a flat histogram.
 EPSILON = 0.05
-# Bins of HOG, HOF, MBHx and MBHy.
+# Number of histogram bins of HOG, HOF, MBHx and MBHy.
 BINS_PER_KIND = np.array([8, 9, 8, 8])
 
 # A track is static if its standard deviation is below this in both x and y.
@@ -267,11 +270,11 @@ def _grid(corners: FloatArray, threshold: float, tracked: FloatArray, stride: in
 
 
 class FinishedTracks(NamedTuple):
-    """Tracks that reached their full length; px of the level."""
+    """Tracks that reached `LENGTH` steps, with coordinates in px of their pyramid level."""
 
     points: FloatArray  # shape ``(N, LENGTH + 1, 2)``
     steps: FloatArray  # camera-compensated displacements, ``(N, LENGTH, 2)``
-    # Shape ``(N, 3, 132)``: per temporal cell HOG, HOF, MBHx, MBHy of 4 cells.
+    # Shape ``(N, 3, 132)``: for 3 temporal cells, the HOG, HOF, MBHx and MBHy of 4 spatial cells.
     histograms: FloatArray
 
 
@@ -361,7 +364,7 @@ def _describe(
     totals: FloatArray,
     histogram: FloatArray,
 ) -> None:
-    """RootSIFT-normalise each descriptor type and add it to a temporal cell."""
+    """RootSIFT-normalise a patch's HOG, HOF and MBH; add them to the track's mean `histogram`."""
     first = 0
     index = 0
     for kind in range(len(bins)):
@@ -400,7 +403,7 @@ def select_tracks(
     last_frame: int,
     num_frames: int | None,
 ) -> TrackBatch:
-    """Prune static, erratic and camera-induced tracks, and build the rows of the rest.
+    """Prune static, erratic and camera-induced tracks, and compute the descriptors of the rest.
 
     `by_level` holds, for each of `levels`, the tracks that ended in `last_frame`. `frame` is the
     full-resolution level. `num_frames` is None if the video's length is unknown.

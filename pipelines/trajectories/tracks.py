@@ -26,8 +26,8 @@ INFO_COLUMNS = (
     "std_y",
     "length",  # sum of the step lengths
     "scale",  # frame px per px of the track's pyramid level
-    "relative_x",  # mean divided by the frame's width, in [0, 0.999]
-    "relative_y",  # mean divided by the frame's height
+    "relative_x",  # mean_x divided by the frame's width, in [0, 0.999]
+    "relative_y",  # mean_y divided by the frame's height
     "relative_time",  # middle frame divided by the number of frames, NaN if unknown
 )
 

@@ -22,7 +22,9 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     parser.add_argument(
         "--archives", type=int, metavar="N", help=f"for {PART}: the first N archives (default: 1)"
     )
-    parser.add_argument("-n", "--dry-run", action="store_true", help="only show the size")
+    parser.add_argument(
+        "-n", "--dry-run", action="store_true", help="only ask the server for the size"
+    )
 
 
 def _download(args: argparse.Namespace) -> None:

@@ -36,8 +36,9 @@ setup: .venv/.complete ## create .venv with the pinned packages (download, then 
 	@mv .venv/.installing $@
 	@echo 'Installed. For the commands `motion` and `snakemake`: . .venv/bin/activate'
 
-demo: setup ## run on synthetic videos and write the report results/demo.html
-	@$(BIN)/snakemake --cores all results/demo.html
+demo: setup ## Table 5 and a report, from built-in synthetic clips
+	@$(BIN)/snakemake --cores all results/demo.html results/demo_table5.csv results/demo_table5.html \
+		--configfile docs/examples/demo.yaml
 
 test: lint ## all checks and the whole test suite
 	$(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder

@@ -20,8 +20,6 @@ ROOT_PAGES = {
     ROOT / "CHANGELOG.md": "CHANGELOG.md",
     ROOT / "CONTRIBUTING.md": "CONTRIBUTING.md",
 }
-# These are in the navigation only if they exist.
-OPTIONAL_PAGES = {"results.md"}
 # The path of a Markdown link or image, without its anchor. URLs do not match.
 LINK = re.compile(r"(?<=\]\()[^():#\s]+(?=[#)])")
 
@@ -32,15 +30,6 @@ def site_path(path: Path) -> str:
         return path.relative_to(DOCS).as_posix()
     # With the suffix .txt, browsers display a source file instead of downloading it.
     return ROOT_PAGES.get(path, f"source/{path.relative_to(ROOT).as_posix()}.txt")
-
-
-def on_config(config: MkDocsConfig) -> None:
-    """Remove missing optional pages from the navigation."""
-    missing = {name for name in OPTIONAL_PAGES if not (DOCS / name).exists()}
-    for section in config.nav:
-        for title, pages in section.items():
-            if isinstance(pages, list):
-                section[title] = [page for page in pages if page not in missing]
 
 
 def on_files(files: Files, config: MkDocsConfig) -> None:

@@ -106,7 +106,7 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     rows: tuple[RowDefinition, ...]
     paper: str = ""  # Key in published_results.yaml; "" if no paper has this table.
     printed: str = ""  # The table's name in the paper; "" without published values.
-    # Which of the target's splits to use; most ablations in the papers use the first.
+    # The target's splits to use; most ablations in the papers use the first.
     splits: Literal["first", "all"] = "first"
     # Maps a target's preset to the preset that this table's rows start from instead.
     presets: dict[str, str] = {}

@@ -13,7 +13,7 @@ MKDOCS := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs
 PYTEST := $(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder
 # For `make check`: compatibility, planning and the code behind reported numbers. No network is trained.
 QUICK_TESTS := tests/workflow/test_releases.py tests/workflow/test_golden_plans.py tests/architecture \
-	$(addprefix tests/unit/,annotations classifiers observations plan settings tables)
+	$(addprefix tests/unit/,annotations classifiers costs observations plan settings tables)
 
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 # One thread per process: two parallel trainings use two cores best, and busy-waiting threads

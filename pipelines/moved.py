@@ -32,8 +32,7 @@ SPLIT_OFF = {
     ("events", "features"): "motion_windows",
     ("events", "observations"): "compare_observers metrics time_budget",
     ("inference", "runner"): "installation",
-    ("plan", "runner"): "clean explanations forecast legacy list_stale machine snakemake_run "
-    "start terminal",
+    ("plan", "runner"): "clean explanations legacy list_stale machine snakemake_run start terminal",
     ("trajectories", "flow"): "farneback farneback_kernel",
     ("web_pages", "labelling"): "ask_about_recordings choose_clips label_clips labelled_clips "
     "local_server",
@@ -95,6 +94,8 @@ MODULES = {
     "objectives.instance_recognition": "pretraining.pretrain_instance_recognition",
     "objectives.local_aggregation": "pretraining.pretrain_local_aggregation",
     "objectives.multi_clip": "training.tasks",
+    "plan.cost": "costs.planned_work",
+    "runner.forecast": "costs.forecast",
     "settings.backbones": "settings.values",
     "settings.clip_order": "settings.pretraining",
     "settings.demo_videos": "settings.datasets",
@@ -103,6 +104,7 @@ MODULES = {
     "settings.pseudo_labels": "settings.pretraining",
     "settings.rows": "settings.methods",
     "settings.video_la": "settings.pretraining",
+    "tables.build_plan": "costs.build_plan costs.estimates costs.work",
     "tables.rows": "tables.build_leaderboard tables.build_table5 tables.publication",
     "trajectories.encoder_store": "trajectories.fit_encoder",
     "trajectories.sample_store": "trajectories.sample_descriptors",

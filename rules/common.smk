@@ -25,8 +25,9 @@ is_clone = (ROOT / "pipelines").is_dir()
 if is_clone:
     sys.path.insert(0, str(ROOT))
 
+from pipelines.costs import planned_work, table_jobs
 from pipelines.io.provenance import project_folder, results_version
-from pipelines.plan import classifiers, cost, data, evaluation, events, figures, flow, inference
+from pipelines.plan import classifiers, data, evaluation, events, figures, flow, inference
 from pipelines.plan import (
     links,
     pretraining,

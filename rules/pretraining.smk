@@ -27,7 +27,7 @@ rule pretrain:
         ENVIRONMENT
     threads: TRAINING_THREADS
     resources:
-        **on_gpus(vectors_mb=computed(cost.vectors_mb)),
+        **on_gpus(vectors_mb=computed(planned_work.vectors_mb)),
     params:
         settings=settings_of(pretraining.pretrain),
         command=command_of(pretraining.pretrain),

@@ -133,8 +133,8 @@ rule build_sweep:
 
 rule build_plan:
     input:
-        settings=settings_of(tables.build_plan),
-        manifests=files("results/data/{dataset}/manifest.parquet", tables.build_plan),
+        settings=settings_of(table_jobs.build_plan),
+        manifests=files("results/data/{dataset}/manifest.parquet", table_jobs.build_plan),
     output:
         out="results/{target}_plan.csv",
     log:
@@ -145,5 +145,5 @@ rule build_plan:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.tables.build_plan {input.settings} --manifests {input.manifests}"
+        "python -m pipelines.costs.build_plan {input.settings} --manifests {input.manifests}"
         " --out {output.out}"

@@ -176,7 +176,7 @@ rule cluster_vectors:
         ENVIRONMENT
     threads: NETWORK_THREADS
     resources:
-        **growing(mem_mb=8000, runtime=720, vectors_mb=computed(cost.vectors_mb)),
+        **growing(mem_mb=8000, runtime=720, vectors_mb=computed(planned_work.vectors_mb)),
     params:
         settings=settings_of(trajectories.cluster_vectors),
     shell:

@@ -3,7 +3,7 @@
 Each row of a table in `workflow/tables` is a variant of the target.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from functools import cache, partial
 from pathlib import Path
 
@@ -12,19 +12,17 @@ from msgspec.structs import asdict, replace
 
 from pipelines.io.errors import ConfigError, PipelineError, check_one_of
 from pipelines.models import encoder_files
-from pipelines.plan.classifiers import features_folder, needs_download
-from pipelines.plan.cost import grouped
+from pipelines.plan.classifiers import needs_download
 from pipelines.plan.datasets import blaming
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs, unavailable
 from pipelines.plan.scope import rebuilt_by, table_scope
 from pipelines.plan.stage import Stage
 from pipelines.settings.datasets import parse_entry, with_share
-from pipelines.settings.methods import ENCODER_ROWS, LOOKS_ROWS, METHODS, REFERENCE_ROWS, TEACHERS
+from pipelines.settings.methods import LOOKS_ROWS, METHODS, REFERENCE_ROWS, TEACHERS
 from pipelines.settings.sections import Section, canonical
 from pipelines.settings.training import LabelsConfig
 from pipelines.settings.values import ENCODER_PREFIX
-from pipelines.tables.build_plan import datasets_of
 from pipelines.tables.build_table5 import TABLE5_COLUMNS
 from pipelines.tables.definition import (
     TARGET,
@@ -51,7 +49,7 @@ def compare_methods(plan: Plan, target: str) -> Stage:
 
 def _headline_table(plan: Plan, target: str, table: str) -> Stage:
     check_target(plan, target)
-    config = _headline_config(plan, target, table)
+    config = headline_config(plan, target, table)
     planned = [RunConfig(**run) for run in config["runs"]]
     check_videos(plan, target, planned, "train", "test")
     for row, reason in config["unavailable"].items():
@@ -71,7 +69,7 @@ def build_leaderboard(plan: Plan, target: str) -> Stage:
     return _headline_table(plan, target, "leaderboard")
 
 
-def _headline_config(plan: Plan, target: str, table: str) -> Section:
+def headline_config(plan: Plan, target: str, table: str) -> Section:
     values = plan.settings.targets[target]
     preset = plan.settings.presets[values["preset"]]
     methods = values["leaderboard"] or list(plan.settings.methods(values["preset"]))
@@ -306,7 +304,7 @@ def _role(row: RowDefinition) -> str:
 def build_summary(plan: Plan, target: str) -> Stage:
     """Summarise the finished runs, after any tables that the same command builds."""
     check_target(plan, target)
-    tables = {table: _headline_config(plan, target, table) for table in ("table5", "leaderboard")}
+    tables = {table: headline_config(plan, target, table) for table in ("table5", "leaderboard")}
     paths = {Path(run["predictions"]) for table in tables.values() for run in table["runs"]}
     return Stage(
         tables,
@@ -330,50 +328,6 @@ def build_sweep(plan: Plan, sweep: str) -> Stage:
     return Stage({"trials": trials}, runs=[*dict.fromkeys(predictions)])
 
 
-def build_plan(plan: Plan, target: str) -> Stage:
-    check_target(plan, target)
-    behind, dataset = plan.rules.jobs_behind, plan.dataset(target)
-    rows = {
-        row: behind([run.predictions for run in runs(plan, target, [row])])
-        for row in _headline_config(plan, target, "table5")["methods"]
-    }
-    wanted = [f"results/{target}_table5.csv"]
-    if plan.settings.targets[target]["encoder"]:
-        folder = f"results/{features_folder(plan, target, ENCODER_ROWS[0])}/{dataset}"
-        wanted += [f"{folder}/shard-{shard}.h5" for shard in plan.datasets.shards(dataset)]
-    settings: Section = {"jobs": grouped(plan, behind(wanted), rows)}
-    everything = [*settings["jobs"]]
-    for name, tables in _tables_of_papers(plan, target).items():
-        jobs = grouped(plan, behind([f"results/{table}.csv" for table in tables]), {})
-        settings.setdefault("papers", []).append({"name": name, "tables": tables, "jobs": jobs})
-        everything += jobs
-    return Stage(msgspec.to_builtins(settings), dataset=[*datasets_of(everything)])
-
-
-def _tables_of_papers(plan: Plan, target: str) -> dict[str, list[str]]:
-    """Return each paper's tables, as `{target}_{table}`, for a target with the papers' settings.
-
-    A table about another dataset belongs to that dataset's target, if its videos exist.
-    """
-    if not plan.is_based_on(target, "paper"):
-        return {}
-    papers: dict[str, list[str]] = {"MotionFit": [f"{target}_table5"]}
-    for table in plan.tables:
-        about = definition(plan, table)
-        # A table without published values works on any dataset.
-        datasets = {name for row in about.rows for name in row.columns} or {plan.dataset(target)}
-        fitting = [name for name in (target, *sorted(datasets)) if _is_about(plan, name, datasets)]
-        if about.paper and fitting:
-            papers.setdefault(about.paper, []).append(f"{fitting[0]}_{table}")
-    return papers
-
-
 @cache
 def definition(plan: Plan, table: str) -> TableDefinition:
     return read_definition(plan.tables[table])
-
-
-def _is_about(plan: Plan, target: str, datasets: Collection[str]) -> bool:
-    """Return whether the target is defined, uses one of the datasets, and its videos exist."""
-    is_on_them = target in plan.settings.targets and plan.dataset(target) in datasets
-    return is_on_them and Path(plan.root(plan.dataset(target))).is_dir()

@@ -15,11 +15,11 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from pipelines.costs.durations import duration
 from pipelines.io.csv_rows import CsvRow, read_table
 from pipelines.io.csv_rows import Table as CsvTable
 from pipelines.io.errors import ConfigError, did_you_mean, listed
 from pipelines.plan.stage import Stages
-from pipelines.runner.terminal import duration
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 
 # When a table is printed, minor columns with a cell of more characters than this are omitted.

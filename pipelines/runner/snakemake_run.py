@@ -22,6 +22,7 @@ from snakemake.io import strip_wildcard_constraints
 from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
+from pipelines.costs import forecast
 from pipelines.io import shared_imports
 from pipelines.io.atomic import check_closed, check_path_length, explained_full_disk
 from pipelines.io.exiting import exit_quickly
@@ -32,7 +33,7 @@ from pipelines.plan.job import Job, Snakemake
 from pipelines.plan.links import link_all
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import PAGES, Rules, stop, stopping
-from pipelines.runner import forecast, legacy, metadata
+from pipelines.runner import legacy, metadata
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
 from pipelines.runner.explanations import describe_repeated_work, explain, show_results

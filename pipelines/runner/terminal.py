@@ -24,6 +24,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from pipelines.costs.durations import duration, with_start
 from pipelines.features import step_source
 from pipelines.io.progress import LOG_SECONDS, Logged, logged_progress
 from pipelines.plan.stage import SETTINGS, Stage
@@ -140,8 +141,6 @@ REDUNDANT_MESSAGES = (
 )
 # Column widths: job name; then time, progress count and progress bar.
 NAME_WIDTH, OTHER_WIDTHS = 38, (20, 22, 20)
-# Start-up time of a job; jobs with estimated work import heavier libraries.
-START_SECONDS, HEAVY_START_SECONDS = 1.5, 5.0
 
 # A line that `pipelines.io.command` logs.
 _WARNING = re.compile(r"^\d\d:\d\d:\d\d WARNING (.+)", re.MULTILINE)
@@ -418,22 +417,6 @@ def _cells(job: RunningJob, progress: Logged | None) -> list[RenderableType]:
     ]
 
 
-def duration(seconds: float) -> str:
-    """Format a duration with at most two units.
-
-    >>> duration(8.2), duration(100), duration(1000), duration(7500), duration(1e8)
-    ('8 s', '1 min 40 s', '17 min', '2 h 5 min', '1,157 days')
-    """
-    if seconds >= 3 * 86_400:
-        return f"{seconds / 86_400:,.0f} days"
-    if seconds < 59.5:
-        return f"{seconds:.0f} s"
-    if seconds < 595:
-        return "{} min {} s".format(*divmod(round(seconds), 60))
-    hours, minutes = divmod(round(seconds / 60), 60)
-    return f"{hours} h {minutes} min" if hours else f"{minutes} min"
-
-
 def time_range(seconds: float) -> str:
     """Format an estimate as a range from two thirds to twice its value.
 
@@ -443,11 +426,6 @@ def time_range(seconds: float) -> str:
     units = (3 * 86_400, 86_400, "days"), (7200, 3600, "h"), (90, 60, "min")
     unit, name = next(((size, name) for least, size, name in units if seconds > least), (1, "s"))
     return f"{seconds / unit / 1.5:.0f} to {2 * seconds / unit:.0f} {name}" if seconds > 5 else ""
-
-
-def with_start(seconds: float) -> float:
-    """Add a job's start-up to the time of its work."""
-    return seconds + (HEAVY_START_SECONDS if seconds else START_SECONDS)
 
 
 def seconds_left(

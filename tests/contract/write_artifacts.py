@@ -86,7 +86,7 @@ ARTIFACTS = {
     "row runs": ("build_table.runs", "tables.runs_store:RowRun"),
     "runs": ("*.runs", "tables.runs_store:MeasuredRun"),
     "sweep": ("build_sweep.out", "tables.build_sweep:TrialRow"),
-    "plan": ("build_plan.out", "tables.build_plan:PlanRow"),
+    "plan": ("build_plan.out", "costs.estimates:PlanRow"),
     # These have no section.
     "annotations, as in labelling.md": ("generate_demo.annotations", ""),
     "list of its runs' files": ("learn_classifiers.out", ""),

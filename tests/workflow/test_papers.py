@@ -2,9 +2,9 @@
 
 import pytest
 
+from pipelines.costs import estimates, work
+from pipelines.costs.build_plan import BuildPlan
 from pipelines.io.command import filled
-from pipelines.tables import build_plan
-from pipelines.tables.build_plan import BuildPlan
 from tests.papers import write_papers_datasets
 from tests.workflow.workspace import Workspace
 
@@ -18,7 +18,7 @@ def papers(tmp_path_factory):
     work = Workspace.create(tmp_path_factory.mktemp("papers") / "work", {"views": views})
     write_papers_datasets(work.folder / "data")
     jobs = dict(work.arguments_of_jobs("results/ucf101_plan.csv"))
-    arguments = filled(BuildPlan, jobs["pipelines.tables.build_plan"] | {"out": "plan.csv"})
+    arguments = filled(BuildPlan, jobs["pipelines.costs.build_plan"] | {"out": "plan.csv"})
     return {paper.name: paper for paper in arguments.papers}
 
 
@@ -68,7 +68,7 @@ def test_clusters_of_kinetics_take_what_was_measured(papers):
     [joint] = [
         group.work
         for group in groups
-        if isinstance(group.work, build_plan.Clustering)
+        if isinstance(group.work, work.Clustering)
         and (group.work.num_features, group.work.num_clusters) == (2128, 6000)
         and group.videos[0].percent == 100
         and group.videos[0].dataset == "kinetics400"
@@ -76,7 +76,7 @@ def test_clusters_of_kinetics_take_what_was_measured(papers):
 
     hours = (
         joint.volume(range(KINETICS)).amount
-        / build_plan.measured_throughputs()["cluster", "", "cpu"]
+        / estimates.measured_throughputs()["cluster", "", "cpu"]
     )
 
     # 6,000 rows in 600 clusters took 2.06 s for 5 passes over all pairs.
@@ -88,13 +88,13 @@ def test_clusters_of_kinetics_take_what_was_measured(papers):
 def test_modist_loads_a_query_and_a_key_of_frames_and_of_maps(papers):
     loadings = {group.work.loading for group in papers["MoDist"].jobs if group.rule == "pretrain"}
 
-    frames, maps = build_plan.Loading("frames", 256, 16), build_plan.Loading("motion maps", 256, 32)
+    frames, maps = work.Loading("frames", 256, 16), work.Loading("motion maps", 256, 32)
     assert {(frames, maps), (frames,)} <= loadings
 
 
 def test_every_paper_has_a_price_before_any_video_is_probed(papers):
     for paper in papers.values():
-        samples = {name: [build_plan.OTHER_VIDEO] for name in build_plan.datasets_of(paper.jobs)}
-        total = build_plan.Total.of(build_plan.estimate_from_samples(paper.jobs, samples))
+        samples = {name: [work.OTHER_VIDEO] for name in estimates.datasets_of(paper.jobs)}
+        total = estimates.Total.of(estimates.estimate_from_samples(paper.jobs, samples))
         assert total.gpu_hours > 0
         assert not total.unmeasured

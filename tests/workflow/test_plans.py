@@ -4,8 +4,9 @@ import subprocess
 import sys
 from collections import Counter
 
+from pipelines.costs.build_plan import BuildPlan
+from pipelines.costs.estimates import datasets_of, estimate
 from pipelines.io.command import filled
-from pipelines.tables.build_plan import BuildPlan, datasets_of, estimate
 from tests.workflow.workspace import REPOSITORY, environment, write_ucf101
 
 # These rules have run by the time a plan is made.
@@ -16,7 +17,7 @@ SPLITS = ["split1", "split2"]
 def check(work, target):
     """Compare a plan with a dry run of Table 5, rule by rule, and its labels with each other."""
     commands = dict(work.arguments_of_jobs(f"results/{target}_plan.csv"))
-    jobs = filled(BuildPlan, commands["pipelines.tables.build_plan"] | {"out": "plan.csv"}).jobs
+    jobs = filled(BuildPlan, commands["pipelines.costs.build_plan"] | {"out": "plan.csv"}).jobs
     counts = Counter()
     for group in jobs:
         counts[group.rule] += group.num_jobs

@@ -4,8 +4,9 @@ import re
 
 import pytest
 
+from pipelines.costs import planned_work
 from pipelines.io.errors import ConfigError
-from pipelines.plan import cost, evaluation, flow, pretraining, stage, training, trajectories, video
+from pipelines.plan import evaluation, flow, pretraining, stage, training, trajectories, video
 from pipelines.plan.rules import wildcard_patterns
 from pipelines.plan.runs import runs
 from pipelines.plan.stage import Stage, Stages
@@ -119,7 +120,9 @@ def test_memory_for_clusters_follows_the_number_of_videos(make_plan):
     plan = make_plan(datasets={"many": {"adapter": "demo", "root": "many", "demo_videos": few}})
 
     def asked(recipe, source="many.split1"):
-        return cost.vectors_mb(plan, pretraining.pretrain(plan, "paper", recipe, source, 0), source)
+        return planned_work.vectors_mb(
+            plan, pretraining.pretrain(plan, "paper", recipe, source, 0), source
+        )
 
     # There are 10,000 videos with 128 + 2000 numbers of 4 bytes, four times over.
     assert asked("video_la_idt") == 341
@@ -127,7 +130,7 @@ def test_memory_for_clusters_follows_the_number_of_videos(make_plan):
     assert asked("video_la") == 21
     assert asked("mosi") == asked("video_la_idt_fixed") == 0
     clusters = trajectories.cluster_vectors(plan, "paper", "many.split1")
-    assert cost.vectors_mb(plan, clusters, "many.split1") == 320
+    assert planned_work.vectors_mb(plan, clusters, "many.split1") == 320
 
 
 def test_a_path_belongs_to_one_target_and_one_table():

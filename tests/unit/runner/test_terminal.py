@@ -5,10 +5,9 @@ from unittest.mock import Mock
 import pytest
 from rich.console import Console
 
+from pipelines.costs.durations import HEAVY_START_SECONDS, START_SECONDS
 from pipelines.runner import terminal as module
 from pipelines.runner.terminal import (
-    HEAVY_START_SECONDS,
-    START_SECONDS,
     Terminal,
     seconds_left,
 )

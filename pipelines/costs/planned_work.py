@@ -8,6 +8,21 @@ from fractions import Fraction
 import msgspec
 from msgspec.structs import replace
 
+from pipelines.costs.work import (
+    Clustering,
+    Decoding,
+    Encoding,
+    FeatureExtraction,
+    FlowExtraction,
+    Jobs,
+    Loading,
+    PeopleDetection,
+    Testing,
+    Tracking,
+    Training,
+    Videos,
+    Work,
+)
 from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import PUBLISHED_INPUT, EncoderInput, transformer
 from pipelines.plan.datasets import parts
@@ -19,8 +34,6 @@ from pipelines.settings.motion import Tvl1Parameters
 from pipelines.settings.sections import Section
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import ENCODER_PREFIX
-from pipelines.tables import build_plan as costs
-from pipelines.tables.build_plan import Jobs, Loading, Videos, Work
 
 # Rules that have already run when an estimate is made.
 MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_split")
@@ -70,7 +83,7 @@ def _frames(stage: Stage) -> FramesConfig:
     return msgspec.convert(stage.settings["frames"], FramesConfig)
 
 
-def _training(plan: Plan, stage: Stage) -> costs.Training:
+def _training(plan: Plan, stage: Stage) -> Training:
     recipe, backbone = stage.settings["recipe"], stage.settings["backbone"]
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
     clips = msgspec.convert(stage.settings.get("clips") or recipe["clips"], ClipConfig)
@@ -81,7 +94,7 @@ def _training(plan: Plan, stage: Stage) -> costs.Training:
     if recipe.get("objective") == "mosi":
         loaded_frames, motion = 1, recipe["options"]["motion"]
         clips_per_video = 1 + 2 * int(motion["granularity"]) * len(motion["axes"])
-    return costs.Training(
+    return Training(
         backbone,
         clips,
         msgspec.convert(common, RecipeConfig),
@@ -127,7 +140,7 @@ def _frames_of_maps(plan: Plan, stage: Stage) -> FramesConfig:
 def _flow(plan: Plan, stage: Stage) -> Work:
     frames = _frames(_earlier(plan, stage, "frames"))
     flow = stage.settings["flow"]
-    return costs.FlowExtraction(frames, flow["source"], effort=_flow_effort(flow))
+    return FlowExtraction(frames, flow["source"], effort=_flow_effort(flow))
 
 
 def _maps(plan: Plan, stage: Stage) -> Work | None:
@@ -135,7 +148,7 @@ def _maps(plan: Plan, stage: Stage) -> Work | None:
     if edges["kind"] == "frame-difference":
         return None
     effort = _flow_effort(settings | settings.get("flow", {}) | {"source": edges["flow"]})
-    return costs.FlowExtraction(_frames_of_maps(plan, stage), edges["flow"], "motion maps", effort)
+    return FlowExtraction(_frames_of_maps(plan, stage), edges["flow"], "motion maps", effort)
 
 
 def _flow_effort(flow: Section) -> float:
@@ -156,21 +169,21 @@ def _tracking(_: Plan, stage: Stage) -> Work | None:
     if "tracks" in stage.made_from:
         return None
     num_videos = stage.settings.get("sample", {}).get("num_videos")
-    return costs.Tracking(stage.settings["max_height_px"], num_videos)
+    return Tracking(stage.settings["max_height_px"], num_videos)
 
 
 def _people(_: Plan, stage: Stage) -> Work | None:
     people = stage.settings["people"]
     if people["detector"] in ("none", "file"):
         return None
-    return costs.PeopleDetection(people["detector"], people["every_frames"])
+    return PeopleDetection(people["detector"], people["every_frames"])
 
 
 def _features(plan: Plan, stage: Stage) -> Work:
     teacher = _earlier(plan, stage, "network")
     clips = msgspec.convert(stage.settings["clips"], ClipConfig)
     step, frames = stage.settings["features"]["step"], _frames(_earlier(plan, teacher, "index"))
-    return costs.FeatureExtraction(teacher.settings["backbone"], clips, step, frames)
+    return FeatureExtraction(teacher.settings["backbone"], clips, step, frames)
 
 
 def _testing(plan: Plan, stage: Stage) -> Work:
@@ -181,13 +194,13 @@ def _testing(plan: Plan, stage: Stage) -> Work:
     # The crops of a clip share its frames. Retrieval uses only the centre crop.
     loading = _loading(plan, stage, views["num_clips"] * clips.num_frames)
     num_views = views["num_clips"] * views.get("num_crops", 1)
-    return costs.Testing(backbone, clips, num_views, _tera_operations(backbone, clips), loading)
+    return Testing(backbone, clips, num_views, _tera_operations(backbone, clips), loading)
 
 
 def _encoding(_: Plan, stage: Stage) -> Work:
     encoder = stage.settings["encoder"]
     shown = EncoderInput.of(stage.settings)
-    return costs.Encoding(encoder, _tera_operations(f"{ENCODER_PREFIX}{encoder}", shown=shown))
+    return Encoding(encoder, _tera_operations(f"{ENCODER_PREFIX}{encoder}", shown=shown))
 
 
 @functools.cache
@@ -206,7 +219,7 @@ def _tera_operations(
     return size.tera_operations()
 
 
-def _clustering(plan: Plan, stage: Stage) -> costs.Clustering | None:
+def _clustering(plan: Plan, stage: Stage) -> Clustering | None:
     """Return the K-means work of a stage: on Fisher vectors, or in each pretraining epoch."""
     kmeans, recipe = stage.settings.get("clustering"), stage.settings.get("recipe", {})
     options, size, times = recipe.get("options", {}), 0, 1
@@ -218,7 +231,7 @@ def _clustering(plan: Plan, stage: Stage) -> costs.Clustering | None:
     if options.get("space", "joint") == "joint":
         size += _earlier(plan, stage, "vectors").settings["sketch"]["size"]
     times *= kmeans["num_clusterings"]
-    return costs.Clustering(size, kmeans["num_clusters"], kmeans["num_iterations"], times)
+    return Clustering(size, kmeans["num_clusters"], kmeans["num_iterations"], times)
 
 
 TRAININGS = ("train_teacher", "self_train", "distill_motion", "train_supervised", "pretrain")
@@ -226,7 +239,7 @@ WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
     **dict.fromkeys([*TRAININGS, "finetune", "finetune_detector"], _training),
     **dict.fromkeys(["track_trajectories", "sample_descriptors", "encode_fisher"], _tracking),
     **dict.fromkeys(["test_model", "retrieve"], _testing),
-    "decode_frames": lambda _, stage: costs.Decoding(_frames(stage)),
+    "decode_frames": lambda _, stage: Decoding(_frames(stage)),
     "extract_flow": _flow,
     "extract_edges": _maps,
     "detect_people": _people,

@@ -1,69 +1,22 @@
-"""Command: estimate a target's CPU hours, GPU hours and disk space before running it."""
+"""The kinds of work that jobs do, and their amounts for given videos."""
 
-import csv
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import cache
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import chain, groupby, pairwise
-from pathlib import Path
 from typing import NamedTuple
 
-import pandas as pd
-
-from pipelines.data.manifest import ProbedVideo, read_manifest
+from pipelines.data.manifest import ProbedVideo
 from pipelines.data.splits import videos_in_share
-from pipelines.io.atomic import write_text
-from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import FLOW_NETWORKS
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size
 
-# Cost model: the work of a job, counted from the manifests, divided by a measured throughput.
-#
-# - A megapixel (MP) is 10^6 px of a source frame (decoding), a stored frame (frames and flow) or a
-#   crop (networks).
-# - All videos of a split count, including validation videos, which are scored during training.
-# - Data loading is counted separately from network time, since it runs on the CPU even with a GPU.
-# - Job start-up, validation between epochs and disk waits are not counted.
-# - `measured_throughputs.csv` has units per device-hour or bytes per unit, with the machine and
-#   date of each measurement. Add only measured rows.
-
-MEASURED = Path(__file__).with_name("measured_throughputs.csv")
-# A key is (work, variant, device). The variant is a network or method, or "" if there is only one.
-# The device is "cpu" (one core), "gpu" or "disk". Values are units per hour, or bytes per unit.
-Measured = Mapping[tuple[str, str, str], float]
 Manifests = Mapping[str, Sequence[ProbedVideo]]
 
 
-class PlanRow(NamedTuple):
-    """Estimated cost of a target's Table 5: one row per kind of job, then totals.
-
-    Computed from the manifests and `pipelines/tables/measured_throughputs.csv`. A cell is
-    empty where nothing was measured.
-    """
-
-    # Name of the rule (one row per kind of job), "total", or the name of a paper.
-    stage: str
-    rows: str  # Table 5 rows that need these jobs, separated by spaces; empty if all do.
-    videos: str  # Datasets that are processed, as DATASET.SPLIT if only one split is.
-    jobs: int  # Number of jobs.
-    amount: float  # Work of all these jobs, in `unit`.
-    unit: str  # Unit of the work, such as megapixels (MP) of frames.
-    cpu_hours: float  # Core-hours if the jobs, including training, ran on a CPU.
-    gpu_hours: float  # Hours of one GPU.
-    artifact: str  # Kind of file that the jobs write.
-    disk_gb: float  # Size of all these files, in 10^9 bytes.
-    remark: str  # Why a cell is empty or extrapolated.
-    loading_hours: float  # Core-hours of data loading, not included in cpu_hours or gpu_hours.
-
-
-COLUMNS = PlanRow._fields
-SUMS = ["cpu_hours", "gpu_hours", "disk_gb", "loading_hours"]
 # AVA annotates this many seconds of each video.
 AVA_SECONDS = 897
-# GPU speeds of other networks are extrapolated from this one by their operation counts.
-KNOWN_ON_GPU, REFERENCE_GPU = "r2plus1d-18", "NVIDIA H200"
 # Overhead of K-means per point-centroid pair, expressed in feature dimensions.
 PAIR_COLUMNS = 200
 
@@ -357,111 +310,6 @@ class Jobs(Config):
     rows: tuple[str, ...] = ()  # Table rows that need these jobs.
 
 
-@cache
-def measured_throughputs() -> Measured:
-    with MEASURED.open(encoding="utf-8", newline="") as handle:
-        rows = csv.DictReader(handle)
-        return {(row["work"], row["variant"], row["device"]): float(row["value"]) for row in rows}
-
-
-def datasets_of(jobs: Iterable[Jobs]) -> list[str]:
-    """Return the datasets whose manifests an estimate needs."""
-    return sorted({part.dataset for group in jobs for part in group.videos})
-
-
-def estimate(jobs: Iterable[Jobs], manifests: Manifests, measured: Measured) -> pd.DataFrame:
-    """Return one row per group of jobs; a cell is empty where nothing was measured."""
-    return _estimate(jobs, lambda part: part.select(manifests), measured)
-
-
-def _estimate(
-    jobs: Iterable[Jobs], videos_of: Callable[[Videos], Sequence[AnyVideo]], measured: Measured
-) -> pd.DataFrame:
-    lines = [_line(group, [*chain(*map(videos_of, group.videos))], measured) for group in jobs]
-    return pd.DataFrame(lines, columns=COLUMNS)
-
-
-def estimate_from_samples(
-    jobs: Iterable[Jobs], samples: Mapping[str, Sequence[TypicalVideo]]
-) -> pd.DataFrame:
-    """Estimate as `estimate` does, from a few videos of each dataset in place of its manifest."""
-    table = _estimate(jobs, lambda part: part.like(samples[part.dataset]), measured_throughputs())
-    return table.astype(dict.fromkeys(SUMS, float))
-
-
-def with_sums(table: pd.DataFrame) -> pd.DataFrame:
-    """Append a row of totals, with a remark on what they omit."""
-    sums = {name: _rounded(table[name].sum()) for name in SUMS if table[name].notna().any()}
-    total = {"stage": "total", "jobs": table["jobs"].sum(), **sums}
-    remark = "; ".join(["Table 5", *_gaps(table)])
-    return pd.concat([table, pd.DataFrame([{**total, "remark": remark}])], ignore_index=True)
-
-
-def speed_of(measured: Measured, work: str, variant: str, device: str) -> float | None:
-    """Return the throughput per hour, measured or extrapolated from FLOPs; None if unknown."""
-    if (work, variant, device) in measured:
-        return measured[work, variant, device]
-    operations = [measured.get(("operations", name, "any")) for name in (variant, KNOWN_ON_GPU)]
-    if device == "cpu":
-        reference = measured.get((work, "any network", device))
-        return reference / operations[0] if reference and operations[0] else None
-    learning = "train" if work == "evaluate" else work
-    reference = measured.get((learning, KNOWN_ON_GPU, "gpu"))
-    if reference is None or operations[0] is None or operations[1] is None:
-        return None
-    # The backward pass takes twice as many operations as the forward pass.
-    return reference * operations[1] / operations[0] * (3 if work == "evaluate" else 1)
-
-
-class Total(NamedTuple):
-    """Total cost if all GPU-capable work runs on a GPU and the rest on CPU cores."""
-
-    gpu_hours: float
-    cpu_hours: float  # Core-hours, excluding data loading.
-    loading_hours: float
-    disk_gb: float
-    unmeasured: tuple[str, ...]  # Rules without a measured throughput on any device.
-
-    @classmethod
-    def of(cls, table: pd.DataFrame) -> "Total":
-        on_core = table[table["gpu_hours"].isna()]
-        unmeasured = on_core[on_core["cpu_hours"].isna() & on_core["amount"].notna()]
-        return cls(
-            table["gpu_hours"].sum(),
-            on_core["cpu_hours"].sum(),
-            table["loading_hours"].sum(),
-            table["disk_gb"].sum(),
-            tuple(unmeasured["stage"].unique()),
-        )
-
-    def times(self) -> str:
-        cores = _duration(self.cpu_hours + self.loading_hours, "core")
-        missing = f", not counting {', '.join(self.unmeasured)}" if self.unmeasured else ""
-        return (
-            f"{_duration(self.gpu_hours, 'GPU')} and {cores} (including "
-            f"{_duration(self.loading_hours, 'core')} of loading clips){missing}"
-        )
-
-    def __str__(self) -> str:
-        return f"{disk_size(self.disk_gb)} of disk space, {self.times()}"
-
-
-def total_of(paper: str, tables: Sequence[str], table: pd.DataFrame) -> dict[str, object]:
-    """Return one row with the total cost of a paper's tables.
-
-    Jobs that can run on a GPU count only in `gpu_hours`, so `cpu_hours` has only the other jobs.
-    In the rows of single stages, the two columns are alternatives instead.
-    """
-    total = Total.of(table)
-    return {
-        "stage": paper,
-        "rows": " ".join(tables),
-        "jobs": table["jobs"].sum(),
-        **{name: _rounded(getattr(total, name)) for name in SUMS},
-        "remark": f"all its tables, with an {REFERENCE_GPU} (cpu_hours lack its work): {total}",
-    }
-
-
 def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:
     """Count a video's stored frames, after subsampling and truncation."""
     step = 1 if frames.target_fps is None else max(1, round(video.fps / frames.target_fps))
@@ -492,110 +340,3 @@ def _operations(
 
 def _clip_mp(clips: ClipConfig) -> float:
     return clips.num_frames * clips.crop_px**2 / 1e6
-
-
-def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[str, object]:
-    """Return one row of the estimate, with the reason for every empty cell."""
-    line = {"stage": jobs.rule, "rows": " ".join(jobs.rows), "jobs": jobs.num_jobs}
-    if jobs.work is None:
-        return {**line, "remark": "time and disk not estimated"}
-    volume = jobs.work.volume(videos)
-    amount, remarks = jobs.repeats * volume.amount, []
-    hours: dict[str, float] = {}
-    for device in ("cpu", "gpu"):
-        speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
-        if None not in speeds:
-            hours[device] = sum(amount * volume.effort / speed for speed in speeds if speed)
-    if "cpu" in hours and (speed := measured.get(("store", "frames", "cpu"))):
-        hours["cpu"] += jobs.repeats * volume.stored_mp / speed
-    names = " and ".join(" ".join(speed).strip() for speed in volume.speeds)
-    scaled = [name for name in hours if any((*s, name) not in measured for s in volume.speeds)]
-    remarks += [f"{device}_hours by the operations of {names}" for device in scaled]
-    if "cpu" not in hours:
-        remarks.append(f"{names} not measured on a CPU")
-    if volume.is_on_gpu and "gpu" not in hours:
-        remarks.append(f"{names} not measured on a GPU: cpu_hours are one core's")
-    size = measured.get((*volume.size, "disk")) if volume.size else None
-    if volume.size and size is None:
-        remarks.append(f"size of {' '.join(volume.size).strip()} not measured")
-    loading = [
-        megapixels / speed
-        for store, megapixels in volume.loaded_mp
-        if (speed := measured.get(("load", store, "cpu")))
-    ]
-    return {
-        **line,
-        "videos": "+".join(part.named() for part in jobs.videos),
-        "amount": _rounded(amount),
-        "unit": volume.unit,
-        **{f"{device}_hours": _rounded(value) for device, value in hours.items()},
-        "artifact": volume.artifact,
-        "disk_gb": _rounded(jobs.repeats * volume.num_stored * size / 1e9) if size else None,
-        "remark": "; ".join(remarks),
-        "loading_hours": _rounded(jobs.repeats * sum(loading)) if loading else None,
-    }
-
-
-def _gaps(table: pd.DataFrame) -> Iterator[str]:
-    """Yield a remark for each total that omits some rules."""
-    for name, phrase in (
-        ("cpu_hours", "on a CPU"),
-        ("gpu_hours", "on a GPU"),
-        ("disk_gb", "size of"),
-    ):
-        stages = table["stage"][table["remark"].str.contains(phrase)].unique()
-        if len(stages):
-            yield f"{name} without {', '.join(stages)}, which was not measured"
-    if not_estimated := [*table["stage"][table["amount"].isna()].unique()]:
-        yield f"only the number of jobs for {', '.join(not_estimated)}"
-
-
-def _rounded(value: float) -> float:
-    """Round to three significant digits."""
-    return float(f"{value:.3g}")
-
-
-def _figure(value: float) -> str:
-    """Format with two significant digits and no exponent."""
-    return f"{float(f'{value:.2g}'):,f}".rstrip("0").rstrip(".")
-
-
-def disk_size(gigabytes: float) -> str:
-    return f"{_figure(gigabytes / 1000)} TB" if gigabytes >= 1000 else f"{_figure(gigabytes)} GB"
-
-
-def _duration(hours: float, device: str) -> str:
-    """Format as "3.5 GPU-hours" or "120 core-days"."""
-    amount, unit = (hours / 24, "days") if hours >= 48 else (hours, "hours")
-    return f"{_figure(amount)} {device}-{unit}"
-
-
-class Paper(Config):
-    """All tables of a paper, and the jobs behind them."""
-
-    name: str
-    tables: tuple[str, ...]
-    jobs: tuple[Jobs, ...]
-
-
-class BuildPlan(Arguments, kw_only=True):
-    manifests: Files  # Sorted by dataset name.
-    jobs: tuple[Jobs, ...]
-    papers: tuple[Paper, ...] = ()
-    out: Output
-
-
-def main(args: BuildPlan) -> None:
-    names = datasets_of([*args.jobs, *(job for paper in args.papers for job in paper.jobs)])
-    manifests = {n: read_manifest(p) for n, p in zip(names, args.manifests, strict=True)}
-    measured = measured_throughputs()
-    table = with_sums(estimate(args.jobs, manifests, measured))
-    for paper in args.papers:
-        total = total_of(paper.name, paper.tables, estimate(paper.jobs, manifests, measured))
-        table.loc[len(table)] = pd.Series(total)
-    write_text(args.out, table.to_csv(index=False))
-    log.info("\n%s", table.to_string(index=False, na_rep=""))
-
-
-if __name__ == "__main__":
-    run(main, BuildPlan)

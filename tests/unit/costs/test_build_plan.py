@@ -4,12 +4,13 @@ import pandas as pd
 import pytest
 from msgspec.structs import replace
 
+from pipelines.costs import build_plan, estimates, work
+from pipelines.costs.estimates import estimate, with_sums
+from pipelines.costs.work import Jobs, Videos, stored_frames
 from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.models.backbones import BACKBONES, build_backbone
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.training import RecipeConfig, ScheduleConfig
-from pipelines.tables import build_plan as costs
-from pipelines.tables.build_plan import Jobs, Videos, estimate, stored_frames, with_sums
 from tests.benchmarks.backbone_sizes import giga_operations
 from tests.commands import run_command
 
@@ -38,7 +39,7 @@ FRAMES = FramesConfig(size=(100, 200))
 RECIPE = RecipeConfig(
     clips_per_video=2, batch_size=3, schedule=ScheduleConfig(unit="epochs", length=4)
 )
-TRAINING = costs.Training("net", CLIPS, RECIPE)
+TRAINING = work.Training("net", CLIPS, RECIPE)
 MEASURED = {
     ("decode", "", "cpu"): 100.0,
     ("train", "net", "cpu"): 2.0,
@@ -49,10 +50,10 @@ MEASURED = {
 
 
 def test_every_speed_is_measured_once_and_positive():
-    with costs.MEASURED.open(newline="") as table:
+    with estimates.MEASURED.open(newline="") as table:
         num_rows = len(table.readlines()) - 1
 
-    found = costs.measured_throughputs()
+    found = estimates.measured_throughputs()
 
     assert len(found) == num_rows
     assert min(found.values()) > 0
@@ -82,7 +83,7 @@ def test_videos_are_those_of_the_roles_or_all():
 def test_clips_side_by_side_are_those_of_a_literal_loop(num_frames):
     starts = [start for start in range(0, num_frames, 15) if start + 15 <= num_frames]
 
-    found = costs.FeatureExtraction("net", CLIPS, None, FRAMES).volume(
+    found = work.FeatureExtraction("net", CLIPS, None, FRAMES).volume(
         [video(0, num_frames=num_frames)]
     )
 
@@ -91,7 +92,7 @@ def test_clips_side_by_side_are_those_of_a_literal_loop(num_frames):
 
 def test_hours_and_disk_are_amounts_times_what_was_measured():
     jobs = [
-        Jobs("decode_frames", 5, costs.Decoding(FRAMES), (ALL,)),
+        Jobs("decode_frames", 5, work.Decoding(FRAMES), (ALL,)),
         Jobs("finetune", 3, TRAINING, (TRAIN,), 3, ("random", "mers")),
         Jobs("index_frames", 1),
     ]
@@ -127,23 +128,23 @@ def test_other_networks_are_as_much_slower_on_a_gpu_as_they_have_operations():
     measured = known | {("operations", name, "any"): value for name, value in counts.items()}
 
     speeds = [
-        costs.speed_of(measured, *asked, "gpu")
+        estimates.speed_of(measured, *asked, "gpu")
         for asked in (("train", "known"), ("train", "other"), ("evaluate", "other"))
     ]
 
     # Forward alone is a third of the work.
     assert speeds == [7.0, 200.0, 600.0]
-    assert costs.speed_of(measured, "train", "unknown", "gpu") is None
+    assert estimates.speed_of(measured, "train", "unknown", "gpu") is None
     measured["train", "any network", "cpu"] = 1000.0
-    assert costs.speed_of(measured, "train", "other", "cpu") == 5.0
+    assert estimates.speed_of(measured, "train", "other", "cpu") == 5.0
 
 
 @pytest.mark.parametrize("name", BACKBONES)
 def test_every_backbone_has_a_time_and_a_size(name):
-    measured = costs.measured_throughputs()
-    speeds = [costs.speed_of(measured, "train", name, device) for device in ("cpu", "gpu")]
+    measured = estimates.measured_throughputs()
+    speeds = [estimates.speed_of(measured, "train", name, device) for device in ("cpu", "gpu")]
 
-    advice = f"python -m tests.benchmarks.backbone_sizes {name} >> {costs.MEASURED}"
+    advice = f"python -m tests.benchmarks.backbone_sizes {name} >> {estimates.MEASURED}"
     assert all([*speeds, measured.get(("model", name, "disk"))]), advice
 
 
@@ -151,18 +152,20 @@ def test_every_backbone_has_a_time_and_a_size(name):
 def test_operations_are_those_that_pytorch_counts(name):
     counted = giga_operations(build_backbone(name, 3))
 
-    assert costs.measured_throughputs()["operations", name, "any"] == pytest.approx(counted, 1e-2)
+    assert estimates.measured_throughputs()["operations", name, "any"] == pytest.approx(
+        counted, 1e-2
+    )
 
 
 def test_a_paper_takes_gpu_days_and_what_no_gpu_does():
     measured = MEASURED | {("train", "net", "gpu"): 4.0, ("trajectories", "", "cpu"): 10.0}
     jobs = [
         Jobs("finetune", 1, TRAINING, (TRAIN,)),
-        Jobs("encode_fisher", 2, costs.Tracking(120), (ALL,)),
+        Jobs("encode_fisher", 2, work.Tracking(120), (ALL,)),
     ]
     table = estimate(jobs, {"mine": [video(n) for n in range(7)]}, measured)
 
-    total = costs.total_of("Some paper", ["mine_table1"], table)
+    total = estimates.total_of("Some paper", ["mine_table1"], table)
 
     assert total["gpu_hours"] == pytest.approx(table["gpu_hours"][0])
     # 7 videos of 100 frames of 240 x 320 px at half the height.
@@ -172,7 +175,7 @@ def test_a_paper_takes_gpu_days_and_what_no_gpu_does():
 
 def test_loading_is_counted_apart_for_every_visit_of_a_video():
     measured = MEASURED | {("load", "frames", "cpu"): 2.0, ("load", "motion maps", "cpu"): 8.0}
-    loading = costs.Loading("frames", (100, 200), 16), costs.Loading("motion maps", 120, 32)
+    loading = work.Loading("frames", (100, 200), 16), work.Loading("motion maps", 120, 32)
     works = TRAINING, replace(TRAINING, loading=loading)
     jobs = [Jobs("pretrain", 2, work, (TRAIN,), repeats=2) for work in works]
 
@@ -182,25 +185,25 @@ def test_loading_is_counted_apart_for_every_visit_of_a_video():
     hours = 2 * 4 * 6 * (16 * 0.02 / 2 + 32 * 0.0192 / 8)
     assert table["loading_hours"][1] == pytest.approx(hours, rel=1e-2)
     assert table["cpu_hours"][0] == table["cpu_hours"][1]
-    assert costs.total_of("Paper", [], table)["loading_hours"] == pytest.approx(hours, rel=1e-2)
+    assert estimates.total_of("Paper", [], table)["loading_hours"] == pytest.approx(hours, rel=1e-2)
 
 
 def test_an_estimate_from_a_sample_equals_that_from_the_manifest():
     source = Videos("big", "split1", ("train",), num_videos=2000, adapter="ucf101")
     recipe = replace(RECIPE, schedule=ScheduleConfig(length=100_000))
-    loading = (costs.Loading("frames", FRAMES.size, 16),)
+    loading = (work.Loading("frames", FRAMES.size, 16),)
     jobs = [
-        Jobs("decode_frames", 4, costs.Decoding(FRAMES), (source,)),
-        Jobs("finetune", 1, costs.Training("r3d-18", CLIPS, recipe, loading=loading), (source,)),
+        Jobs("decode_frames", 4, work.Decoding(FRAMES), (source,)),
+        Jobs("finetune", 1, work.Training("r3d-18", CLIPS, recipe, loading=loading), (source,)),
         Jobs("index_frames", 1),
     ]
     lengths = (30, 180, 900, 50)
     probed = {"big": [video(n, num_frames=lengths[n % 4]) for n in range(2000)]}
-    sample = [costs.TypicalVideo(length, 30.0, 240, 320) for length in lengths]
+    sample = [work.TypicalVideo(length, 30.0, 240, 320) for length in lengths]
 
-    table = costs.estimate_from_samples(jobs, {"big": sample})
+    table = estimates.estimate_from_samples(jobs, {"big": sample})
 
-    expected = estimate(jobs, probed, costs.measured_throughputs())
+    expected = estimate(jobs, probed, estimates.measured_throughputs())
     pd.testing.assert_frame_equal(table, expected, check_dtype=False)
 
 
@@ -212,7 +215,7 @@ def test_an_estimate_from_a_sample_equals_that_from_the_manifest():
     ],
 )
 def test_totals_have_two_digits_and_a_fitting_unit(total, figures):
-    text = str(costs.Total(*total, unmeasured=()))
+    text = str(estimates.Total(*total, unmeasured=()))
 
     assert all(figure in text for figure in figures)
 
@@ -220,13 +223,13 @@ def test_totals_have_two_digits_and_a_fitting_unit(total, figures):
 def test_people_are_looked_for_in_every_so_many_th_frame():
     videos = [video(0, num_frames=11), video(1, num_frames=10)]
 
-    assert costs.PeopleDetection("hog", 5).volume(videos).amount == 3 + 2
+    assert work.PeopleDetection("hog", 5).volume(videos).amount == 3 + 2
 
 
 def test_clusters_of_kinetics_take_the_measured_time_and_four_copies_of_the_vectors():
-    bank = costs.Clustering(num_features=128, num_clusters=6000, num_iterations=20, times=3)
+    bank = work.Clustering(num_features=128, num_clusters=6000, num_iterations=20, times=3)
     joint = replace(bank, num_features=2128)
-    rate = costs.measured_throughputs()["cluster", "", "cpu"]
+    rate = estimates.measured_throughputs()["cluster", "", "cpu"]
     videos = range(234_619)
 
     # 12,000 rows of 128 columns in 1,200 clusters: 1.14 s for 5 passes over all pairs; 6,000 of
@@ -251,14 +254,14 @@ def test_what_was_not_measured_stays_empty_and_is_said():
 
 def test_the_command_writes_the_table(tmp_path):
     write_manifest(tmp_path / "manifest.parquet", [video(0), video(1)], {})
-    jobs = [Jobs("decode_frames", 2, costs.Decoding(FRAMES), (ALL,)), Jobs("index_frames", 1)]
+    jobs = [Jobs("decode_frames", 2, work.Decoding(FRAMES), (ALL,)), Jobs("index_frames", 1)]
 
     run_command(
-        costs, jobs=jobs, manifests=[tmp_path / "manifest.parquet"], out=tmp_path / "plan.csv"
+        build_plan, jobs=jobs, manifests=[tmp_path / "manifest.parquet"], out=tmp_path / "plan.csv"
     )
 
     table = pd.read_csv(tmp_path / "plan.csv")
-    assert [*table.columns] == [*costs.COLUMNS]
+    assert [*table.columns] == [*estimates.COLUMNS]
     assert [*table["stage"]] == ["decode_frames", "index_frames", "total"]
 
 
@@ -266,8 +269,8 @@ def test_the_work_of_published_encoders_follows_from_their_size():
     videos = [video(number) for number in range(6)]
     taught = replace(TRAINING, tera_operations=1.5)
 
-    assert costs.Encoding("big", 11.5).volume(videos).amount == 69
-    assert costs.Testing("big", CLIPS, 10, 1.5).volume(videos).amount == 6 * 10 * 1.5
+    assert work.Encoding("big", 11.5).volume(videos).amount == 69
+    assert work.Testing("big", CLIPS, 10, 1.5).volume(videos).amount == 6 * 10 * 1.5
     # 4 epochs of 2 steps, 3 videos of 2 clips, forwards and twice as much backwards.
     assert taught.volume(videos).amount == 4 * 2 * 3 * 2 * 1.5 * 3
-    assert costs.Encoding("unknown", None).volume(videos).speeds == (("encode", "unknown"),)
+    assert work.Encoding("unknown", None).volume(videos).speeds == (("encode", "unknown"),)

@@ -2,11 +2,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from pipelines.plan import cost
+from pipelines.costs.durations import with_start
+from pipelines.costs.forecast import Demand, forecast, makespan, sample_videos
+from pipelines.costs.planned_work import job_groups
 from pipelines.plan.evaluation import finetune
 from pipelines.plan.video import decode_frames
-from pipelines.runner.forecast import Demand, forecast, makespan, sample_videos
-from pipelines.runner.terminal import with_start
 
 
 class FakeJob(SimpleNamespace):
@@ -20,7 +20,7 @@ def job_at(plan, name, address, **wildcards):
 @pytest.fixture
 def training(make_plan, monkeypatch):
     """Forecast one fine-tuning of the demo with some changed settings."""
-    monkeypatch.setattr("pipelines.runner.forecast.slowness", lambda: 1.0)
+    monkeypatch.setattr("pipelines.costs.forecast.slowness", lambda: 1.0)
 
     def estimate(changes="", device="cpu"):
         plan = make_plan(set=changes, compute={"device": device})
@@ -51,12 +51,20 @@ def test_weeks_and_a_full_disk_are_too_much(training):
     assert usual._replace(free_gb=usual.total.disk_gb / 2).excess
 
 
+def test_videos_that_have_yet_to_be_generated_need_disk_space(make_plan):
+    job = FakeJob(name="generate_demo", wildcards={"dataset": "demo"})
+
+    estimate = forecast(make_plan(), {job: Demand(1, 60, [])}, 2)
+
+    assert estimate.total.disk_gb == pytest.approx(0.11, rel=0.1)
+
+
 def test_only_the_waiting_shards_count(make_plan):
     plan = make_plan()
     address = decode_frames(plan, "demo")
     job = job_at(plan, "decode_frames", address, dataset="demo", shard="0002-of-0004")
 
-    ((group, _),) = cost.job_groups(plan, [job])
+    ((group, _),) = job_groups(plan, [job])
 
     assert group.repeats == 0.25
 

@@ -15,16 +15,23 @@ import numpy as np
 import pandas as pd
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
+from pipelines.costs.durations import duration, with_start
+from pipelines.costs.estimates import (
+    REFERENCE_GPU,
+    Total,
+    datasets_of,
+    disk_size,
+    estimate_from_samples,
+    measured_throughputs,
+)
+from pipelines.costs.planned_work import WORK, job_groups
+from pipelines.costs.work import OTHER_VIDEO, TYPICAL_VIDEOS, TypicalVideo
 from pipelines.io.errors import PipelineError, listed
 from pipelines.io.gpu_slots import visible_gpus
-from pipelines.plan import cost
 from pipelines.plan.events import source_of
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
-from pipelines.runner.terminal import duration, with_start
 from pipelines.settings.sections import Section
-from pipelines.tables import build_plan as costs
-from pipelines.tables.build_plan import Total, TypicalVideo
 
 # Warn if a run is estimated to take longer than this.
 LONG_SECONDS = 7 * 86_400
@@ -70,7 +77,7 @@ class Forecast(NamedTuple):
         text = f"This will take {bound} {time} on this machine ({self.hardware})"
         if not self.total.disk_gb:
             return f"{text}."
-        needed, free = costs.disk_size(self.total.disk_gb), costs.disk_size(self.free_gb)
+        needed, free = disk_size(self.total.disk_gb), disk_size(self.free_gb)
         return f"{text} and {needed} of disk space ({free} free)."
 
     @property
@@ -85,13 +92,13 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
     """Estimate a run from the settings of its jobs and a sample of its videos."""
     compute, num_gpus = plan.settings.compute, len(visible_gpus())
     num_gpus = {"auto": num_gpus, "cpu": 0, "cuda": num_gpus or 1}[compute["device"]]
-    groups = cost.job_groups(plan, jobs)
+    groups = job_groups(plan, jobs)
     summaries = [summary for summary, _ in groups]
-    samples = {name: sample_videos(plan, name) for name in costs.datasets_of(summaries)}
-    table = costs.estimate_from_samples(summaries, samples)
+    samples = {name: sample_videos(plan, name) for name in datasets_of(summaries)}
+    table = estimate_from_samples(summaries, samples)
     seconds = {job: _seconds_by_video(plan, job) for job in jobs}
     unmeasured = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
-    unmeasured -= {*cost.WORK, *SECONDS_BY_VIDEO, *SMALL_RULES}
+    unmeasured -= {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES}
     gpu_seconds = 0.0
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
@@ -110,17 +117,26 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
         by_rule[job.name].append(seconds[job])
     hardware = "1 core" if num_cores == 1 else f"{num_cores} cores"
     if table["gpu_hours"].notna().any():
-        gpus = f"{num_gpus} GPU{'s' * (num_gpus > 1)}, counted as {costs.REFERENCE_GPU}"
+        gpus = f"{num_gpus} GPU{'s' * (num_gpus > 1)}, counted as {REFERENCE_GPU}"
         hardware += f", {gpus if num_gpus else 'no GPU'}"
-    results = Path("results")
+    results, total = Path("results"), Total.of(table)
+    generated_gb = sum(_generated_gb(plan, job) for job in jobs if job.name == "generate_demo")
     return Forecast(
         max(makespan(jobs, seconds, num_cores), gpu_seconds / max(1, num_gpus)),
         {rule: mean(values) for rule, values in by_rule.items() if rule not in unmeasured},
         sorted(unmeasured),
         hardware,
-        Total.of(table),
+        total._replace(disk_gb=total.disk_gb + generated_gb),
         shutil.disk_usage(results if results.exists() else ".").free / 1e9,
     )
+
+
+def _generated_gb(plan: Plan, job: Job) -> float:
+    """Return the size of the synthetic videos that a job generates."""
+    dataset = job.wildcards["dataset"]
+    (video,), num_videos = sample_videos(plan, dataset), len(plan.datasets.videos(dataset).videos)
+    megapixels = num_videos * video.num_frames * video.height * video.width / 1e6
+    return megapixels * measured_throughputs()["synthetic videos", "", "disk"] / 1e9
 
 
 def _elapsed(work: float, loading: float, threads: int, compute: Section, is_on_gpu: bool) -> float:
@@ -157,7 +173,7 @@ def slowness() -> float:
     with threadpool_limits(1):
         seconds = min(timeit.repeat(lambda: matrix @ matrix, number=1, repeat=10))
     per_hour = 3600 * 2 * size**3 / 1e12 / seconds
-    return max(1.0, costs.measured_throughputs()["matrix product", "", "cpu"] / per_hour)
+    return max(1.0, measured_throughputs()["matrix product", "", "cpu"] / per_hour)
 
 
 @functools.cache
@@ -181,7 +197,7 @@ def sample_videos(plan: Plan, dataset: str) -> list[TypicalVideo]:
         with suppress(PipelineError, OSError), closing(VideoContainer(path)) as file:
             if file.num_declared:
                 sample.append(TypicalVideo(file.num_declared, file.fps, file.height, file.width))
-    return sample or [costs.TYPICAL_VIDEOS.get(entry["adapter"], costs.OTHER_VIDEO)]
+    return sample or [TYPICAL_VIDEOS.get(entry["adapter"], OTHER_VIDEO)]
 
 
 def _seconds_by_video(plan: Plan, job: Job) -> float:
@@ -218,13 +234,13 @@ def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
 def dry_run_lines(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Iterator[str]:
     """Yield a dry run's summary: estimated cost, and the table rows that can't be measured."""
     tables = [job for job in jobs if job.name.startswith(("build_table", "build_leaderboard"))]
-    if any(job.name in cost.WORK or job.name in SECONDS_BY_VIDEO for job in jobs):
+    if any(job.name in WORK or job.name in SECONDS_BY_VIDEO for job in jobs):
         estimate = forecast(plan, jobs, num_cores)
         yield str(estimate)
         if estimate.unmeasured:
             yield f"The time of {', '.join(estimate.unmeasured)} is unknown here and not counted."
         if estimate.total.gpu_hours:
-            yield f"With an {costs.REFERENCE_GPU}: {estimate.total.times()}."
+            yield f"With an {REFERENCE_GPU}: {estimate.total.times()}."
         if estimate.excess:
             yield f"{estimate.excess} {smaller_run(plan, jobs)}"
         if details := {f"results/{job.wildcards['target']}_plan.csv" for job in tables}:

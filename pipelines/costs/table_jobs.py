@@ -1,0 +1,60 @@
+"""Settings of the rule `build_plan`: the jobs behind a target's tables."""
+
+from collections.abc import Collection
+from pathlib import Path
+
+import msgspec
+
+from pipelines.costs.estimates import datasets_of
+from pipelines.costs.planned_work import grouped
+from pipelines.plan.classifiers import features_folder
+from pipelines.plan.plan import Plan
+from pipelines.plan.runs import check_target, runs
+from pipelines.plan.stage import Stage
+from pipelines.plan.tables import definition, headline_config
+from pipelines.settings.methods import ENCODER_ROWS
+from pipelines.settings.sections import Section
+
+
+def build_plan(plan: Plan, target: str) -> Stage:
+    check_target(plan, target)
+    behind, dataset = plan.rules.jobs_behind, plan.dataset(target)
+    rows = {
+        row: behind([run.predictions for run in runs(plan, target, [row])])
+        for row in headline_config(plan, target, "table5")["methods"]
+    }
+    wanted = [f"results/{target}_table5.csv"]
+    if plan.settings.targets[target]["encoder"]:
+        folder = f"results/{features_folder(plan, target, ENCODER_ROWS[0])}/{dataset}"
+        wanted += [f"{folder}/shard-{shard}.h5" for shard in plan.datasets.shards(dataset)]
+    settings: Section = {"jobs": grouped(plan, behind(wanted), rows)}
+    everything = [*settings["jobs"]]
+    for name, tables in _tables_of_papers(plan, target).items():
+        jobs = grouped(plan, behind([f"results/{table}.csv" for table in tables]), {})
+        settings.setdefault("papers", []).append({"name": name, "tables": tables, "jobs": jobs})
+        everything += jobs
+    return Stage(msgspec.to_builtins(settings), dataset=[*datasets_of(everything)])
+
+
+def _tables_of_papers(plan: Plan, target: str) -> dict[str, list[str]]:
+    """Return each paper's tables, as `{target}_{table}`, for a target with the papers' settings.
+
+    A table about another dataset belongs to that dataset's target, if its videos exist.
+    """
+    if not plan.is_based_on(target, "paper"):
+        return {}
+    papers: dict[str, list[str]] = {"MotionFit": [f"{target}_table5"]}
+    for table in plan.tables:
+        about = definition(plan, table)
+        # A table without published values works on any dataset.
+        datasets = {name for row in about.rows for name in row.columns} or {plan.dataset(target)}
+        fitting = [name for name in (target, *sorted(datasets)) if _is_about(plan, name, datasets)]
+        if about.paper and fitting:
+            papers.setdefault(about.paper, []).append(f"{fitting[0]}_{table}")
+    return papers
+
+
+def _is_about(plan: Plan, target: str, datasets: Collection[str]) -> bool:
+    """Return whether the target is defined, uses one of the datasets, and its videos exist."""
+    is_on_them = target in plan.settings.targets and plan.dataset(target) in datasets
+    return is_on_them and Path(plan.root(plan.dataset(target))).is_dir()

@@ -2,7 +2,8 @@
 
     python -m docs.scripts.make_screenshots FOLDER
 
-FOLDER receives the videos and results. If it exists, its trained models are reused.
+FOLDER receives the videos and results. If it exists, its trained models are reused. Given a report
+of Table 5 instead, the command saves the README's picture, without the part that shows videos.
 """
 
 import argparse
@@ -100,5 +101,10 @@ if __name__ == "__main__":
     if not folder.exists():
         write_all(folder)
     with TemporaryDirectory(ignore_cleanup_errors=True) as profile, Browser(Path(profile)) as page:
-        clips_tutorial(page, folder)
-        recordings_tutorial(page, folder)
+        if folder.is_file():
+            page.open(folder, WIDTH_PX)
+            page.ask("document.documentElement.style.overflow = 'hidden'")  # no scroll bar
+            save(page, "table5_report", end="#flow")
+        else:
+            clips_tutorial(page, folder)
+            recordings_tutorial(page, folder)

@@ -38,6 +38,33 @@ def test_snakemake_commands_can_be_given(workspace):
     assert "build_table5" in answer.stdout
 
 
+def test_the_demo_measures_every_implemented_row(workspace):
+    example = yaml.safe_load((REPOSITORY / "docs/examples/demo_table5.yaml").read_text())
+
+    jobs = dict(workspace(**example).arguments_of_jobs("results/demo_table5.csv"))
+
+    reasons = jobs["pipelines.tables.build_table5"]["table"]["unavailable"]
+    assert reasons == dict.fromkeys(example["targets"]["demo"]["methods"], "")
+    assert {"random", "appearance", "mers", "mars", "supervised", "motionfit"} <= {*reasons}
+
+
+def test_the_figures_in_the_readmes_tables_are_those_of_the_manual():
+    def figures_by_row(text):
+        rows = [re.sub(r"\[.*?\]\(.*?\)", "", line) for line in text.splitlines()]
+        numbers = (re.findall(r"-?\d+(?:\.\d+)?", row) for row in rows if row.startswith("|"))
+        return [f" {' '.join(row)} " for row in numbers if row]
+
+    manual = [
+        row
+        for name in ("results", "leaderboard")
+        for row in figures_by_row((REPOSITORY / f"docs/{name}.md").read_text())
+    ]
+    copies = figures_by_row((REPOSITORY / "README.md").read_text())
+
+    assert copies
+    assert [copy for copy in copies if not any(copy in row for row in manual)] == []
+
+
 def test_motion_commands_can_be_given():
     commands = shown_commands("motion")
 

@@ -38,7 +38,10 @@ def test_every_preset_is_complete():
         assert all(recipe["schedule"]["length"] > 0 for part in parts for recipe in part.values())
 
 
-@pytest.mark.parametrize("name", ["examples/ut_interaction.yaml", "sweeps/demo.yaml"])
+EXAMPLES = [f"examples/{path.name}" for path in sorted(ROOT.glob("docs/examples/*.yaml"))]
+
+
+@pytest.mark.parametrize("name", [*EXAMPLES, "sweeps/demo.yaml"])
 def test_the_overlays_in_the_manual_load(name):
     overlay = yaml.safe_load((ROOT / "docs" / name).read_text())
 

@@ -58,7 +58,7 @@ def build_encoder(name: str) -> Backbone:
 
     description = json.loads(name) if name.startswith("{") else read_config(name)
     config = CONFIG_MAPPING[description["model_type"]].from_dict(description)
-    model: Any = AutoModel.from_config(config)  # type: ignore[no-untyped-call]
+    model: Any = AutoModel.from_config(config)
     return encoder_backbone(model)
 
 

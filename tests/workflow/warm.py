@@ -21,6 +21,7 @@ from tempfile import mkdtemp
 LIBRARIES = (
     *("pandas", "pyarrow.parquet", "h5py", "cv2", "av", "sklearn.svm", "sklearn.cluster", "numba"),
     *("torchvision", "matplotlib.figure", "transformers.models.vjepa2.modeling_vjepa2"),
+    *("onnx", "onnxruntime"),
 )
 
 CLIENT = """\

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+import cv2
 import numpy as np
 
 from pipelines.features.motion_grid import MOTION, SHAPE
@@ -21,7 +22,6 @@ from pipelines.features.motion_volume import (
 from pipelines.io.arrays import FloatArray
 from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.decoding import FrameArray, VideoReader
-from pipelines.video.shrinking import shrunk
 
 # Smallest crop, as a fraction of height and width. Frames are read large enough that it needs no
 # upsampling.
@@ -99,4 +99,6 @@ def small(frame: FrameArray, part: CropRegion = WHOLE) -> FrameArray:
     """Crop a grey frame and resize it for `motion_between`."""
     axes = zip(part, frame.shape, strict=True)
     rows, columns = (slice(*(round(fraction * size) for fraction in span)) for span, size in axes)
-    return shrunk(frame[rows, columns], *frame_size(MOTION_HEIGHT))
+    height, width = frame_size(MOTION_HEIGHT)
+    resized = cv2.resize(frame[rows, columns], (width, height), interpolation=cv2.INTER_AREA)
+    return np.asarray(resized, np.uint8)

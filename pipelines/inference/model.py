@@ -161,8 +161,8 @@ class Model:
         if [type(member) for member in self.config.members] == [NetworkConfig]:
             return cast("Network", self.members[0])
         raise ConfigError(
-            "expected a model with exactly one neural network, found none or several. The default "
-            "model has none; to train one, add `compare: [motionfit]` to the target's settings"
+            "expected a model that is a single neural network, which the default model is not. To "
+            "train one, add `compare: [motionfit]` to the target's settings"
         )
 
     # A str is also an Iterable[str], so the overloads overlap.

@@ -93,9 +93,9 @@ def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> l
         )
     elif len({one.group for one in tested}) == len(tested):
         lines.append(
-            "If the same person, animal or camera appears in several recordings, these metrics "
-            "are optimistic for new ones. To cross-validate on unseen ones, name them in the "
-            "group column of the event table."
+            "Each recording is its own group. If some share a person, animal or camera, these "
+            "metrics are optimistic for new ones: give those recordings the same group in the "
+            "event table."
         )
     counts = {name: sum(e.label == name for one in tested for e in one.true) for name in classes}
     few = [f"{name} ({count})" for name, count in counts.items() if count < FEW_EVENTS]
@@ -183,7 +183,7 @@ def _instead(event: Event, detected: Sequence[Event]) -> str:
     if most is None or not shared_seconds(most):
         return f"{event.label}, not detected"
     if most.label == event.label:
-        return f"{event.label}, detected at {when(most)}"
+        return f"{event.label}, detected with other boundaries ({when(most)})"
     return f"{event.label}, classified as {most.label}"
 
 

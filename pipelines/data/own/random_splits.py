@@ -527,7 +527,8 @@ def _names_clips(root: Path, file: Path) -> bool:
     if not is_table or is_event_file(file):
         return False
     with suppress(DatasetError):
-        return any(row.is_there for row in read_annotations(root, file).rows)
+        clips = (Path(row.clip) for row in read_annotations(root, file).rows if row.is_there)
+        return any(not clip.is_absolute() and ".." not in clip.parts for clip in clips)
     return False
 
 
@@ -594,9 +595,7 @@ def _summary(path: Path, rows: Rows, splits: Sequence[str], is_own: bool = True)
     if inferred := describe_groups([row["group"] for row in labelled.values()]):
         messages.append(inferred)
     elif recordings:
-        messages.append(
-            f"Clips are grouped into {len(recordings)} recordings, each on one side of a split"
-        )
+        messages.append(f"The clips form {len(recordings)} groups, each on one side of a split")
     else:
         messages.append(
             "If several clips come from one recording, put them in one folder, "

@@ -64,6 +64,7 @@ def test_clips_are_labelled_in_a_browser(folder, served, tmp_path):
         guess = browser.wait_for("state.next.length === 2 && state.clips[shown].guess")
         clip = browser.ask("state.clips[shown].name")
         assert guess["label"] == ("down" if int(clip[0]) % 2 else "right")
+        browser.wait_for("document.getElementById('pending').hidden")
 
 
 def test_classes_keep_their_keys_also_when_labelling_starts_again(folder):

@@ -128,6 +128,17 @@ def test_a_table_that_nobody_has_named_is_told(tmp_path):
     assert "labels.csv is not read" in said
 
 
+def test_a_table_of_other_videos_is_not_suggested(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    nested(tmp_path / "clips", ["wave", "point"], ["a"])
+    nested(tmp_path / "others", ["jump"], ["a"])
+    (tmp_path / "labels.csv").write_text("video,label\nothers/jump/a/0.mp4,jump\n")
+
+    _, said = classes("clips")
+
+    assert "labels.csv" not in said
+
+
 def test_the_folder_above_the_one_that_was_meant_is_refused(tmp_path):
     nested(tmp_path, ["clips", "new"], ["hug", "kick"])
 

@@ -2,8 +2,6 @@
 
 import csv
 import shutil
-import subprocess
-import sys
 
 import av
 import numpy as np
@@ -44,9 +42,8 @@ def test_marked_recordings_teach_what_happens_when(workspace):
     work.make("results/days.html")
 
     write_recording(work.folder / "new.avi", 6, 11)
-    command = [sys.executable, "-m", "pipelines.cli.main"]
     about = ["results/days_model", "new.avi"]
-    subprocess.run([*command, "find", *about, "-o", "found.csv"], cwd=work.folder, check=True)
+    work.execute(["pipelines.cli.main", "find", *about, "-o", "found.csv"]).check_returncode()
     with (work.folder / "found.csv").open() as table:
         (event,) = csv.DictReader(table)
     assert event["label"] == "jump"
@@ -67,10 +64,9 @@ def test_marked_recordings_teach_what_happens_when(workspace):
     }
 
     # Who asks for one class of a whole recording learns of the other command.
-    answer = subprocess.run(
-        [*command, "predict", *about], cwd=work.folder, check=True, capture_output=True, text=True
-    )
-    assert "motion find" in answer.stderr
+    answer = work.execute(["pipelines.cli.main", "predict", *about])
+    assert answer.returncode == 0
+    assert "motion find" in answer.stdout
 
 
 def write_days(folder):

@@ -63,6 +63,8 @@ def serve(address: str) -> None:
     """Fork for each job until killed."""
     for name in LIBRARIES:
         importlib.import_module(name)
+    # The jobs that a forked `motion` starts are forks too.
+    sys.executable = str(Path(address).with_name("python"))
     # Nobody waits for forks.
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     with socket.socket(socket.AF_UNIX) as server:
@@ -96,7 +98,7 @@ def _run(command: list[str], folder: str, environment: dict[str, str], streams: 
         os.dup2(stream, number)
     os.chdir(folder)
     os.environ.clear()
-    os.environ.update(environment)
+    os.environ.update(environment, PIPELINE_SHARE_IMPORTS="0")
     sys.path[:0] = [folder, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
     sys.argv, code = command, 0
     try:

@@ -88,7 +88,7 @@ def test_thirty_clips_take_ten_jobs_at_most(workspace, make_video):
 def test_the_picture_of_the_stages_is_that_of_the_workflow(workspace):
     files = "results/smoke_table5.csv", "results/smoke.html"
     work = workspace(targets={"smoke": {"compare": ["motion_and_looks"]}}, presets={"smoke": LOOKS})
-    text = work.snakemake(*files, "--rulegraph", "mermaid-js").stdout
+    text = work.snakemake(*files, "-n", "--rulegraph", "mermaid-js").stdout
     names = dict(re.findall(r"(id\d+)\[(\w+)\]", text))
     arrows = [(names[a], names[b]) for a, b in re.findall(r"(id\d+) --> (id\d+)", text)]
     graph = networkx.transitive_reduction(networkx.DiGraph(arrows))

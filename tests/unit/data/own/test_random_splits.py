@@ -175,7 +175,7 @@ def test_fewer_recordings_leave_no_splits_of_before(tmp_path):
     update(tmp_path)
     assert "split5" in text(tmp_path)[0]
 
-    assert "3 recordings" in update(tmp_path, recording=r"[a-z]+day")
+    assert "3 groups" in update(tmp_path, recording=r"[a-z]+day")
 
     assert text(tmp_path)[0] == "video,label,group,split1,split2,split3"
     assert len({tuple(row.values())[2:] for row in rows(tmp_path).values()}) == 3

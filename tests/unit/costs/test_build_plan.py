@@ -53,10 +53,10 @@ def test_every_speed_is_measured_once_and_positive():
     with estimates.MEASURED.open(newline="") as table:
         num_rows = len(table.readlines()) - 1
 
-    found = estimates.measured_throughputs()
+    throughputs = estimates.measured_throughputs()
 
-    assert len(found) == num_rows
-    assert min(found.values()) > 0
+    assert len(throughputs) == num_rows
+    assert min(throughputs.values()) > 0
 
 
 @pytest.mark.parametrize("num_frames", [1, 2, 7, 100])
@@ -83,11 +83,11 @@ def test_videos_are_those_of_the_roles_or_all():
 def test_clips_side_by_side_are_those_of_a_literal_loop(num_frames):
     starts = [start for start in range(0, num_frames, 15) if start + 15 <= num_frames]
 
-    found = work.FeatureExtraction("net", CLIPS, None, FRAMES).volume(
+    volume = work.FeatureExtraction("net", CLIPS, None, FRAMES).volume(
         [video(0, num_frames=num_frames)]
     )
 
-    assert found.num_stored == max(1, len(starts))
+    assert volume.num_stored == max(1, len(starts))
 
 
 def test_hours_and_disk_are_amounts_times_what_was_measured():

@@ -319,9 +319,12 @@ def _export_onnx(args: argparse.Namespace) -> None:
         print_line(f"{out}: the student {folder}, whose README.md gives its accuracy")
         return
     from pipelines.inference.export_onnx import export_onnx
+    from pipelines.models.onnx_runtime import REQUIREMENT
 
     out = args.out or (path if path.is_dir() else path.parent) / ONNX
-    print_line(f"{out}: onnxruntime and PyTorch differ by {export_onnx(model, out):.1g} at most")
+    difference = export_onnx(model, out)
+    print_line(f"{out} needs {REQUIREMENT}")
+    print_line(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
 
 
 def _export(args: argparse.Namespace) -> None:

@@ -1,6 +1,7 @@
 """A frozen image classifier of the library timm, as stored by `fetch_image_network`."""
 
 import json
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,7 @@ class ImageNetwork(nn.Module):
             metadata = file.metadata()
         config = json.loads(metadata["timm_config"])
         self.name: str = metadata["network"]
+        self.licence = licence_of(config)
         try:
             # Random initialisation must not advance a training's generator.
             with torch.random.fork_rng(devices=[]):
@@ -62,3 +64,12 @@ class ImageNetwork(nn.Module):
     def forward(self, images: Tensor) -> Tensor:
         """Return the penultimate features (N, D)."""
         return self.network.forward_head(self.feature_maps(images), pre_logits=True)
+
+
+def licence_of(config: Mapping[str, Any]) -> str:
+    """Return the licence in a network's config.json, else in timm's registry; "" if unknown."""
+    weights = config["pretrained_cfg"]
+    licence, name = weights.get("license"), f"{config['architecture']}.{weights.get('tag')}"
+    if not licence and timm.is_model_pretrained(name):
+        licence = timm.get_pretrained_cfg_value(name, "license")
+    return str(licence or "").replace("apache", "Apache")

@@ -19,6 +19,10 @@ CPU = f"CPU{SUFFIX}"
 NVIDIA_PROVIDERS = (f"CUDA{SUFFIX}", f"Tensorrt{SUFFIX}")
 # TensorFloat-32 would change the answers of float32 models.
 PROVIDER_OPTIONS = {f"CUDA{SUFFIX}": {"use_tf32": "0"}}
+# The format of exported files, and the first release that reads it. PyTorch's exporter implements
+# no lower opset, and its defaults rise with its version.
+OPSET, IR_VERSION, OLDEST_ONNXRUNTIME = 18, 8, "1.14"
+REQUIREMENT = f"onnxruntime {OLDEST_ONNXRUNTIME} or later (opset {OPSET}, IR version {IR_VERSION})"
 
 
 def import_onnxruntime() -> ModuleType:

@@ -2,7 +2,6 @@
 
 import dataclasses
 import json
-import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -18,13 +17,15 @@ from pipelines.evaluation.metrics import paired_difference, score_tests
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.features.appearance import spread
 from pipelines.inference import student_member, trained_run
-from pipelines.inference.export_onnx import write_onnx
+from pipelines.inference.export_onnx import clip_signature
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.model_folder import ONNX, joined, packed, write_model
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.models.image_network import ImageNetwork
+from pipelines.models.onnx_export import onnx_bytes
+from pipelines.models.onnx_runtime import REQUIREMENT
 from pipelines.settings.methods import STUDENT
 from pipelines.student.comparison import Measurement, StudentComparison
 from pipelines.student.network import Branches, Student
@@ -33,6 +34,7 @@ from pipelines.tables.compare_methods import clip_scores
 # Centre of the calibration's prior. Label smoothing makes the motion branch underconfident.
 DEFAULT_INVERSE_TEMPERATURE = 1.3
 NUM_TIMED_CLIPS = 8
+RESULTS_VERSION = 2
 
 
 class ExportStudent(Arguments, kw_only=True):
@@ -68,7 +70,7 @@ def main(args: ExportStudent) -> None:
         members=(member,),
         power=1.0,
         least_familiarity=None,
-        starting_weights=(trained_run.StartingWeights(network.name, "", ""),),
+        starting_weights=(trained_run.StartingWeights(network.name, "", network.licence),),
     )
 
     right = clip_scores([*map(str, args.student_tests)])
@@ -86,7 +88,10 @@ def main(args: ExportStudent) -> None:
         args.num_folds,
     )
     notes = {"Comparison": comparison.summary, "Warning": comparison.warning}
-    notes["ONNX"] = f"`{ONNX}` is the whole model. Its metadata say how to sample the frames."
+    notes["ONNX"] = (
+        f"`{ONNX}` is the whole model, including the pretrained weights below. Its metadata say "
+        f"how to sample the frames. It needs {REQUIREMENT}; OpenCV's `dnn` module can't run it."
+    )
     score = score_tests(right.tolist(), recordings)
     card = trained_run.model_card(args.model.name, [student], score, args.is_refitted, notes=notes)
     write_model(args.model, config, arrays, card)
@@ -112,10 +117,7 @@ def onnx_graph(student: Student, classes: Sequence[str], clip_seconds: float) ->
         "sampling": student_member.SAMPLING,
     }
     shapes = [(2 * student_member.NUM_PAIRS, *size, 3) for size in ((48, 64), (90, 50))]
-    dynamic_axes = {1: "height", 2: "width"}
-    with tempfile.TemporaryDirectory() as folder:
-        write_onnx(student, shapes, dynamic_axes, metadata, Path(folder, ONNX))
-        return Path(folder, ONNX).read_bytes()
+    return onnx_bytes(student, clip_signature(shapes, {1: "height", 2: "width"}), metadata)
 
 
 def measured(

@@ -1,6 +1,7 @@
 import json
 
 import numpy as np
+import onnx
 import onnxruntime
 
 from pipelines.inference.export_model import measured_speed
@@ -26,6 +27,10 @@ def test_the_file_says_the_same_of_a_video_s_frames(tmp_path, videos):
     np.testing.assert_allclose(probabilities, list(found.probabilities.values()), atol=0.02)
     assert embedding @ found.embedding > 0.999
     assert json.loads(session.get_modelmeta().custom_metadata_map["classes"]) == [*CLASSES]
+    exported = onnx.load(tmp_path / "model.onnx")
+    onnx.checker.check_model(exported)
+    # The newest versions that onnxruntime 1.14 reads.
+    assert (exported.ir_version, [opset.version for opset in exported.opset_import]) == (8, [18])
 
 
 def test_the_time_of_an_answer_is_that_of_a_usual_clip():

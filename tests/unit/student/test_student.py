@@ -13,6 +13,7 @@ from pipelines.data.manifest import ProbedVideo
 from pipelines.evaluation.metrics import paired_difference
 from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.inference.student_member import GRID, on_grid, pair_indices, read_pairs
+from pipelines.models.image_network import licence_of
 from pipelines.settings.training import RgbStudentRecipe
 from pipelines.student import network, train_student
 from pipelines.student.comparison import Measurement, StudentComparison
@@ -184,3 +185,12 @@ def test_a_wide_interval_points_to_the_unscored_folds(margin, num_folds, is_advi
     model = Measurement(90, 50, 13)
     comparison = StudentComparison(model, model, -margin, margin, 78, 2, num_folds)
     assert ("student_folds" in comparison.summary) == is_advised
+
+
+@pytest.mark.parametrize(
+    ("weights", "licence"),
+    [({"tag": "ra_in1k"}, "Apache-2.0"), ({"tag": "mine"}, ""), ({"license": "mit"}, "mit")],
+)
+def test_the_image_network_has_the_licence_of_its_weights(weights, licence):
+    config = {"architecture": "mobilenetv3_large_100", "pretrained_cfg": weights}
+    assert licence_of(config) == licence

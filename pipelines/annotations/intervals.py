@@ -4,14 +4,17 @@ Except for `merged`, the functions expect intervals that are sorted and disjoint
 """
 
 import math
-from bisect import bisect_left
-from collections.abc import Iterable, Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
 from pipelines.annotations.timed_events import Event
 
 Span = tuple[float, float]
 ALWAYS: Span = (0.0, math.inf)
+# Class -> the intervals that were not labelled for it. They are neither positive nor negative.
+Unobserved = Mapping[str, Sequence[Span]]
+ALL_OBSERVED: Unobserved = {}
 
 
 def merged(spans: Iterable[Span | Event]) -> list[Span]:
@@ -58,12 +61,13 @@ def seconds(spans: Iterable[Span]) -> float:
 
 def within(events: Iterable[Event], spans: Sequence[Span], is_closed: bool = False) -> list[Event]:
     """Clip events to intervals; `is_closed` keeps point events at an interval's end."""
-    closed_ends = {end for _, end in spans} - {start for start, _ in spans} if is_closed else ()
-    return [
-        event._replace(start=max(event.start, start), end=min(event.end, end))
-        for event in events
-        for start, end in spans
-        if (event.start < end and event.end > start)
-        or event.start == event.end == start
-        or (end in closed_ends and event.start == event.end == end)
-    ]
+    clipped = []
+    for event in events:
+        if event.start < event.end:
+            parts = shared([event[:2]], spans)
+            clipped += [event._replace(start=start, end=end) for start, end in parts]
+        elif index := bisect_right(spans, event.start, key=lambda span: span[0]):
+            start, end = spans[index - 1]
+            if event.start < end or (event.start == end and (is_closed or start == end)):
+                clipped.append(event)
+    return clipped

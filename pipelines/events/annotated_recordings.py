@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from pipelines.annotations.intervals import merged, shared, within
+from pipelines.annotations.intervals import merged, shared, within, without
 from pipelines.annotations.skipped import Skipped
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.timed_events import Event, with_length
 from pipelines.data.own.recordings import Recording, crop_mode_of, in_seconds
 from pipelines.events.event_volumes import volume_readers
 from pipelines.events.fit_detector import AnnotatedRecording
@@ -83,20 +83,28 @@ def _training_data(
     # An animal was observed if it has annotations, or if the recording is annotated as having no
     # events. Answers to `motion ask` don't count.
     is_watched = bool(events or (recording.marked and not recording.events))
-    annotated = [(start, seconds if end is None else end) for start, end in recording.marked]
+    annotated = merged((start, seconds if end is None else end) for start, end in recording.marked)
     observed = None if recording.observed is None else recording.observed_spans(subject, seconds)
     if observed is not None:
-        annotated = shared(merged(annotated), observed)
+        annotated = shared(annotated, observed)
+    events = with_confirmed(events, [answer.event for answer in answers if answer.is_yes])
+    denied = [answer.event for answer in answers if not answer.is_yes]
+    labelled = with_length([*events, *denied])
+    unobserved = {
+        label: without(spans, merged(event for event in labelled if event.label == label))
+        for label, spans in recording.unobserved_spans(subject, seconds).items()
+    }
     return AnnotatedRecording(
         features,
         recording.group,
-        with_confirmed(events, [answer.event for answer in answers if answer.is_yes]),
+        events,
         annotated if is_watched else [],
-        denied=[answer.event for answer in answers if not answer.is_yes],
+        denied=denied,
         is_sampled=not is_watched,
         path=recording.path,
         observed=observed,
         step_settings=steps,
+        unobserved=unobserved,
     )
 
 

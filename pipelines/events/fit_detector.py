@@ -6,7 +6,7 @@ Shapes: T steps, K classes, E events.
 import logging
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Sequence, Sized
-from itertools import chain, combinations
+from itertools import chain, permutations
 from typing import NamedTuple
 
 import numpy as np
@@ -27,7 +27,7 @@ from pipelines.events.viterbi import Run
 from pipelines.features.motion_windows import mirrored
 from pipelines.features.step_features import StepFeatures, absent_steps
 from pipelines.features.step_settings import StepSettings
-from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
+from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray
 from pipelines.io.errors import DatasetError
 from pipelines.observations import metrics
 
@@ -74,10 +74,17 @@ class AnnotatedRecording(NamedTuple):
     path: str = ""  # the recording's path, shared by all animals tracked in it
     observed: Sequence[intervals.Span] | None = None  # observed intervals; None if all was observed
     step_settings: StepSettings = StepSettings()  # the same for all recordings of a detector
+    unobserved: intervals.Unobserved = intervals.ALL_OBSERVED  # by class, overrides `annotated`
 
     @property
     def seconds(self) -> float:
         return len(self.features) * self.step_settings.step_seconds
+
+    def unobserved_steps(self, classes: Sequence[str]) -> BoolArray:
+        step_seconds = self.step_settings.step_seconds
+        return smoothing.unobserved_steps(
+            self.unobserved, classes, len(self.features), step_seconds
+        )
 
 
 def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.EventDetector:
@@ -205,7 +212,7 @@ class _Training:
         self.recordings, self.step_seconds = recordings, recordings[0].step_settings.step_seconds
         self.uses_video = recordings[0].step_settings.uses_video
         self.classes = sorted({event.label for one in recordings for event in one.events})
-        self.tiers = exclusive_tiers([one.events for one in recordings], self.classes)
+        self.tiers = exclusive_tiers(recordings, self.classes)
         self.folds = held_out_folds(recordings, NUM_FOLDS)
         # Add recordings with only `motion ask` answers to the folds: hard examples help stacking.
         asked = sorted({*range(len(recordings))}.difference(*self.folds))
@@ -221,7 +228,8 @@ class _Training:
             per_step_targets(one, self.classes, self._apart) for one in recordings
         ]
         # `steps`, `events` and their targets are lists with one entry per recording.
-        self.steps = _sample_steps(targets, rng)
+        self._is_unobserved = [one.unobserved_steps(self.classes) for one in recordings]
+        self.steps = _sample_steps(targets, np.concatenate(self._is_unobserved), rng)
         self.step_targets = [
             of_all[steps] for of_all, steps in zip(targets, self.steps, strict=True)
         ]
@@ -231,17 +239,22 @@ class _Training:
             amounts = np.concatenate([np.linalg.norm(motion, axis=1) for motion in blocks])
             self.still_targets = _still(amounts, np.concatenate(self.step_targets))
         self.events = _sample_events(recordings, rng)
-        one_hot = np.eye(len(self.classes), dtype=np.float32)
         self.event_targets = [
-            one_hot[[self.classes.index(event.label) for event in events]] for events in self.events
+            _event_targets(events, self.classes, one.unobserved)
+            for events, one in zip(self.events, recordings, strict=True)
         ]
 
     def detection_weights(self, held_out: Sequence[_HeldOut]) -> list[float]:
         def as_searched(scores: FloatArray) -> FloatArray:
             return np.hstack([detector.with_class_agnostic(scores[:, tier]) for tier in self.tiers])
 
+        def sampled(scores: _HeldOut, number: int) -> FloatArray:
+            # An unobserved class must not add to the class-agnostic score of the others.
+            steps = self.steps[number]
+            return np.where(self._is_unobserved[number][steps], 0, scores.steps[number][steps])
+
         numbers = [*held_out[0].steps]
-        scores = [[as_searched(one.steps[n][self.steps[n]]) for n in numbers] for one in held_out]
+        scores = [[as_searched(sampled(one, n)) for n in numbers] for one in held_out]
         targets = [self.step_targets[number] for number in numbers]
         order = [*chain(*self.tiers)]
         searched = [
@@ -288,9 +301,8 @@ class _Training:
         # Threshold and cost are tuned once for all point-event classes and once for all states.
         counts: dict[bool, list[DoubleArray]] = {gap > 0: [] for gap in gaps}
         for number, of_steps in scores.items():
-            truth = smoothing.Truth(
-                self.recordings[number].events, self.recordings[number].annotated, self.step_seconds
-            )
+            one = self.recordings[number]
+            truth = smoothing.Truth(one.events, one.annotated, self.step_seconds, one.unobserved)
             for tier, gap in zip(self.tiers, gaps, strict=True) if truth.annotated else ():
                 names = [self.classes[index] for index in tier]
                 counts[gap > 0].append(
@@ -493,26 +505,32 @@ def _owners(parts: Sequence[Sized]) -> IntArray:
     return np.repeat(np.arange(len(parts)), [len(part) for part in parts])
 
 
-def exclusive_tiers(events: Sequence[Sequence[Event]], classes: Sequence[str]) -> list[list[int]]:
-    """Group class indices greedily into tiers of mutually exclusive classes."""
-    total: defaultdict[str, float] = defaultdict(float)
+def exclusive_tiers(
+    recordings: Sequence[AnnotatedRecording], classes: Sequence[str]
+) -> list[list[int]]:
+    """Group class indices greedily into tiers of mutually exclusive classes.
+
+    Only time that was labelled for both classes shows whether they are exclusive.
+    """
+    # For classes (a, b): the seconds of a that were labelled for b, and those that show both.
+    total: defaultdict[tuple[str, str], float] = defaultdict(float)
     both: defaultdict[tuple[str, str], float] = defaultdict(float)
-    points = {event.label for event in chain(*events) if event.end == event.start}
-    for of_recording in events:
-        lasting = with_length(of_recording)
+    points = {e.label for recording in recordings for e in recording.events if e.end == e.start}
+    for recording in recordings:
+        lasting = with_length(recording.events)
         spans = {
             name: intervals.merged(event for event in lasting if event.label == name)
             for name in classes
         }
-        for name in classes:
-            total[name] += intervals.seconds(spans[name])
-        for one, other in combinations(classes, 2):
+        for one, other in permutations(classes, 2):
+            labelled = intervals.without(spans[one], recording.unobserved.get(other, ()))
+            total[one, other] += intervals.seconds(labelled)
             both[one, other] += intervals.seconds(intervals.shared(spans[one], spans[other]))
 
     def exclude(one: str, other: str) -> bool:
-        return (one in points) == (other in points) and both[one, other] <= MIN_OVERLAP * min(
-            total[one], total[other]
-        )
+        rarer = min(total[one, other], total[other, one])
+        is_same_kind = (one in points) == (other in points)
+        return is_same_kind and rarer > 0 and both[one, other] <= MIN_OVERLAP * rarer
 
     tiers: list[list[int]] = []
     for index, name in enumerate(classes):
@@ -580,13 +598,31 @@ def per_step_targets(
         if start < end < start + 2 * margin + step_seconds:
             is_unclear[between(start, end)] = False
     targets[is_unclear | absent_steps(recording.features)] = np.nan
+    targets[recording.unobserved_steps(classes)] = np.nan
     return targets
 
 
-def _sample_steps(targets: Sequence[FloatArray], rng: np.random.Generator) -> list[IntArray]:
+def _event_targets(
+    events: Sequence[Event], classes: Sequence[str], unobserved: intervals.Unobserved
+) -> FloatArray:
+    """Return one-hot targets (E, K); NaN for classes that were not labelled during an event."""
+    targets = np.zeros((len(events), len(classes)), np.float32)
+    for row, event in zip(targets, events, strict=True):
+        for index, name in enumerate(classes):
+            if name == event.label:
+                row[index] = 1
+            elif intervals.within([event], unobserved.get(name, ())):
+                row[index] = np.nan
+    return targets
+
+
+def _sample_steps(
+    targets: Sequence[FloatArray], is_unobserved: BoolArray, rng: np.random.Generator
+) -> list[IntArray]:
     """Sample each recording's training steps, balanced by class.
 
     Background counts as one class, and the intervals answered "no" in `motion ask` as another.
+    Background that was labelled for only some classes counts for the one that has least of it.
     """
     owners = _owners(targets)
     steps = np.concatenate([np.arange(len(one)) for one in targets])
@@ -597,8 +633,12 @@ def _sample_steps(targets: Sequence[FloatArray], rng: np.random.Generator) -> li
             "expected annotations within the duration of the recordings, and of their tracks if "
             "there are any; found none"
         )
-    kinds = np.where((of_all[annotated] > 0).any(axis=1), of_all[annotated].argmax(axis=1), -1)
-    kinds[np.isnan(of_all[annotated]).any(axis=1)] = -2
+    known = of_all[annotated]
+    kinds = np.where(np.isnan(known).any(axis=1), -2, -1)
+    is_partial, is_positive = is_unobserved[annotated].any(axis=1), (known > 0).any(axis=1)
+    num_negatives = np.where(known[is_partial] == 0, (known == 0).sum(axis=0), np.inf)
+    kinds[is_partial] = -3 - num_negatives.argmin(axis=1)
+    kinds[is_positive] = np.nan_to_num(known[is_positive]).argmax(axis=1)
     used = balanced_sample(annotated, kinds, MAX_STEPS, rng)
     return [steps[used[owners[used] == owner]] for owner in range(len(targets))]
 
@@ -616,6 +656,19 @@ def _sample_events(
     return by_recording
 
 
+def observed_detections(
+    events: Sequence[detector.DetectedEvent], unobserved: intervals.Unobserved
+) -> list[detector.DetectedEvent]:
+    """Clip each detection to the time that was labelled for its class."""
+    always = [intervals.ALWAYS]
+    observed = {label: intervals.without(always, spans) for label, spans in unobserved.items()}
+    return [
+        event._replace(start=part.start, end=part.end)
+        for event in events
+        for part in intervals.within([event.event], observed.get(event.label, always), True)
+    ]
+
+
 def fit_calibration(
     recordings: Sequence[AnnotatedRecording], detected: Sequence[Sequence[detector.DetectedEvent]]
 ) -> detector.PlattScaling:
@@ -630,6 +683,7 @@ def fit_calibration(
     examples += zip(scores, [False] * NUM_PRIOR_EVENTS, 1 - prior, strict=True)
     for recording, events in zip(recordings, detected, strict=True):
         (one,) = with_annotated_intervals([recording]) or [recording]
+        events = observed_detections(events, one.unobserved)
         named = [event.event for event in events]
         right = {index for _, index in metrics.matches(one.events, named)}
         for index, event in enumerate(events):

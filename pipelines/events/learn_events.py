@@ -9,7 +9,7 @@ from typing import NamedTuple
 import msgspec
 import safetensors.numpy
 
-from pipelines.annotations.intervals import ALWAYS, Span, merged, within
+from pipelines.annotations.intervals import ALWAYS, Span, merged, within, without
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, skipped_notes, warn_of_skipped
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.recordings import Recording, check_testable, crop_mode_of
@@ -17,7 +17,13 @@ from pipelines.events.annotated_recordings import read_annotated_recordings, sou
 from pipelines.events.detector import DEFAULT_CALIBRATION, ENCODER, DetectedEvent, EventDetector
 from pipelines.events.event_volumes import with_event_volumes
 from pipelines.events.feature_sets import KEYPOINTS
-from pipelines.events.fit_detector import AnnotatedRecording, fit_calibration, held_out_folds, learn
+from pipelines.events.fit_detector import (
+    AnnotatedRecording,
+    fit_calibration,
+    held_out_folds,
+    learn,
+    observed_detections,
+)
 from pipelines.events.novelty import flicker
 from pipelines.features.appearance import read_encoder
 from pipelines.features.step_settings import StepSettings, choose_step_settings
@@ -45,16 +51,18 @@ class Tested(NamedTuple):
     annotated: Sequence[Span]  # fully annotated intervals
     found: Sequence[DetectedEvent]  # detections of a model that was not trained on this recording
     subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
+    # Intervals in which a subject was not labelled for a class, or for any if the label is "".
+    unobserved: Sequence[Event] = ()
 
     def by_subject(self) -> Iterator[tuple[str, list[Event], list[DetectedEvent]]]:
         for subject in self.subjects:
             true = [event for event in self.true if subject in ("", event.subject)]
             yield subject, true, [event for event in self.found if event.subject == subject]
 
-    @property
-    def judged(self) -> Sequence[Span]:
-        """The evaluated intervals: the fully annotated ones, or else the whole recording."""
-        return self.annotated or [(0.0, self.seconds)]
+    def judged(self, subject: str, label: str = "") -> list[Span]:
+        """Return the evaluated intervals: the fully annotated ones, or else all observed time."""
+        gaps = (e for e in self.unobserved if e.subject == subject and e.label in ("", label))
+        return without(self.annotated or [(0.0, self.seconds)], merged(gaps))
 
 
 def classes_of(tested: Sequence[Tested]) -> list[str]:
@@ -64,9 +72,9 @@ def classes_of(tested: Sequence[Tested]) -> list[str]:
 def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
     classes = classes_of(tested)
     tallies = [
-        tally(true, [event.event for event in detected], classes, one.judged)
+        tally(true, [event.event for event in detected], classes, one.judged(subject))
         for one in tested
-        for _, true, detected in one.by_subject()
+        for subject, true, detected in one.by_subject()
     ]
     return by_group(tallies, (one.group for one in tested for _ in one.subjects))
 
@@ -81,7 +89,8 @@ class _Row(NamedTuple):
     path: str  # The recording, relative to the dataset's root or absolute.
     group: str  # Recordings of one group are in the same fold.
     # `recording` (its duration), `marked` (a fully annotated interval), `true` (an annotation),
-    # `found` (a detection) or `skipped` (the only row of a recording that can't be used).
+    # `found` (a detection), `unobserved` (not labelled for this class, or for any) or `skipped`
+    # (the only row of a recording that can't be used).
     kind: str
     start: float  # Start in seconds from the first frame.
     end: float  # End in seconds, exclusive.
@@ -103,6 +112,7 @@ def write_tested(
         rows += [_Row(*who, "recording", 0.0, one.seconds, "", name, 1.0) for name in one.subjects]
         rows += [_Row(*who, "marked", *span, "", "", 1.0) for span in one.annotated]
         rows += [_Row._make([*who, "true", *event, 1.0]) for event in one.true]
+        rows += [_Row._make([*who, "unobserved", *gap, 1.0]) for gap in one.unobserved]
         rows += [
             _Row._make([*who, "found", *event.event, event.probability]) for event in one.found
         ]
@@ -122,18 +132,21 @@ def read_tested(path: Path) -> list[Tested]:
             rows_by_path[row.path].append(row)
     tested = []
     for name, rows in rows_by_path.items():
-        wholes, annotated, true, detected = (
+        wholes, annotated, true, detected, unobserved = (
             [row for row in rows if row.kind == kind]
-            for kind in ("recording", "marked", "true", "found")
+            for kind in ("recording", "marked", "true", "found", "unobserved")
         )
         true_events = [Event(row.start, row.end, row.label, row.subject) for row in true]
-        spans = [(row.start, row.end) for row in annotated]
+        gaps = [Event(row.start, row.end, row.label, row.subject) for row in unobserved]
+        spans = merged((row.start, row.end) for row in annotated)
         detected_events = [
             DetectedEvent(row.start, row.end, row.label, row.probability, row.subject)
             for row in detected
         ]
         seconds, group, subjects = wholes[0].end, wholes[0].group, [row.subject for row in wholes]
-        tested.append(Tested(name, seconds, group, true_events, spans, detected_events, subjects))
+        tested.append(
+            Tested(name, seconds, group, true_events, spans, detected_events, subjects, gaps)
+        )
     return tested
 
 
@@ -232,15 +245,29 @@ def _tested(
             events = [
                 event._replace(start=part.start, end=part.end, subject=name)
                 for name, crop in watched.items()
-                for event in detected_by_subject[name]
+                for event in observed_detections(detected_by_subject[name], crop.unobserved)
                 for part in within([event.event], crop.observed or [ALWAYS], is_closed=True)
             ]
             first, *_ = watched.values()
-            seconds = first.seconds
-            annotated = first.annotated
-            if recording.observed is not None:
-                annotated = merged(span for crop in watched.values() for span in crop.annotated)
-            yield Tested(recording.path, seconds, first.group, true, annotated, events, [*watched])
+            annotated = merged(span for crop in watched.values() for span in crop.annotated)
+            gaps = [gap for name, crop in watched.items() for gap in _unobserved(crop, name)]
+            yield Tested(
+                recording.path,
+                first.seconds,
+                first.group,
+                true,
+                annotated,
+                events,
+                [*watched],
+                gaps,
+            )
+
+
+def _unobserved(crop: AnnotatedRecording, subject: str) -> list[Event]:
+    gaps = dict(crop.unobserved)
+    if crop.observed is not None:
+        gaps[""] = without([(0.0, crop.seconds)], crop.observed)
+    return [Event(*span, label, subject) for label, spans in gaps.items() for span in spans]
 
 
 def learn_and_test(

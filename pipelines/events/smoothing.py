@@ -7,6 +7,7 @@ Shapes: T steps, K classes of a tier, G settings, E events.
 """
 
 from collections.abc import Iterable, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
@@ -42,6 +43,7 @@ class Truth(NamedTuple):
     events: Sequence[Event]
     annotated: Sequence[intervals.Span]
     step_seconds: float
+    unobserved: intervals.Unobserved = intervals.ALL_OBSERVED
 
 
 def steps_in(
@@ -55,6 +57,14 @@ def steps_in(
     return is_inside
 
 
+def unobserved_steps(
+    unobserved: intervals.Unobserved, classes: Sequence[str], num_steps: int, step_seconds: float
+) -> NDArray[np.bool_]:
+    """Return a mask (T, K) of the steps that were not labelled for each class."""
+    masks = [steps_in(unobserved.get(name, ()), num_steps, step_seconds) for name in classes]
+    return np.stack(masks, axis=1)
+
+
 def count_agreement(
     scores: FloatArray, names: Sequence[str], gap: int, truth: Truth, ignores_class: bool
 ) -> DoubleArray:
@@ -63,6 +73,10 @@ def count_agreement(
     `gap` is the minimum number of steps between point events, 0 for states. With `ignores_class`,
     a detection of any class in `names` is correct, since a later stage classifies it again.
     """
+    by_class = [
+        intervals.without(truth.annotated, truth.unobserved.get(name, ())) for name in names
+    ]
+    truth = truth._replace(annotated=intervals.merged(chain(*by_class)))
     true = intervals.within(
         [event for event in truth.events if event.label in names], truth.annotated, is_closed=True
     )
@@ -74,6 +88,9 @@ def count_agreement(
     paths = viterbi_paths(with_class_agnostic(scores), thresholds.astype("f4"), costs.astype("f4"))
     is_evaluated = steps_in(truth.annotated, len(scores), truth.step_seconds)
     paths[:, ~is_evaluated] = -1
+    for index, name in enumerate(names):
+        if gaps := truth.unobserved.get(name):
+            paths[(paths == index) & steps_in(gaps, len(scores), truth.step_seconds)] = -1
     true_path = np.full(len(scores), -1, np.int8)
     spans = np.zeros((len(true), 3), np.int64)
     for number, event in enumerate(sorted(true)):
@@ -133,6 +150,8 @@ def _count_points(
     true = [event._replace(label=labels[names.index(event.label)]) for event in truth.events]
     best, rows = scores.max(axis=1), []
     steps = peaks(best, gap)
+    is_unobserved = unobserved_steps(truth.unobserved, names, len(scores), truth.step_seconds)
+    steps = steps[~is_unobserved[steps, scores[steps].argmax(axis=1)]]
     for threshold in THRESHOLDS:
         times = (
             (step, (step + 0.5) * truth.step_seconds) for step in steps[best[steps] >= threshold]

@@ -85,6 +85,11 @@ def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> l
         lines.append(
             "The recordings have no background time, so the false positive rate is undefined."
         )
+    if partial := sorted({gap.label for one in tested for gap in one.unobserved} - {""}):
+        lines.append(
+            f"These classes are labelled in only part of the annotated time: {', '.join(partial)}. "
+            "Each is trained, evaluated and shown only there."
+        )
     groups = {one.group for one in tested if one.true}
     if len(groups) == 1:
         lines.append(
@@ -121,15 +126,17 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
     """Return each class's annotated and detected time budget, within the evaluated intervals."""
     tallies, rows = tallies_of(tested), []
     time_f1, event_f1 = metrics.f1_by_class(tallies)
-    total = sum(intervals.seconds(one.judged) * len(one.subjects) for one in tested)
     for index, name in enumerate(classes):
+        total = intervals.seconds(
+            span for one in tested for subject in one.subjects for span in one.judged(subject, name)
+        )
         row: dict[str, Any] = {"name": name}
         for kind in ("true", "detected"):
             events, time = (
                 sum(float(getattr(tally, f"{kind}_{what}")[index]) for tally in tallies)
                 for what in ("events", "seconds")
             )
-            length, percent = time / max(events, 1), 100 * time / total
+            length, percent = time / max(events, 1), 100 * time / (total or 1)
             row[kind] = {"events": int(events), "time": time, "percent": percent, "mean": length}
         row["f1"] = [None if np.isnan(f1[index]) else f1[index] for f1 in (event_f1, time_f1)]
         rows.append(row)

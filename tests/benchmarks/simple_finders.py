@@ -41,7 +41,7 @@ def simple_finder(
     classes = sorted({event.label for one in marked for event in one.events})
     features = np.concatenate([describe(one.features)[::STRIDE] for one in marked])
     tiers = []
-    for tier in exclusive_tiers([one.events for one in marked], classes):
+    for tier in exclusive_tiers(marked, classes):
         names = [classes[place] for place in tier]
         labels = np.concatenate([_labels(one, names)[::STRIDE] for one in marked])
         events = [event for one in marked for event in one.events if event.label in names]

@@ -14,7 +14,7 @@ import msgspec
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.answers import Answer, is_answer_table, read_answers
 from pipelines.annotations.event_files import ANSWERS, event_reader
-from pipelines.annotations.intervals import ALWAYS, Span, merged, shared
+from pipelines.annotations.intervals import ALWAYS, Span, Unobserved, merged, shared, without
 from pipelines.annotations.observation import (
     Annotations,
     Observation,
@@ -66,9 +66,21 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
     counts_frames: bool = False  # times are frame numbers instead of seconds
     answers: tuple[Answer, ...] = ()  # yes/no answers from `motion ask`; times are in seconds
     tracks: Tracked | None = None  # if set, subjects of events and answers are track names
-    # Intervals in which each subject was observed for all behaviours, as (subject, start, end) in
+    # Intervals in which each subject was observed for any behaviour, as (subject, start, end) in
     # the unit of the events; the subject "" means all. None if all were observed throughout.
     observed: tuple[tuple[str, float, float | None], ...] | None = None
+    # Observed intervals that were not labelled for a class, as (subject, class, start, end).
+    unobserved: tuple[tuple[str, str, float, float | None], ...] = ()
+
+    def unobserved_spans(self, subject: str, seconds: float) -> Unobserved:
+        """Return the intervals in which a subject was not labelled for each class."""
+        names = self.tracks.names if self.tracks else {}
+        owners = {name for name, track in names.items() if track == subject} or {""}
+        spans = defaultdict(list)
+        for owner, label, start, end in self.unobserved:
+            if owner in owners:
+                spans[label].append((start, seconds if end is None else end))
+        return {label: shared(merged(spans[label]), [(0.0, seconds)]) for label in spans}
 
     def observed_spans(self, subject: str, seconds: float) -> list[Span]:
         """Return a subject's observed intervals, given the recording's duration in seconds."""
@@ -289,6 +301,12 @@ def _recordings(
     """Build a Recording for each video in the dataset, and for annotated videos outside it."""
     labels, _ = spellings([one for source in sources.values() for one in source.observations])
     pattern = re.compile(options.recording) if options.recording else None
+    classes = {
+        labels[event.label]
+        for source in sources.values()
+        for observation in source.observations
+        for event in observation.events
+    } - {NOTHING}
     recordings = []
     for path in sorted({*videos, *sources}):
         observations = sources[path].observations if path in sources else []
@@ -312,6 +330,7 @@ def _recordings(
                 tuple(map(_open_ended, background)),
                 any(observation.counts_frames for observation in observations),
                 observed=_observed(observations),
+                unobserved=_unobserved(observations, classes),
             )
         )
     return recordings
@@ -327,17 +346,31 @@ def _observed(
     """Return (subject, start, end) of each observed interval; None if all time was observed."""
     if all(list(observation.intervals) == [ALWAYS] for observation in observations):
         return None
-    spans: dict[str, list[Span]] = {}
-    for subject, label in {(e.subject, e.label) for one in observations for e in one.events}:
-        observed_spans = observed_time(observations, subject, label)
-        spans[subject] = shared(spans.get(subject, [ALWAYS]), observed_spans)
-    spans[""] = reduce(shared, spans.values(), observed_time(observations, None, None))
-    # If no interval was observed for every behaviour, use those observed for any behaviour.
-    return tuple(
-        (subject, *_open_ended(span))
-        for subject in sorted(spans)
-        for span in spans[subject] or observed_time(observations, subject or None, None)
-    )
+    subjects = {event.subject for one in observations for event in one.events}
+    spans = {subject: observed_time(observations, subject, None) for subject in subjects}
+    # The whole frame is observed while all subjects are, unless they were observed in turn.
+    of_any = observed_time(observations, None, None)
+    spans[""] = reduce(shared, spans.values(), of_any) or of_any
+    return tuple((name, *_open_ended(span)) for name in sorted(spans) for span in spans[name])
+
+
+def _unobserved(
+    observations: Sequence[Observation], classes: Collection[str]
+) -> tuple[tuple[str, str, float, float | None], ...]:
+    """Return (subject, class, start, end) of the time that was labelled only for other classes."""
+    subjects = {name for one in observations for name in (*one.subjects, *one.coded_subjects)}
+    rows = []
+    for label in sorted(classes):
+        gaps = {
+            subject: without(
+                observed_time(observations, subject or None, None),
+                observed_time(observations, subject or None, label),
+            )
+            for subject in sorted({"", *subjects})
+        }
+        gaps[""] = merged(span for spans in gaps.values() for span in spans)
+        rows += [(name, label, *_open_ended(span)) for name in gaps for span in gaps[name]]
+    return tuple(rows)
 
 
 def _with_answers(
@@ -422,6 +455,10 @@ def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
             and tuple(
                 (subject, seconds(start), None if end is None else seconds(end))
                 for subject, start, end in recording.observed
+            ),
+            unobserved=tuple(
+                (subject, label, seconds(start), None if end is None else seconds(end))
+                for subject, label, start, end in recording.unobserved
             ),
             counts_frames=False,
         )

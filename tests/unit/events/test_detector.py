@@ -177,7 +177,8 @@ def test_a_missing_annotation_is_no_evidence():
 
 def test_only_classes_that_exclude_each_other_share_a_tier():
     events = [Event(0, 10, "sit"), Event(2, 5, "eat"), Event(11, 15, "walk")]
-    assert exclusive_tiers([events], ["eat", "sit", "walk"]) == [[0, 2], [1]]
+    one = AnnotatedRecording(np.zeros(0), "", events, [])
+    assert exclusive_tiers([one], ["eat", "sit", "walk"]) == [[0, 2], [1]]
 
 
 def test_agreement_counts_time_events_and_nothing():

@@ -7,13 +7,15 @@ the rest of the recording, and a "no" applies to one class only.
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.event_files import ANSWER_COLUMNS, ANSWERS, has_answers
+from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.timed_events import Event, checked, parse_seconds, seconds_text
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import CsvRow, Form, Table, read_table, write_csv_rows
 from pipelines.io.errors import DatasetError
 from pipelines.video.video_files import path_cell
 
+ANSWERS = "answers.csv"
+ANSWER_COLUMNS = ("video", "start", "end", "label", "answer", "subject")
 _NEEDED = ANSWER_COLUMNS[:-1]
 _MEANINGS = {"yes": True, "y": True, "no": False, "n": False}
 
@@ -23,8 +25,9 @@ class Answer(NamedTuple):
     is_yes: bool
 
 
-def is_answer_table(path: Path) -> bool:
-    return path.name == ANSWERS and has_answers(path)
+def has_answers(file: EventFile) -> bool:
+    """Return whether a file is the table of `motion ask`, or a copy of it under another name."""
+    return file.has_columns(_NEEDED if file.path.name == ANSWERS else ANSWER_COLUMNS)
 
 
 def read_answers(path: Path) -> list[tuple[str, Answer]]:

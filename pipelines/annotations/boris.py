@@ -18,16 +18,18 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import (
     MODIFIER_SEPARATOR,
     Annotations,
-    Coded,
     CodingScheme,
     Observation,
+    behaviour_of,
 )
+from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, read_skipped, skipped_text
-from pipelines.annotations.timed_events import Event, EventRecord, PlacedVideo, within_videos
+from pipelines.annotations.timed_events import Event, PlacedVideo, within_videos
 from pipelines.io.errors import DatasetError, listed
 
 # Tolerance for BORIS's rounding of video durations and frame times.
@@ -41,11 +43,6 @@ _BY_MODEL = "Events detected by motion find"
 _MALFORMED = (ValueError, KeyError, TypeError, AttributeError, IndexError)
 
 
-class ModifiedEvent(NamedTuple):
-    event: Event
-    modifiers: str
-
-
 class LogEntry(NamedTuple):
     """One entry of BORIS's event list: a point event, or the start or stop of a state."""
 
@@ -54,9 +51,12 @@ class LogEntry(NamedTuple):
     label: str
     modifiers: str
 
-    def until(self, end: float) -> ModifiedEvent:
-        event = Event(self.time, end, self.label, self.subject)
-        return ModifiedEvent(event, modifiers_of([self.modifiers]))
+    def until(self, end: float) -> Event:
+        """Return the event, as groom|self. BORIS writes None for a set without a modifier."""
+        sets = [part.strip() or "None" for part in self.modifiers.split("|")]
+        while sets and sets[-1] == "None":
+            sets.pop()
+        return Event(self.time, end, MODIFIER_SEPARATOR.join([self.label, *sets]), self.subject)
 
 
 class Session(NamedTuple):
@@ -65,17 +65,17 @@ class Session(NamedTuple):
     location: str  # file and observation name, for error messages
     name: str
     videos: Sequence[PlacedVideo]
-    events: Sequence[ModifiedEvent]  # on the observation's clock
-    coded: Sequence[Coded]  # the parts of the videos inside the observation's time interval
+    events: Sequence[Event]  # on the observation's clock
+    parts: Sequence[Observation]  # of each video inside the time interval, without events
     remedy: str = OFFSET_REMEDY  # advice in the warning about events outside all videos
 
 
-def read_project(path: Path) -> Annotations:
+def read_project(file: EventFile) -> Annotations:
     """Read all observations of videos, including those without events.
 
     An invalid observation is skipped with a warning.
     """
-    content = path.read_bytes()
+    path, content = file.path, file.path.read_bytes()
     try:
         is_compressed = path.suffix.lower() == ".gz"
         project = json.loads(gzip.decompress(content) if is_compressed else content)
@@ -96,13 +96,8 @@ def read_project(path: Path) -> Annotations:
         except _MALFORMED as error:
             problems.append(str(_not_boris_7(location, error)))
     remarks = without_videos(path, not_of_videos)
-    labels = {event.label for session in sessions for event, _ in session.events}
-    repeated = {
-        label
-        for session in sessions
-        for label, count in Counter(event.label for event, _ in session.events).items()
-        if count > 1
-    }
+    counts = [Counter(behaviour_of(event.label) for event in one.events) for one in sessions]
+    repeated = {label for count in counts for label in count if count[label] > 1}
     if undeclared := sorted(repeated - scheme.behaviours):
         remarks.append(
             f"{path}: the ethogram lacks {listed(undeclared, 5)}, so each start and stop is read "
@@ -110,9 +105,31 @@ def read_project(path: Path) -> Annotations:
         )
     description = str(project.get("project_description"))
     if not description.startswith(_BY_MODEL):
-        scheme = scheme._replace(unused=scheme.behaviours - labels)
-    annotations = to_annotations(sessions, scheme, problems, remarks)
+        scheme = scheme._replace(unused=scheme.behaviours.difference(*counts))
+    annotations = _without_renamed(path, to_annotations(sessions, scheme, problems, remarks))
     return annotations._replace(skipped=read_skipped(description))
+
+
+PROJECT = Format({".boris"}, read_project, is_project=True)
+
+
+def _without_renamed(path: Path, annotations: Annotations) -> Annotations:
+    """Drop the former names that a project still lists after its subjects were renamed."""
+    declared = {name for one in annotations.observations for name in one.scheme.subjects} - {""}
+    observed = {name for one in annotations.observations for name in one.subjects} - {""}
+    keys = {*map(class_key, declared)}
+    former = {name for name in observed if class_key(name) not in keys}
+    if not former or declared <= observed:
+        return annotations
+    remark = (
+        f"{path}: the variable '{SUBJECTS_VARIABLE}' is ignored for {listed(sorted(former))}: the "
+        f"project's subjects are {listed(sorted(declared))}. If you renamed them, do so there too"
+    )
+    observations = [
+        one._replace(subjects=tuple(name for name in one.subjects if name not in former))
+        for one in annotations.observations
+    ]
+    return Annotations(observations, [*annotations.remarks, remark])
 
 
 def _declared_scheme(project: Mapping[str, Any]) -> CodingScheme:
@@ -149,31 +166,23 @@ def to_annotations(
 
     `problems` has the errors of skipped observations; the first is raised if all were skipped.
     """
-    events = [event for session in sessions for event, _ in session.events]
+    events = [event for session in sessions for event in session.events]
     subjects = frozenset(event.subject for event in events)
     # A project may declare subjects and never use the feature.
     scheme = scheme._replace(
-        behaviours=scheme.behaviours | {event.label for event in events},
+        behaviours=scheme.behaviours | {behaviour_of(event.label) for event in events},
         subjects=scheme.subjects | subjects if any(subjects) else frozenset(),
     )
-    records: list[EventRecord] = []
-    coded: list[Coded] = []
-    problems, remarks = [*problems], [*remarks]
-    for location, name, videos, session_events, observed, remedy in sessions:
-        spans = {part.video: [(part.start, part.end)] for part in observed}
-        outside, num_clipped = [], 0
-        for event, modifiers in session_events:
-            parts = [
-                EventRecord(video, event._replace(start=start, end=end), "", False, name, modifiers)
-                for video, start, end in within_videos(event.start, event.end, videos)
-            ]
-            records += [record for record in parts if record.video in spans]
-            num_clipped += any(
-                within([record.event], spans.get(record.video, ()), is_closed=True)
-                != [record.event]
-                for record in parts
-            )
-            outside += [] if parts else [event]
+    observations, problems, remarks = [], [*problems], [*remarks]
+    for location, name, videos, session_events, parts, remedy in sessions:
+        by_video, outside = defaultdict(list), []
+        for event in session_events:
+            if not (pieces := within_videos(event.start, event.end, videos)):
+                outside.append(event)
+            for video, start, end in pieces:
+                by_video[video].append(event._replace(start=start, end=end))
+        spans = defaultdict(list, {part.video: [*part.intervals] for part in parts})
+        clipped = [e for v in by_video for e in by_video[v] if within([e], spans[v], True) != [e]]
         if outside:
             problems.append(
                 f"{location}: expected events between {videos[0].begin:g} and {videos[-1].end:g} "
@@ -181,33 +190,20 @@ def to_annotations(
                 f"{outside[0].start:g} s. {len(outside)} of {len(session_events)} events are left "
                 f"out; {remedy}"
             )
-        if num_clipped:
+        if clipped:
             remarks.append(
-                f"{location}: {num_clipped} of {len(session_events)} events extend outside the "
+                f"{location}: {len(clipped)} of {len(session_events)} events extend outside the "
                 "observation's time interval and are clipped to it"
             )
-        if not outside or len(outside) < len(session_events):
-            coded += [
-                part._replace(
-                    observation=name, scheme=scheme, has_gaps=part.has_gaps or bool(outside)
-                )
-                for part in observed
-            ]
-    if problems and not records and not coded:
+        if outside and len(outside) == len(session_events):
+            continue
+        for part in parts:
+            one = part._replace(events=by_video.pop(part.video, []), name=name, scheme=scheme)
+            has_gaps = part.has_gaps or bool(outside)
+            observations.append(one._replace(has_gaps=has_gaps, has_modifiers=True))
+    if problems and not observations:
         raise DatasetError(problems[0])
-    return Annotations(records, coded, [*problems, *remarks])
-
-
-def modifiers_of(cells: Iterable[str]) -> str:
-    """Join an event's modifiers with |. BORIS writes None for a modifier set with no selection.
-
-    >>> modifiers_of(["self |None"]), modifiers_of(["None", "left", ""]), modifiers_of(["None"])
-    ('self', 'None|left', '')
-    """
-    sets = [part.strip() or "None" for part in "|".join(cells).split("|")]
-    while sets and sets[-1] == "None":
-        sets.pop()
-    return MODIFIER_SEPARATOR.join(sets)
+    return Annotations(observations, [*problems, *remarks])
 
 
 def listed_subjects(variables: Mapping[str, object]) -> tuple[str, ...]:
@@ -237,7 +233,7 @@ def shifted(video: PlacedVideo, seconds: float) -> PlacedVideo:
 
 def paired(
     starts: Iterable[LogEntry], stops: Iterable[LogEntry]
-) -> tuple[list[ModifiedEvent], list[LogEntry]]:
+) -> tuple[list[Event], list[LogEntry]]:
     """Pair start and stop entries into state events; also return the unpaired entries."""
     by_state: defaultdict[tuple[str, ...], tuple[list[LogEntry], list[LogEntry]]]
     by_state = defaultdict(lambda: ([], []))
@@ -297,19 +293,20 @@ def _read_session(
 
     start, end = observation.get("observation time interval") or (0, 0)
     subjects = listed_subjects(observation.get("independent_variables") or {})
-    coded = []
+    parts = []
     for video in played:
         seconds = float(lengths.get(video.video) or 0)
         for file, first, last in within_videos(float(start), float(end) or math.inf, [video]):
             # If the interval reaches the video's end, use inf: BORIS's duration may be inexact.
             until = math.inf if 0 < round(seconds, 3) <= round(last, 3) else last
-            coded.append(Coded(file, first, until, subjects=subjects, seconds=seconds))
-    if not coded:
+            part = Observation(file, intervals=[(first, until)], subjects=subjects, seconds=seconds)
+            parts.append(part)
+    if not parts:
         raise DatasetError(
             f"{location}: expected a time interval within its videos, found one from {start:g} s; "
             "in BORIS, edit the observation. The interval does not include the time offset"
         )
-    return Session(location, name, videos, _events(location, observation["events"], states), coded)
+    return Session(location, name, videos, _events(location, observation["events"], states), parts)
 
 
 def _num_matching_frames(
@@ -336,29 +333,22 @@ def _sorted_by_date(location: str, videos: Iterable[PlacedVideo]) -> list[Placed
     return in_order
 
 
-def _events(
-    location: str, rows: Iterable[Sequence[Any]], states: frozenset[str]
-) -> list[ModifiedEvent]:
+def _events(location: str, rows: Iterable[Sequence[Any]], states: frozenset[str]) -> list[Event]:
     """Convert BORIS's event list, in which the entries of a state alternate start and stop."""
-    starts: list[LogEntry] = []
-    stops: list[LogEntry] = []
-    points: list[ModifiedEvent] = []
-    is_open: defaultdict[tuple[str, ...], bool] = defaultdict(bool)
+    events, started = [], dict[tuple[str, ...], LogEntry]()
     for time, *texts in sorted(rows, key=lambda row: float(row[0])):
         entry = LogEntry(float(time), *texts[:3])
-        if entry.label not in states:
-            points.append(entry.until(entry.time))
-            continue
-        (stops if is_open[entry[1:]] else starts).append(entry)
-        is_open[entry[1:]] ^= True
-    events, unpaired = paired(starts, stops)
-    if unpaired:
-        who = f" of {unpaired[0].subject}" if unpaired[0].subject else ""
+        if entry.label in states and entry[1:] not in started:
+            started[entry[1:]] = entry
+        else:  # A point event is its own start.
+            events.append(started.pop(entry[1:], entry).until(entry.time))
+    for entry in started.values():
+        who = f" of {entry.subject}" if entry.subject else ""
         raise DatasetError(
-            f"{location}: {unpaired[0].label}{who} starts at {unpaired[0].time:g} s and never "
-            "stops; in BORIS, Observations > Fix unpaired state events, and save the project"
+            f"{location}: {entry.label}{who} starts at {entry.time:g} s and never stops; in BORIS, "
+            "Observations > Fix unpaired state events, and save the project"
         )
-    return points + events
+    return events
 
 
 def _not_boris_7(location: str, error: Exception) -> DatasetError:
@@ -381,9 +371,7 @@ def project_text(
     """
     scheme = observations[0].scheme
     stems = Counter(Path(observation.video).stem for observation in observations)
-    subjects = sorted(
-        {name for observation in observations for name in observation.subjects} - {""}
-    )
+    subjects = sorted({name for one in observations for name in one.subjects} - {""})
     variable = {
         "label": SUBJECTS_VARIABLE,
         "description": "The subjects that were watched, separated by commas",
@@ -433,23 +421,17 @@ def project_text(
 def _observation(
     observation: Observation, date: str, comments: Mapping[Event, str]
 ) -> dict[str, object]:
-    video, seconds, fps = (
-        Path(observation.video).absolute().as_posix(),
-        observation.seconds,
-        observation.fps,
-    )
-    subjects = io.StringIO()
-    csv.writer(subjects, lineterminator="").writerow(
-        name or NO_SUBJECT for name in observation.subjects
-    )
+    video = Path(observation.video).absolute().as_posix()
+    seconds, fps, subjects = observation.seconds, observation.fps, io.StringIO()
+    names = [name or NO_SUBJECT for name in observation.subjects]
+    csv.writer(subjects, lineterminator="").writerow(names)
     variables = {SUBJECTS_VARIABLE: subjects.getvalue()} if any(observation.subjects) else {}
+    starts = [(event.start, event, comments.get(event, "")) for event in observation.events]
+    stops = [(e.end, e, "") for e in observation.events if e.label not in observation.scheme.points]
     entries = [
         # The frame index is time * fps, as estimated by mpv, BORIS's media player.
         [round(time, 3), event.subject, event.label, "", comment, round(time * fps)]
-        for event in observation.events
-        for time, comment in ((event.start, comments.get(event, "")), (event.end, ""))[
-            : 1 if event.label in observation.scheme.points else 2
-        ]
+        for time, event, comment in (*stops, *starts)
     ]
     return {
         "file": {"1": [video], **{str(player): [] for player in range(2, 9)}},

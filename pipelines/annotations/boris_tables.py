@@ -23,7 +23,6 @@ from pipelines.annotations.boris import (
     OFFSET_REMEDY,
     SLACK_SECONDS,
     LogEntry,
-    ModifiedEvent,
     Session,
     end_to_end,
     listed_subjects,
@@ -32,9 +31,10 @@ from pipelines.annotations.boris import (
     to_annotations,
     without_videos,
 )
-from pipelines.annotations.observation import Annotations, Coded, CodingScheme
-from pipelines.annotations.timed_events import PlacedVideo, checked, parse_seconds
-from pipelines.io.csv_rows import Table
+from pipelines.annotations.observation import Annotations, CodingScheme, Observation
+from pipelines.annotations.sheets import EventFile, Format
+from pipelines.annotations.timed_events import Event, PlacedVideo, checked, parse_seconds
+from pipelines.io.csv_rows import TABLE_ENDINGS
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.video.video_files import plain_path
 
@@ -49,8 +49,13 @@ _PLAYER = re.compile(r"[|\s]*player #\d+: ?")
 Rows = Sequence[Mapping[str, str]]
 
 
-def read_boris_table(path: Path, table: Table) -> Annotations:
+def _columns(file: EventFile) -> tuple[str, ...]:
+    return next(filter(file.has_columns, (TABULAR, AGGREGATED)), ())
+
+
+def _read(file: EventFile) -> Annotations:
     """Read the events of all observations, skipping live and image observations."""
+    path, table = file.path, file.table(_columns(file))
     reader = csv.reader(table.form.above.splitlines(), delimiter=table.form.separator)
     above: defaultdict[str, list[str]] = defaultdict(list)
     for title, *cells in filter(None, reader):
@@ -81,15 +86,14 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
             not_of_videos.append(name)
             continue
         lengths = _lengths(rows[0], location)
-        about = Coded("", has_gaps=bool(unpaired or remedy), subjects=listed_subjects(rows[0]))
-        coded = [
-            about._replace(video=video, seconds=seconds)
-            for (video, *_), seconds in zip(
-                videos, lengths if len(lengths) == len(videos) else repeat(0.0), strict=False
-            )
+        seconds = lengths if len(lengths) == len(videos) else repeat(0.0)
+        subjects, has_gaps = listed_subjects(rows[0]), bool(unpaired or remedy)
+        parts = [
+            Observation(placed.video, subjects=subjects, seconds=length, has_gaps=has_gaps)
+            for placed, length in zip(videos, seconds, strict=False)
         ]
         if events:
-            sessions.append(Session(location, name, videos, events, coded, remedy or OFFSET_REMEDY))
+            sessions.append(Session(location, name, videos, events, parts, remedy or OFFSET_REMEDY))
     remarks = without_videos(path, not_of_videos)
     has_offsets = _OFFSET in above or _OFFSET in table.columns
     if sessions and not has_offsets and not any(_frame(row.values) for row in table.rows):
@@ -100,7 +104,10 @@ def read_boris_table(path: Path, table: Table) -> Annotations:
     return to_annotations(sessions, CodingScheme(), problems, remarks)
 
 
-def _events(rows: Rows) -> tuple[list[ModifiedEvent], list[LogEntry]]:
+EXPORT = Format(TABLE_ENDINGS, _read, _columns)
+
+
+def _events(rows: Rows) -> tuple[list[Event], list[LogEntry]]:
     """Return the events on the observation's clock, and the unpaired starts and stops."""
     events = []
     entries: dict[str, list[LogEntry]] = {"START": [], "STOP": []}
@@ -110,7 +117,7 @@ def _events(rows: Rows) -> tuple[list[ModifiedEvent], list[LogEntry]]:
         entry = LogEntry(_time(row), subject, row["Behavior"], modifiers)
         if AGGREGATED[2] in row:
             events.append(entry.until(_seconds(row[AGGREGATED[3]], row["place"])))
-            checked(events[-1].event, row["place"])
+            checked(events[-1], row["place"])
         elif (status := _status(row)) == "POINT":
             events.append(entry.until(entry.time))
         else:

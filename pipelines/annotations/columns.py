@@ -165,12 +165,15 @@ def title(text: str) -> Title:
     text = re.sub(r"\bh+:m+(:s+)?\S*", "time", _plain(text))
     text = re.sub(r"\bss\.m\w*", "seconds", text)
     text = re.sub(rf"\bin (?=({'|'.join(_UNIT_WORDS)})\b)", "", text)
-    words = re.findall(r"[^\W\d_]+|\d+", text)
-    parts = {word: _parts(word) for word in words}
+    parts = {word: _parts(word) for word in words_of(text)}
     return Title(
         frozenset(_KINDS[part] for word_parts in parts.values() for part in word_parts),
         frozenset(word for word, word_parts in parts.items() if not word_parts),
     )
+
+
+def words_of(text: str) -> list[str]:
+    return re.findall(r"[^\W\d_]+|\d+", text.casefold())
 
 
 def _parts(word: str) -> list[str]:

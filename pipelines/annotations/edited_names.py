@@ -79,7 +79,7 @@ def current_subjects(recordings: Mapping[str, Names]) -> tuple[dict[str, list[st
         f"the subjects were edited, and these count as observed: {listed(doubtful, 5)}. To correct "
         "that, give each animal of a recording a row with label nothing and no times"
     )
-    return subjects, [remark] * bool(doubtful) + on_removed(removed)
+    return subjects, [remark, *on_removed(removed)] if doubtful else on_removed(removed)
 
 
 def _subjects_of(names: Names) -> list[str]:

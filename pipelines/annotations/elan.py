@@ -6,23 +6,19 @@ Follows the schema http://www.mpi.nl/tools/elan/EAFv3.0.xsd.
 import math
 import os
 import re
-import xml.etree.ElementTree as ElementTree
 from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from itertools import count, pairwise, product
 from pathlib import Path
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element, SubElement
 
 from pipelines.annotations.intervals import Span
-from pipelines.annotations.observation import Annotations, Coded, CodingScheme, Observation
+from pipelines.annotations.observation import Annotations, CodingScheme, Observation
 from pipelines.annotations.recording_table import recording_name
+from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, read_skipped, skipped_text
-from pipelines.annotations.timed_events import (
-    Event,
-    EventRecord,
-    PlacedVideo,
-    checked,
-    within_videos,
-)
+from pipelines.annotations.timed_events import Event, PlacedVideo, checked, within_videos
 from pipelines.io.errors import DatasetError
 
 _SCHEMA = "http://www.mpi.nl/tools/elan/EAFv3.0.xsd"
@@ -36,11 +32,12 @@ _SHORTEST_MS = 1
 _COMMENT_TIER = "comment on event"
 # Name of the document property that lists the other recordings that a search skipped.
 _SKIPPED = "skipped recordings"
-_WITH_TIMES, _PART = "ALIGNABLE_ANNOTATION", "REF_ANNOTATION"
+_WITH_TIMES, _PART, _TYPE = "ALIGNABLE_ANNOTATION", "REF_ANNOTATION", "LINGUISTIC_TYPE_REF"
 
 
-def read_annotation_file(path: Path) -> Annotations:
+def _read(file: EventFile) -> Annotations:
     """Read the events of all tiers, for the first linked video."""
+    path = file.path
     try:
         document = ElementTree.fromstring(path.read_bytes())
     except ElementTree.ParseError as error:
@@ -48,7 +45,7 @@ def read_annotation_file(path: Path) -> Annotations:
     if document.tag != "ANNOTATION_DOCUMENT":
         raise DatasetError(f"{path}: expected a file of ELAN, found XML of {document.tag}")
     media = document.findall("HEADER/MEDIA_DESCRIPTOR")
-    linked = min(media, key=_media_rank, default=ElementTree.Element("MEDIA_DESCRIPTOR"))
+    linked = min(media, key=_media_rank, default=Element("MEDIA_DESCRIPTOR"))
     # Without linked media, assume that the file is named after its video.
     url = linked.get("RELATIVE_MEDIA_URL") or linked.get("MEDIA_URL") or recording_name(path)
     video = re.sub(r"^file:/*(?=/|[A-Za-z]:)", "", url)
@@ -58,19 +55,12 @@ def read_annotation_file(path: Path) -> Annotations:
         spans = _spans(document)
     except ValueError as error:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
-    records, remarks = [], []
-    tier_types: dict[str, str] = {}  # class name -> linguistic type of its tier
-    participants = []
-    for tier in document.iterfind("TIER"):
-        if (tier_type := tier.get("LINGUISTIC_TYPE_REF")) == _COMMENT_TIER:
-            continue
-        name, subject = tier.get("TIER_ID", ""), tier.get("PARTICIPANT", "")
-        tier_class = name.removesuffix(f" ({subject})")
-        participants.append(subject)
-        if tier_type in {_CLASS_TIER, _POINT_TIER}:
-            tier_types[tier_class] = tier_type
+    tiers = [t for t in document.iterfind("TIER") if t.get(_TYPE) != _COMMENT_TIER]
+    events, remarks = [], []
+    for tier in tiers:
+        name, subject, tier_type = tier.get("TIER_ID"), tier.get("PARTICIPANT", ""), tier.get(_TYPE)
         num_left_out = 0
-        for annotation, label in _labels(tier, tier_class):
+        for annotation, label in _labels(tier):
             span = spans.get(annotation.get("ANNOTATION_ID", ""), (math.nan, math.nan))
             start, end = (time / 1000 for time in span)
             is_shortest = tier_type == _CLASS_TIER and span[1] - span[0] == _SHORTEST_MS
@@ -78,39 +68,54 @@ def read_annotation_file(path: Path) -> Annotations:
                 end = start
             checked(Event(start, end, label), str(path))
             parts = within_videos(start, end, placed) if label else []
-            records += [
-                EventRecord(video, Event(first, last, label, subject)) for _, first, last in parts
-            ]
+            events += [Event(first, last, label, subject) for _, first, last in parts]
             # Empty reference annotations are normal, so they don't cause a warning.
-            num_left_out += not parts and annotation.tag == _WITH_TIMES
+            if not parts and annotation.tag == _WITH_TIMES:
+                num_left_out += 1
         if num_left_out:
             remarks.append(
                 f"{path}: {num_left_out} annotations in tier {name} have no text or no time "
                 "within the video, and are left out"
             )
-    points = [label for label, tier_type in tier_types.items() if tier_type == _POINT_TIER]
-    events = (record.event for record in records)
-    scheme = CodingScheme.closed(tier_types, points, events) if tier_types else CodingScheme()
-    coded = Coded(video, scheme=scheme, subjects=tuple(dict.fromkeys(filter(None, participants))))
+    subjects = tuple(dict.fromkeys(filter(None, (tier.get("PARTICIPANT") for tier in tiers))))
+    observation = Observation(video, events, scheme=_scheme(tiers, events), subjects=subjects)
     skipped = read_skipped(document.findtext(f"HEADER/PROPERTY[@NAME='{_SKIPPED}']", ""))
-    return Annotations(records, [coded], remarks, skipped)
+    return Annotations([observation], remarks, skipped)
 
 
-def _labels(tier: ElementTree.Element, name: str) -> Iterator[tuple[ElementTree.Element, str]]:
-    """Yield a tier's (annotation, label) pairs; if no annotation has text, `name` is the label."""
+DOCUMENT = Format({".eaf"}, _read, is_project=True)
+
+
+def _class_of(tier: Element) -> str:
+    return tier.get("TIER_ID", "").removesuffix(f" ({tier.get('PARTICIPANT', '')})")
+
+
+def _scheme(tiers: Sequence[Element], events: Sequence[Event]) -> CodingScheme:
+    """Return a closed scheme if each behaviour has a tier, so that others were not labelled."""
+    if class_tiers := [tier for tier in tiers if tier.get(_TYPE) in {_CLASS_TIER, _POINT_TIER}]:
+        return CodingScheme.closed(map(_class_of, class_tiers), events)
+    if not events or any(text.strip() for tier in tiers for text in tier.itertext()):
+        return CodingScheme()
+    classes = frozenset(map(_class_of, tiers))
+    return CodingScheme(classes, is_closed=True, unused=classes - {event.label for event in events})
+
+
+def _labels(tier: Element) -> Iterator[tuple[Element, str]]:
+    """Yield a tier's (annotation, label) pairs; if none has text, the tier names the class."""
     annotations = tier.findall("ANNOTATION/*")
     texts = [(one.findtext("ANNOTATION_VALUE") or "").strip() for one in annotations]
-    is_class = tier.get("LINGUISTIC_TYPE_REF") in {_CLASS_TIER, _POINT_TIER} or not any(texts)
+    is_class = tier.get(_TYPE) in {_CLASS_TIER, _POINT_TIER} or not any(texts)
     for annotation, text in zip(annotations, texts, strict=True):
-        yield annotation, text or (name if is_class and annotation.tag == _WITH_TIMES else "")
+        default = _class_of(tier) if is_class and annotation.tag == _WITH_TIMES else ""
+        yield annotation, text or default
 
 
-def _media_rank(media: ElementTree.Element) -> int:
+def _media_rank(media: Element) -> int:
     kind = (media.get("MIME_TYPE") or "").partition("/")[0]
     return {"video": 0, "audio": 2, "image": 2}.get(kind, 1)
 
 
-def _spans(document: ElementTree.Element) -> dict[str, Span]:
+def _spans(document: Element) -> dict[str, Span]:
     """Return the start and end of each annotation in milliseconds, by its ID.
 
     As in ELAN, unaligned subdivisions split the time between their aligned neighbours, or their
@@ -142,9 +147,9 @@ def _spans(document: ElementTree.Element) -> dict[str, Span]:
     return spans
 
 
-def _parents_first(tiers: Sequence[ElementTree.Element]) -> Iterator[ElementTree.Element]:
+def _parents_first(tiers: Sequence[Element]) -> Iterator[Element]:
     names = {tier.get("TIER_ID") for tier in tiers}
-    by_parent: defaultdict[str | None, list[ElementTree.Element]] = defaultdict(list)
+    by_parent: defaultdict[str | None, list[Element]] = defaultdict(list)
     for tier in tiers:
         parent = tier.get("PARENT_REF")
         by_parent[parent if parent in names else None].append(tier)
@@ -188,20 +193,17 @@ def annotation_text(
     """
     video, scheme = Path(observation.video), observation.scheme
     schema = "{http://www.w3.org/2001/XMLSchema-instance}noNamespaceSchemaLocation"
-    document = ElementTree.Element(
+    document = Element(
         "ANNOTATION_DOCUMENT",
         {"AUTHOR": "", "DATE": date, "FORMAT": "3.0", "VERSION": "3.0", schema: _SCHEMA},
     )
     # ELAN does not decode the path after `file://`, so spaces must not become %20.
     path = os.fsencode(video.absolute().as_posix()).decode(errors="replace")
-    header = ElementTree.SubElement(document, "HEADER", MEDIA_FILE="", TIME_UNITS="milliseconds")
-    ElementTree.SubElement(
-        header,
-        "MEDIA_DESCRIPTOR",
-        MEDIA_URL=f"file://{'' if path[0] == '/' else '/'}{path}",
-        MIME_TYPE=f"video/{'mp4' if video.suffix.lower() == '.mp4' else '*'}",
-    )
-    order = ElementTree.SubElement(document, "TIME_ORDER")
+    header = SubElement(document, "HEADER", MEDIA_FILE="", TIME_UNITS="milliseconds")
+    url = f"file:///{path.removeprefix('/')}"
+    subtype = "mp4" if video.suffix.lower() == ".mp4" else "*"
+    SubElement(header, "MEDIA_DESCRIPTOR", MEDIA_URL=url, MIME_TYPE=f"video/{subtype}")
+    order = SubElement(document, "TIME_ORDER")
     milliseconds = {}
     for event in observation.events:
         start, end = round(1000 * event.start), round(1000 * event.end)
@@ -215,7 +217,7 @@ def annotation_text(
     slots = {}
     for number, (time, is_start, event) in enumerate(borders, 1):
         slots[event, is_start] = f"ts{number}"
-        ElementTree.SubElement(order, "TIME_SLOT", TIME_SLOT_ID=f"ts{number}", TIME_VALUE=str(time))
+        SubElement(order, "TIME_SLOT", TIME_SLOT_ID=f"ts{number}", TIME_VALUE=str(time))
     numbers = count(1)
     tiers: dict[tuple[str, str], list[Event]]
     tiers = {key: [] for key in product(sorted(scheme.behaviours), observation.subjects or [""])}
@@ -224,55 +226,39 @@ def annotation_text(
     for (label, subject), of_tier in tiers.items():
         name = f"{label} ({subject})" if subject else label
         tier_type = _POINT_TIER if label in scheme.points else _CLASS_TIER
-        tier = ElementTree.SubElement(
-            document, "TIER", LINGUISTIC_TYPE_REF=tier_type, PARTICIPANT=subject, TIER_ID=name
-        )
-        commented = {}
+        tier = SubElement(document, "TIER", {_TYPE: tier_type}, PARTICIPANT=subject, TIER_ID=name)
+        ids = {}
         for event in of_tier:
-            annotation = ElementTree.SubElement(
-                ElementTree.SubElement(tier, "ANNOTATION"),
-                "ALIGNABLE_ANNOTATION",
-                ANNOTATION_ID=f"a{next(numbers)}",
-                TIME_SLOT_REF1=slots[event, True],
-                TIME_SLOT_REF2=slots[event, False],
-            )
-            ElementTree.SubElement(annotation, "ANNOTATION_VALUE").text = event.label
-            if event in comments:
-                commented[annotation.attrib["ANNOTATION_ID"]] = comments[event]
-        if commented:
-            _add_comments(document, name, commented, numbers)
-    _add_properties(header, next(numbers) - 1, skipped)
+            refs = {"TIME_SLOT_REF1": slots[event, True], "TIME_SLOT_REF2": slots[event, False]}
+            ids[event] = _annotate(tier, _WITH_TIMES, next(numbers), refs, event.label)
+        if commented := [event for event in of_tier if event in comments]:
+            about = {_TYPE: _COMMENT_TIER, "PARENT_REF": name, "TIER_ID": f"{name} [comment]"}
+            tier = SubElement(document, "TIER", about)
+        for event in commented:
+            _annotate(tier, _PART, next(numbers), {"ANNOTATION_REF": ids[event]}, comments[event])
+    SubElement(header, "PROPERTY", NAME="lastUsedAnnotationId").text = str(next(numbers) - 1)
+    if skipped:
+        SubElement(header, "PROPERTY", NAME=_SKIPPED).text = skipped_text(skipped)
+    _add_types(document, bool(comments))
+    ElementTree.indent(document)
+    return bytes(ElementTree.tostring(document, "UTF-8", xml_declaration=True)) + b"\n"
+
+
+def _add_types(document: Element, has_comments: bool) -> None:
     for tier_type in (_CLASS_TIER, _POINT_TIER):
-        ElementTree.SubElement(
-            document,
-            "LINGUISTIC_TYPE",
-            GRAPHIC_REFERENCES="false",
-            LINGUISTIC_TYPE_ID=tier_type,
-            TIME_ALIGNABLE="true",
-        )
-    if comments:
+        kind = {"GRAPHIC_REFERENCES": "false", "LINGUISTIC_TYPE_ID": tier_type}
+        SubElement(document, "LINGUISTIC_TYPE", kind, TIME_ALIGNABLE="true")
+    if has_comments:
         kind = {"CONSTRAINTS": "Symbolic_Association", "LINGUISTIC_TYPE_ID": _COMMENT_TIER}
-        ElementTree.SubElement(document, "LINGUISTIC_TYPE", kind, TIME_ALIGNABLE="false")
+        SubElement(document, "LINGUISTIC_TYPE", kind, TIME_ALIGNABLE="false")
         # DESCRIPTION is optional in the EAF schema, but the pympi library requires it.
         about = {"STEREOTYPE": kind["CONSTRAINTS"], "DESCRIPTION": "1-1 association with a parent"}
-        ElementTree.SubElement(document, "CONSTRAINT", about)
-    ElementTree.indent(document)
-    text: bytes = ElementTree.tostring(document, "UTF-8", xml_declaration=True)
-    return text + b"\n"
+        SubElement(document, "CONSTRAINT", about)
 
 
-def _add_properties(header: ElementTree.Element, last_id: int, skipped: Skipped) -> None:
-    ElementTree.SubElement(header, "PROPERTY", NAME="lastUsedAnnotationId").text = str(last_id)
-    if skipped:
-        ElementTree.SubElement(header, "PROPERTY", NAME=_SKIPPED).text = skipped_text(skipped)
-
-
-def _add_comments(
-    document: ElementTree.Element, parent: str, comments: Mapping[str, str], numbers: Iterator[int]
-) -> None:
-    about = {"LINGUISTIC_TYPE_REF": _COMMENT_TIER, "PARENT_REF": parent}
-    tier = ElementTree.SubElement(document, "TIER", about, TIER_ID=f"{parent} [comment]")
-    for annotation_id, text in comments.items():
-        ids = {"ANNOTATION_ID": f"a{next(numbers)}", "ANNOTATION_REF": annotation_id}
-        comment = ElementTree.SubElement(ElementTree.SubElement(tier, "ANNOTATION"), _PART, ids)
-        ElementTree.SubElement(comment, "ANNOTATION_VALUE").text = text
+def _annotate(tier: Element, tag: str, number: int, refs: Mapping[str, str], text: str) -> str:
+    """Add an annotation to a tier, and return its ID."""
+    attributes = {"ANNOTATION_ID": f"a{number}", **refs}
+    annotation = SubElement(SubElement(tier, "ANNOTATION"), tag, attributes)
+    SubElement(annotation, "ANNOTATION_VALUE").text = text
+    return attributes["ANNOTATION_ID"]

@@ -3,22 +3,26 @@
 import math
 import re
 import unicodedata
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
 from typing import NamedTuple
 
 from pipelines.annotations.event_logs import Log, find_log, read_log
 from pipelines.annotations.frame_labels import read_frame_labels
 from pipelines.annotations.frame_layout import FrameLayout, flag_of
-from pipelines.annotations.observation import Annotations, joined
+from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.sheets import NUMBER, Row, Sheet
-from pipelines.annotations.timed_events import Event, parse_seconds
+from pipelines.annotations.sheets import NUMBER, Row, Sheet, sheet_format
+from pipelines.annotations.timed_events import parse_seconds
+from pipelines.io.errors import DatasetError
 
 # Variables that EthoVision computes, such as "In zone(floor / center-point)".
 _COMPUTED = re.compile(
     r"(?i)in zone|result \d|[xy] |area(change)?$|elongation|distance|velocity|.* / "
 )
 _GROUP = re.compile(r"(?i)\s*\((mutually exclusive|start-stop)[ \d]*\)$")
+_REMEDY = "Correct Video start time, or delete that line if both start together"
 
 
 class Trial(NamedTuple):
@@ -53,60 +57,77 @@ def find_trial(sheet: Sheet) -> Trial | None:
     return Trial(properties, layout) if labels else None
 
 
-def read_trials(trials: Sequence[Trial]) -> Annotations:
-    """Read a file's sheets, one for each arena and subject. Logs replace the raw data."""
-    trials = [trial for trial in trials if isinstance(trial.table, Log)] or trials
-    names = ("arena name", "subject name")
-    varying = [name for name in names if len({trial.properties.get(name) for trial in trials}) > 1]
-    return joined(
-        _read(trial, " ".join(trial.properties.get(name, "") for name in varying))
-        for trial in trials
-    )
-
-
-def _read(trial: Trial, owner: str) -> Annotations:
+def _read(trial: Trial) -> Annotations:
     properties, table = trial
     path = table.sheet.path
     duration = properties.get("trial duration", "").lstrip("+ ")
     end = parse_seconds(duration, f"{path}, trial duration") if duration else math.inf
-    if isinstance(table, Log):
-        annotations = read_log(table, end)
-        annotations.coded[:] = [part._replace(end=end) for part in annotations.coded]
-    else:
-        annotations = read_frame_labels(table)
+    annotations = read_log(table, end) if isinstance(table, Log) else read_frame_labels(table)
     video = properties.get("video file") or recording_name(path)
-    offset = _video_offset(properties, f"{path}, start time")
-    name = f"{' '.join(properties.get('trial name', '').split())} {owner}".strip()
-
-    def moved(event: Event) -> Event:
-        subject = owner if event.subject in owner else f"{owner} {event.subject}".strip()
-        return Event(
-            round(event.start + offset, 6), round(event.end + offset, 6), event.label, subject
-        )
-
-    records = [
-        record._replace(video=video, event=moved(record.event), observation=name)
-        for record in annotations.records
-    ]
-    coded = [
-        part._replace(
-            video=video,
-            start=round(part.start + offset, 6),
-            end=round(part.end + offset, 6),
-            observation=name,
-            seconds=(part.seconds or end) + offset if part.seconds or duration else 0.0,
-        )
-        for part in annotations.coded
-    ]
+    offset = _video_offset(properties, str(path))
+    names = tuple(properties.get(f"{kind} name", "") for kind in ("trial", "arena", "subject"))
+    observations = []
+    for one in annotations.observations:
+        last = one.seconds or end
+        moved = one.clipped([(0.0, last)]).retimed(lambda time: round(time + offset, 6))
+        if last + offset <= 0:
+            raise DatasetError(f"{path}: the trial ends before its video starts. {_REMEDY}")
+        seconds = last + offset if last < math.inf else 0.0
+        observations.append(moved._replace(video=video, seconds=seconds, trial=names))
     remark = f"{path}: the trial is taken to start {offset:g} s after its video"
-    return Annotations(records, coded, [*annotations.remarks, remark])
+    return Annotations(observations, [*annotations.remarks, remark])
+
+
+TRIALS = sheet_format(find_trial, _read)
 
 
 def _video_offset(properties: Mapping[str, str], location: str) -> float:
-    """Return the seconds from the start of the video to that of the trial; 0 if unknown."""
-    (date, _, time), (video_date, _, video_time) = (
-        properties.get(name, "").partition(" ") for name in ("start time", "video start time")
-    )
-    if not (time and video_time and date == video_date):
+    """Return the seconds from the start of the video to that of the trial; 0 if one is missing."""
+    starts = [properties.get(name, "") for name in ("start time", "video start time")]
+    (date, _, time), (video_date, _, video_time) = (text.partition(" ") for text in starts)
+    if not (time and video_time):
         return 0.0
-    return max(0.0, round(parse_seconds(time, location) - parse_seconds(video_time, location), 6))
+    offset = parse_seconds(time, location) - parse_seconds(video_time, location)
+    if date == video_date:
+        return round(offset, 6)
+    dates = [re.sub(r"\D", " ", text) for text in (date, video_date)]
+    # The order of day and month follows the computer's locale.
+    for form in ("%m %d %Y", "%d %m %Y", "%Y %m %d", "%m %d %y", "%d %m %y"):
+        with suppress(ValueError):
+            day, video_day = (datetime.strptime(text, form) for text in dates)
+            if abs((day - video_day).days) <= 1:
+                return round(offset + (day - video_day).total_seconds(), 6)
+    raise DatasetError(
+        f"{location}: expected a trial that starts within a day of its video, found {starts[0]} "
+        f"and {starts[1]}. {_REMEDY}"
+    )
+
+
+def with_arenas(observations: Sequence[Observation]) -> Iterator[Observation]:
+    """Name the animals of all trials alike, whether they are sheets of a workbook or files.
+
+    The names of arenas and subjects are used if a video has several. Logs replace raw data.
+    """
+    logged = {(one.video, one.trial[:2]) for one in observations if one.trial and not one.origin}
+    used = [
+        one for one in observations if not one.origin or (one.video, one.trial[:2]) not in logged
+    ]
+
+    def has_several(index: int) -> bool:
+        names = {(one.video, one.trial[index]) for one in used if one.trial and one.trial[index]}
+        is_further = any(re.fullmatch(r"(Arena|Subject) (?!1$)\d+", name) for _, name in names)
+        return is_further or len(names) > len({video for video, _ in names})
+
+    varying = [*filter(has_several, (1, 2))]
+    for one in used:
+        if not one.trial:
+            yield one
+            continue
+        owner = " ".join(one.trial[index] for index in varying).strip()
+        subjects = {
+            subject: owner if subject in owner else f"{owner} {subject}".strip()
+            for subject in sorted(one.coded_subjects) or [""]
+        }
+        name = " ".join(f"{one.trial[0]} {owner}".split())
+        named = tuple(subjects.values()) if owner else ()
+        yield one.renamed({}, subjects)._replace(name=name, subjects=named)

@@ -8,12 +8,11 @@ from typing import NamedTuple
 
 from pipelines.annotations.boris import LogEntry, paired
 from pipelines.annotations.cells import is_missing
-from pipelines.annotations.columns import event_columns, title
-from pipelines.annotations.observation import Annotations, Coded, CodingScheme
+from pipelines.annotations.columns import event_columns, title, words_of
+from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.sheets import Row, Sheet
+from pipelines.annotations.sheets import Row, Sheet, sheet_format
 from pipelines.annotations.time_cells import time_reader, without_days
-from pipelines.annotations.timed_events import EventRecord
 from pipelines.io.csv_rows import CsvRow
 from pipelines.io.errors import DatasetError, listed
 
@@ -41,7 +40,7 @@ class Log(NamedTuple):
 
 
 def _words(text: str) -> str:
-    return " ".join(re.findall(r"[^\W_]+", text.casefold()))
+    return " ".join(words_of(text))
 
 
 def find_log(sheet: Sheet) -> Log | None:
@@ -59,14 +58,13 @@ def find_log(sheet: Sheet) -> Log | None:
             continue
         # EthoVision's "Recording time" does not name a recording.
         skipped = titles[kinds[-1]], "recording time"
-        names = event_columns([text * (_words(text) not in skipped) for text in header.cells])
+        names = event_columns(["" if _words(text) in skipped else text for text in header.cells])
         columns = {name: names.index(name) for name in names if name} | {"kind": kinds[-1]}
-        times = [n for n, text in enumerate(titles) if title(text).role == "time"]
         for name, known in _TITLES.items():
-            for number in [titles.index(t) for t in known if t in titles] + times * (
-                name == "start"
-            ):
-                columns.setdefault(name, number)
+            for text in filter(titles.__contains__, known):
+                columns.setdefault(name, titles.index(text))
+        if times := [n for n, text in enumerate(titles) if title(text).role == "time"]:
+            columns.setdefault("start", times[0])
         if {"start", "label"} <= columns.keys():
             return Log(sheet, header, columns)
     return None
@@ -127,7 +125,7 @@ def read_log(log: Log, last_stop: float = math.nan) -> Annotations:
         modified = "|".join(filter(None, map(values.get, modifiers)))
         entry = LogEntry(seconds(row, "start"), values["subject"], values["label"], modified)
         entries[values["video"], values["log"]][_KINDS[_words(values["kind"])]][entry] = row
-    records = []
+    in_frames, has_modifiers, observations = units["start"] == "frames", bool(modifiers), []
     for (video, name), by_kind in entries.items():
         events, unpaired = paired(by_kind["start"], by_kind["stop"])
         events += [entry.until(entry.time) for entry in by_kind["point"]]
@@ -135,20 +133,22 @@ def read_log(log: Log, last_stop: float = math.nan) -> Annotations:
             row = by_kind["start"].get(entry) or by_kind["stop"][entry]
             has_duration = row.values.get("duration") and len({*units.values()}) == 1
             is_last = all(one[1:] != entry[1:] or one <= entry for one in by_kind["start"])
-            end = entry.time + seconds(row, "duration") if has_duration else last_stop * is_last
+            end = last_stop if is_last else math.nan
+            if has_duration:
+                end = entry.time + seconds(row, "duration")
             if entry not in by_kind["start"] or not end > entry.time:
                 raise DatasetError(
                     f"{path} line {row.line}: expected a start and a stop of {entry.label}, found "
                     f"only {row.values['kind']}. Add the missing row, or delete this one"
                 )
             events.append(entry.until(round(end, 6)))
-        records += [
-            EventRecord(video, event, groups.get(video, ""), units["start"] == "frames", name, text)
-            for event, text in sorted(events)
-        ]
-    points = frozenset(entry.label for by_kind in entries.values() for entry in by_kind["point"])
-    scheme = CodingScheme(points=points)
+        one = Observation(video, sorted(events), name=name, counts_frames=in_frames)
+        observations.append(one._replace(group=groups.get(video, ""), has_modifiers=has_modifiers))
     lines = listed([str(row.line) for row in others], 5)
     remark = f"{path}: ignored rows that are no start, stop or point of a behaviour: line {lines}"
-    coded = [Coded(video, observation=name, scheme=scheme) for video, name in entries]
-    return Annotations(records, coded, [remark] * bool(others))
+    return Annotations(observations, [remark] if others else [])
+
+
+LOG = sheet_format(find_log, read_log)
+# These have the columns of an event table too, so they are tried before it.
+LOG_WITH_DURATIONS = LOG._replace(recognise=lambda f: any(map(has_stop_rows, f.layouts(find_log))))

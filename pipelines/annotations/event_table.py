@@ -8,9 +8,13 @@ from pathlib import Path
 
 from pipelines.annotations.cells import UNCLEAR, is_missing, merged
 from pipelines.annotations.columns import EVENT_COLUMNS, TIMES, event_columns, title
+from pipelines.annotations.observation import Annotations, Observation
+from pipelines.annotations.observed_file import is_model_labelled, observed_path, with_observed
+from pipelines.annotations.recording_table import recording_name
+from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.time_cells import time_reader, without_days
-from pipelines.annotations.timed_events import NOTHING, Event, EventRecord, checked
-from pipelines.io.csv_rows import CsvRow, Names, Table, read_table
+from pipelines.annotations.timed_events import NOTHING, Event, checked
+from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow, Table, read_table
 from pipelines.io.errors import DatasetError, listed
 
 Values = Mapping[str, str]
@@ -20,13 +24,63 @@ _OWNER = re.compile(r"observer|rater|coder|scorer|annotator|focal|track|identity
 _UNIT_COLUMN = re.compile(r"(time_?)?units?")
 
 
-def read_event_table(
-    path: Path, needed: Sequence[str] = EVENT_COLUMNS, names: Names = event_columns
-) -> Table:
-    return tidied(read_table(path, needed, names), needed)
+def _columns_without_video(header: Sequence[str]) -> list[str]:
+    return event_columns(["video", *header])[1:]
 
 
-def tidied(table: Table, needed: Sequence[str] = EVENT_COLUMNS) -> Table:
+def _is_named_after_video(file: EventFile) -> bool:
+    has_video = file.has_columns(EVENT_COLUMNS, event_columns)
+    return not has_video and file.has_columns(EVENT_COLUMNS[1:], _columns_without_video)
+
+
+def _table_of(file: EventFile) -> Table:
+    if not _is_named_after_video(file):
+        return tidied(file.table(EVENT_COLUMNS, event_columns))
+    table = tidied(file.table(EVENT_COLUMNS[1:], _columns_without_video))
+    name = {"video": recording_name(file.path)}
+    return table._replace(rows=[CsvRow(line, name | values) for line, values in table.rows])
+
+
+def _has_events(file: EventFile) -> bool:
+    if not file.has_columns(EVENT_COLUMNS, event_columns) and not _is_named_after_video(file):
+        return False
+    has_times = any(row.values["start"] and end_column(row.values) for row in _table_of(file).rows)
+    return has_times or observed_path(file.path).is_file()
+
+
+def _read(file: EventFile) -> Annotations:
+    path, table = file.path, _table_of(file)
+    in_frames, events = counts_frames(path, table), table_events(path, table)
+    groups = {values["video"]: values["group"] for _, values in table.rows if values.get("group")}
+    # Without a title such as Behaviour, the only other column was taken for the label.
+    is_guessed = not title(table.form.titles["label"]).kinds & {"label", "event"}
+    by_video, observations = defaultdict(list), []
+    for row, event in zip(table.rows, events, strict=True):
+        by_video[row.values["video"]].append(event)
+    for video, of_video in by_video.items():
+        # Rows labelled `nothing` list the observed subjects.
+        subjects = sorted({e.subject for e in of_video if e.label.casefold() == NOTHING} - {""})
+        one = Observation(video, of_video, subjects=tuple(subjects), counts_frames=in_frames)
+        observations.append(one._replace(group=groups.get(video, ""), is_guessed=is_guessed))
+    remarks = on_merged(path, table) + on_pooled(path, table, events)
+    if notes := [next(filter(None, values.values())) for values in table.form.below]:
+        remarks.append(f"{path}: the notes below the table are ignored: {listed(notes, 3)}")
+    if is_model_labelled(file) and not observed_path(path).exists():
+        remarks.append(
+            f"{observed_path(path)} is missing, so recordings, animals and classes without "
+            "events are unknown. Copy the sidecar that `motion find` wrote to that name"
+        )
+    return with_observed(path, Annotations(observations, remarks), "probability" in table.columns)
+
+
+TABLE = Format(TABLE_ENDINGS, _read, _has_events)
+
+
+def read_event_table(path: Path) -> Table:
+    return tidied(read_table(path, EVENT_COLUMNS, event_columns))
+
+
+def tidied(table: Table) -> Table:
     """Fill an event table's merged cells, and set aside notes below the last event."""
     rows = [row for row in table.rows if not all(map(is_missing, row.values.values()))]
     titles = {**table.form.titles}
@@ -41,7 +95,7 @@ def tidied(table: Table, needed: Sequence[str] = EVENT_COLUMNS) -> Table:
         notes.insert(0, rows.pop().values)
     # In detections, an empty label is more likely a rejected event than a merged cell.
     mergeable = {"video"} if "probability" in table.columns else {"video", "label"}
-    for column in mergeable & {*needed}:
+    for column in mergeable & {*table.columns}:
         if filled := merged([row.values[column] for row in rows]):
             rows = [
                 CsvRow(row.line, {**row.values, column: text})
@@ -74,7 +128,7 @@ def on_merged(path: Path, table: Table) -> list[str]:
     return remarks
 
 
-def on_pooled(path: Path, table: Table, records: Sequence[EventRecord]) -> list[str]:
+def on_pooled(path: Path, table: Table, events: Sequence[Event]) -> list[str]:
     """Warn if an unused column seems to separate the events of several observers or animals."""
     unused = [
         name
@@ -84,11 +138,11 @@ def on_pooled(path: Path, table: Table, records: Sequence[EventRecord]) -> list[
         and title(name).role not in (*TIMES, "time")
     ]
     by_class, names = defaultdict(list), set[str]()
-    for (video, event, *_), row in zip(records, table.rows, strict=True):
+    for event, row in zip(events, table.rows, strict=True):
         if unused and event.label.casefold() != NOTHING:
-            by_class[video, event.subject, event.label].append((event, row))
-    for events in by_class.values():
-        for (first, first_row), (second, second_row) in pairwise(sorted(events)):
+            by_class[row.values["video"], event.subject, event.label].append((event, row))
+    for of_class in by_class.values():
+        for (first, first_row), (second, second_row) in pairwise(sorted(of_class)):
             names.update(
                 table.form.titles.get(name, name)
                 for name in unused
@@ -171,11 +225,10 @@ def _check_units(path: Path, table: Table) -> None:
                     )
 
 
-def table_records(path: Path, table: Table) -> list[EventRecord]:
+def table_events(path: Path, table: Table) -> list[Event]:
     _check_units(path, table)
-    in_frames = counts_frames(path, table)
     seconds = time_reader(path, table.rows, time_units(table))
-    records = []
+    events = []
     for row in table.rows:
         location, values = f"{path} line {row.line}", row.values
         _check_is_whole(values, location)
@@ -184,9 +237,9 @@ def table_records(path: Path, table: Table) -> list[EventRecord]:
         if column := end_column(values):
             start = seconds(row, "start")
             end = seconds(row, column) + (start if column == "duration" else 0)
-        event = checked(Event(start, end, values["label"], values.get("subject", "")), location)
-        records.append(EventRecord(values["video"], event, values.get("group", ""), in_frames))
-    return records
+        event = Event(start, end, values["label"], values.get("subject", ""))
+        events.append(checked(event, location))
+    return events
 
 
 def _check_is_whole(values: Values, location: str) -> None:

@@ -5,6 +5,7 @@ Follows `validate_labels_json` in FERAL's `feral/utils.py`. BORIS also exports t
 
 import json
 import os
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
@@ -12,8 +13,10 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from pipelines.annotations.observation import Annotations, Coded, CodingScheme
-from pipelines.annotations.timed_events import BACKGROUND, Event, EventRecord
+from pipelines.annotations.observation import Annotations, CodingScheme, Observation
+from pipelines.annotations.observed_file import with_observed
+from pipelines.annotations.sheets import EventFile, Format
+from pipelines.annotations.timed_events import BACKGROUND, Event
 from pipelines.io.errors import DatasetError
 
 if TYPE_CHECKING:
@@ -24,12 +27,17 @@ _LABELLED = ("train", "val", "test")
 _OTHER = "other"
 
 
-def has_labels(content: bytes) -> bool:
-    return content.lstrip()[:1] == b"{" and b'"class_names"' in content and b'"splits"' in content
+def _has_labels(file: EventFile) -> bool:
+    keys = r'\s*{(\s*"(labels|splits)"|.*?"(class_names|is_multilabel)")'
+    if not re.match(keys, file.beginning, re.DOTALL):
+        return False
+    content = file.path.read_bytes()
+    return b'"class_names"' in content and b'"splits"' in content
 
 
-def read_labels(path: Path) -> Annotations:
+def _read(file: EventFile) -> Annotations:
     """Read each run of frames of one class as an event, with times as frame numbers."""
+    path, observations = file.path, []
     try:
         whole = json.loads(path.read_bytes())
         names = {int(number): name for number, name in whole["class_names"].items()}
@@ -37,7 +45,6 @@ def read_labels(path: Path) -> Annotations:
         labelled = {video for name in _LABELLED for video in splits.get(name, ())}
         classes = (name for name in names.values() if name.casefold() not in BACKGROUND)
         scheme = CodingScheme(frozenset(classes), is_closed=True)
-        records, coded = [], []
         for video, frames in whole["labels"].items():
             if whole["is_multilabel"]:
                 tracks = [
@@ -49,11 +56,14 @@ def read_labels(path: Path) -> Annotations:
             events = [event for track in tracks for event in _runs(track)]
             # BORIS also exports all-zero labels for videos that were never annotated.
             if events or video in labelled:
-                coded.append(Coded(video, is_complete=True, scheme=scheme, num_frames=len(frames)))
-            records += [EventRecord(video, event, counts_frames=True) for event in events]
+                one = Observation(video, events, [(0, len(frames))], scheme, is_complete=True)
+                observations.append(one._replace(counts_frames=True, num_frames=len(frames)))
     except (ValueError, KeyError, TypeError, AttributeError, IndexError) as error:
         raise DatasetError(f"{path}: expected labels for FERAL, found {error!r}") from error
-    return Annotations(records, coded)
+    return with_observed(path, Annotations(observations))
+
+
+LABELS = Format({".json"}, _read, _has_labels)
 
 
 def _runs(track: Iterable[str]) -> Iterable[Event]:

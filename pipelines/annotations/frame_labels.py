@@ -3,13 +3,14 @@
 SimBA, DeepEthogram, A-SOiD, Solomon Coder and EthoVision write such tables.
 """
 
-from collections import Counter
+import re
 from collections.abc import Mapping, Sequence
 
 import numpy as np
 
 from pipelines.annotations.annotation_table import class_key, one_spelling
 from pipelines.annotations.cells import UNCLEAR, is_missing
+from pipelines.annotations.columns import title, words_of
 from pipelines.annotations.frame_columns import (
     MAX_LISTED_COLUMNS,
     SYNONYMS,
@@ -19,71 +20,90 @@ from pipelines.annotations.frame_columns import (
 from pipelines.annotations.frame_layout import (
     UNKNOWN,
     FrameLayout,
+    FrameRows,
+    find_frame_layout,
     flag_of,
+    frame_rows,
     names_classes,
     positions_of,
-    rows_by_owner,
 )
-from pipelines.annotations.intervals import ALWAYS, Span
-from pipelines.annotations.observation import Annotations, Coded, CodingScheme, Origin
+from pipelines.annotations.intervals import Span
+from pipelines.annotations.observation import Annotations, CodingScheme, Observation, Origin
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.sheets import NUMBER
-from pipelines.annotations.timed_events import BACKGROUND, Event, EventRecord
+from pipelines.annotations.sheets import NUMBER, Sheet, beginning_of, sheet_format
+from pipelines.annotations.timed_events import BACKGROUND, Event
 from pipelines.io.arrays import BoolArray, DoubleArray
 from pipelines.io.errors import DatasetError, listed
 
 MAX_CLASSES = 200  # in one column; more values are measurements or notes
 _BACKGROUND = frozenset({*BACKGROUND, *UNCLEAR, "none"})
+# Words that say whose behaviour a column has, besides the subjects in `columns`.
+_ACTOR = re.compile(
+    "owner|human|handler|experimenter|stranger|partner|focal|mother|father|parent|dam|pup(py)?|cat|"
+    "(fe)?male|resident|intruder|left|right"
+)
 # Class -> 1, 0 or `UNKNOWN` for each row.
 Flags = dict[str, np.ndarray]
 
 
 def read_frame_labels(layout: FrameLayout) -> Annotations:
     """Read each run of rows with a label as an event. The rows are the observed time."""
-    path, in_frames = layout.sheet.path, "time" not in layout.keys
+    path, titles = layout.sheet.path, layout.header.cells
     lines, cells = layout.sheet.columns(layout.header, [*layout.keys.values(), *layout.labels])
-    owners = rows_by_owner(layout, cells, len(lines))
-    flags, remarks = _flags(layout, lines, cells, len(owners))
+    table = frame_rows(layout, lines, cells)
+    flags, scheme, remarks = _flags(layout, table)
     if not flags:
-        return Annotations([], [], remarks)
-    positions, step = _positions(layout, lines, cells, [*owners.values()])
-    matrix = np.stack([*flags.values()])
-    classes = {name: n for n, name in enumerate(flags) if name.casefold() not in _BACKGROUND}
-    scheme = CodingScheme(frozenset(classes), is_closed=layout.is_declared)
-    is_own_file = layout.has_poses and len({video for video, _ in owners}) == 1
-    records, coded = [], []
-    for (name, subject), rows in owners.items():
-        video = path.name if is_own_file else name or recording_name(path)
+        return Annotations([], remarks)
+    positions, step = _positions(layout, table)
+    matrix = np.stack([*flags.values()], axis=1)
+    has_background = flags.keys() != scheme.behaviours
+    may_omit_background = not (layout.has_poses or layout.is_declared or has_background)
+    may_omit_background &= bool((matrix == 1).any(axis=1).all() and (matrix != UNKNOWN).all())
+    common = Observation(
+        recording_name(path),
+        scheme=scheme,
+        origin=Origin.POSE_TABLE if layout.has_poses else Origin.FRAME_TABLE,
+        counts_frames="time" not in layout.keys,
+        is_predicted=any(text.startswith("Probability_") for text in titles),
+        is_guessed=not (layout.is_declared or (has_background and scheme.is_closed)),
+    )
+    is_own_file = layout.has_poses and len({video for video, _ in table.owners}) == 1
+    observations = []
+    for (name, subject), rows in table.owners.items():
         starts, frames = np.unique(positions[rows], return_inverse=True)
         # A frame may have several rows: one for each keypoint, or for each behaviour.
         values = np.full((len(starts), len(flags)), UNKNOWN, np.int8)
-        np.maximum.at(values, frames, matrix[:, rows].T)
+        np.maximum.at(values, frames, matrix[rows])
+        columns = dict(zip(flags, values.T, strict=True))
         is_joined = np.diff(starts, append=np.inf) < 1.75 * step
         ends = np.where(is_joined, np.roll(starts, -1), starts + step)
-        records += [
-            EventRecord(video, Event(*span, label, subject), "", in_frames, subject)
-            for label, index in classes.items()
-            for span in _runs(values[:, index] == 1, starts, ends)
+        events = [
+            Event(*span, label, subject)
+            for label in sorted(scheme.behaviours)
+            for span in _runs(columns[label] == 1, starts, ends)
         ]
-        spans = _runs(np.all(values != UNKNOWN, axis=1), starts, ends)
-        part = Coded(
-            video,
-            observation=subject,
-            is_complete=True,
-            scheme=scheme,
-            subjects=(subject,) * bool(subject),
-            seconds=0.0 if in_frames else round(float(ends[-1]), 6),
-            num_frames=int(ends[-1]) * in_frames,
-            origin=Origin.POSE_TABLE if layout.has_poses else Origin.FRAME_TABLE,
-        )
-        has_gaps = len(spans) != 1 or spans[0][0] > step or (values == UNKNOWN).any()
-        if has_gaps and not layout.has_poses and (values[:, [*classes.values()]] == 1).any(1).all():
+        video = path.name if is_own_file else name or common.video
+        subjects = (subject,) if subject else ()
+        one = common._replace(video=video, events=events, name=subject, subjects=subjects)
+        has_holes, is_late = not is_joined[:-1].all(), starts[0] > step
+        if may_omit_background and (has_holes or (is_late and len(events) == 1)):
             remarks.append(f"{path} lists only frames with a behaviour; the others have none")
-            spans, part = [ALWAYS], part._replace(is_complete=False, seconds=0.0, num_frames=0)
-        elif has_gaps:
+            observations.append(one)
+            continue
+        if has_holes or is_late or (values == UNKNOWN).any():
             remarks.append(f"{path}: frames without a row, or without 0 or 1, are not observed")
-        coded += [part._replace(start=start, end=end) for start, end in spans]
-    return Annotations(records, coded, [*dict.fromkeys(remarks)])
+        one = one.labelled_in({key: _runs(columns[key] != UNKNOWN, starts, ends) for key in flags})
+        if one.counts_frames:
+            observations.append(one._replace(is_complete=True, num_frames=int(ends[-1])))
+        else:
+            observations.append(one._replace(is_complete=True, seconds=round(float(ends[-1]), 6)))
+    return Annotations([one for one in observations if one.intervals], [*dict.fromkeys(remarks)])
+
+
+# Several sheets of frames could be of several recordings, animals or observers.
+TABLE = sheet_format(find_frame_layout, read_frame_labels)._replace(
+    recognise=lambda file: len(file.layouts(find_frame_layout)) == 1
+)
 
 
 def _runs(mask: BoolArray, starts: DoubleArray, ends: DoubleArray) -> list[Span]:
@@ -92,14 +112,10 @@ def _runs(mask: BoolArray, starts: DoubleArray, ends: DoubleArray) -> list[Span]
     return [*zip(starts[firsts].round(6).tolist(), ends[lasts].round(6).tolist(), strict=True)]
 
 
-def _positions(
-    layout: FrameLayout,
-    lines: Sequence[int],
-    cells: Mapping[int, Sequence[str]],
-    groups: Sequence[list[int]],
-) -> tuple[DoubleArray, float]:
+def _positions(layout: FrameLayout, table: FrameRows) -> tuple[DoubleArray, float]:
     """Return each row's frame number or seconds, and the usual step between them."""
-    path, positions = layout.sheet.path, positions_of(layout, lines, cells)
+    lines, cells, owners = table
+    path, positions = layout.sheet.path, positions_of(layout, table)
     times, frames = layout.keys.get("time"), layout.keys.get("frame")
     is_valid = np.isfinite(positions) & (positions >= 0)
     is_valid &= (times is not None) | (positions == positions.round())
@@ -108,78 +124,114 @@ def _positions(
             f"{path} line {lines[row]}: expected a frame number or a time from 0, found "
             f"{positions[row]:g}. Name a column of seconds time_s"
         )
-    _check_single_rows(layout, lines, positions, groups)
-    steps = np.concatenate([np.diff(np.unique(positions[rows])) for rows in groups])
+    _check_single_rows(layout, table, positions)
+    steps = np.concatenate([np.diff(np.unique(positions[rows])) for rows in owners.values()])
     step = float(np.quantile(steps, 0.5, method="lower")) if len(steps) else 1.0
     if times is None:
-        # R numbers rows from 1.
-        is_from_1 = frames == 0 and not (layout.header.cells[0] or layout.has_poses)
-        return positions - (is_from_1 and positions[0] == 1), step
+        if frames == 0 and not layout.header.cells[0] and not layout.has_poses:
+            positions -= _first_row_number(layout.sheet, positions.min())
+        return positions, step
     column = layout.header.cells[times]
     if not (unit := 1.0 if ":" in cells[times][0] else seconds_per_unit(column, step)):
         raise DatasetError(f"{path}: expected frames or seconds, but {unclear_unit(column, step)}")
-    # As for the tracks, the clock of a pose table starts with its first row.
-    return (positions - layout.has_poses * positions.min()) * unit, step * unit
+    if layout.has_poses:  # As for its tracks, the clock starts with the first row.
+        positions -= positions.min()
+    return positions * unit, step * unit
 
 
-def _check_single_rows(
-    layout: FrameLayout, lines: Sequence[int], positions: DoubleArray, groups: Sequence[list[int]]
-) -> None:
+def _first_row_number(sheet: Sheet, lowest: float) -> int:
+    """Return the number of frame 0 in an unnamed index: 0 in pandas, 1 in R, which quotes it."""
+    text = "" if sheet.in_memory else beginning_of(sheet.path)
+    if lowest > 0 and re.search(r'(?m)^""[,;\t].*\n"\d+"[,;\t]', text):
+        return 1
+    if lowest == 1:
+        raise DatasetError(
+            f"{sheet.path}: the unnamed first column starts at 1, which is the first frame in R "
+            "and the second in pandas. If it counts from 0, name it frame; otherwise delete it"
+        )
+    return 0
+
+
+def _check_single_rows(layout: FrameLayout, table: FrameRows, positions: DoubleArray) -> None:
     """Refuse rows that may be of several animals or recordings, which no known column names."""
     titles = [text.casefold() for text in layout.header.cells]
     has_names = not (layout.ignored or layout.has_poses) and names_classes(titles[layout.labels[0]])
-    for rows in () if {*titles} & {*SYNONYMS["keypoint"]} else groups:
+    for rows in () if {*titles} & {*SYNONYMS["keypoint"]} else table.owners.values():
         if has_names and (np.diff(positions[rows]) >= 0).all():
             continue
         order = np.array(rows)[np.argsort(positions[rows], kind="stable")]
         for row in order[1:][np.diff(positions[order]) == 0]:
             raise DatasetError(
-                f"{layout.sheet.path} line {lines[row]}: expected one row per frame, found "
+                f"{layout.sheet.path} line {table.lines[row]}: expected one row per frame, found "
                 f"{positions[row]:g} again. Use a header such as video,subject,frame,groom,rear"
             )
 
 
-def _flags(
-    layout: FrameLayout, lines: Sequence[int], cells: Mapping[int, Sequence[str]], num_owners: int
-) -> tuple[Flags, list[str]]:
+def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, CodingScheme, list[str]]:
+    lines, cells, owners = table
     path, titles = layout.sheet.path, layout.header.cells
     by_column: dict[str, Flags] = {}
-    ignored = [*layout.ignored]
+    ignored, blank, remarks = [*layout.ignored], [], []
     for index in layout.labels:
-        name = titles[index]
+        name, column = titles[index], cells[index]
         if name in by_column:
             raise DatasetError(f"{path}: expected one column {name}, found several; rename them")
-        flags = _column_flags(layout, name, lines, cells[index])
+        flags = _column_flags(layout, table, index)
         # Next to poses, a value that never changes describes the animal or the recording.
-        values = zip(cells[index], cells.get(layout.keys.get("subject", index), ()), strict=True)
-        is_constant = len({*values}) <= num_owners and any(
-            column.any() for label, column in flags.items() if label.casefold() not in _BACKGROUND
-        )
-        if flags and not (is_constant and layout.has_poses and not layout.is_declared):
+        is_constant = all(len({column[row] for row in rows}) == 1 for rows in owners.values())
+        is_constant &= any(1 in flags[key] for key in flags if key.casefold() not in _BACKGROUND)
+        if not any(column) and name in flags:
+            blank.append(name)
+        elif flags and not (is_constant and layout.has_poses and not layout.is_declared):
             by_column[name] = flags
         elif not layout.has_poses:
             ignored.append(name)
-    counts = Counter(label for flags in by_column.values() for label in flags)
-    merged: Flags = {}
-    for name, flags in by_column.items():
-        for label, column in flags.items():
-            # Two categories of Solomon Coder, such as dog and owner, may share a name.
-            is_shared = counts[label] > 1 and label not in _BACKGROUND and not names_classes(name)
-            key = f"{name} {label}" if is_shared else label
-            merged[key] = np.maximum(merged.get(key, column), column)
-    remarks = [f"{path}: columns ignored as labels: {listed(ignored, MAX_LISTED_COLUMNS)}"]
-    remarks *= bool(ignored)
+    merged = _named_flags(layout, by_column)
+    # A behaviour without a column was not labelled, unless some column could have named it.
+    is_closed = all(flags.keys() == {name} for name, flags in by_column.items())
+    has_zeros = any(flag_of(cell) == 0 for index in layout.labels for cell in {*cells[index]})
+    if merged and is_closed and not has_zeros:  # Only the ones were entered.
+        merged |= {name: np.zeros(len(lines), np.int8) for name in blank}
+    if ignored := ignored + [name for name in blank if name not in merged]:
+        remarks.append(f"{path}: columns ignored as labels: {listed(ignored, MAX_LISTED_COLUMNS)}")
     if by_column and layout.has_poses and not layout.is_declared:
         remarks.append(f"{path}: columns read as behaviours: {listed([*by_column])}")
     if "0" in merged:
         remarks.append(f"{path}: each number is a class, including 0. Leave background cells empty")
-    return merged, remarks
+    classes = frozenset(name for name in merged if name.casefold() not in _BACKGROUND)
+    return merged, CodingScheme(classes, is_closed=is_closed, unused=classes & {*blank}), remarks
 
 
-def _column_flags(
-    layout: FrameLayout, name: str, lines: Sequence[int], cells: Sequence[str]
-) -> Flags:
+def _named_flags(layout: FrameLayout, by_column: Mapping[str, Flags]) -> Flags:
+    """Join the columns. The header alone decides whether `sit` below Dog is called `Dog sit`."""
+    has_actors = len({_actor(layout.header.cells[index]) for index in layout.labels} - {""}) > 1
+    merged, columns = Flags(), dict[str, str]()
+    for column, flags in by_column.items():
+        is_prefix = column.endswith(":") or (has_actors and _actor(column))
+        for label, values in flags.items():
+            is_entry = label != column and label not in _BACKGROUND
+            name = f"{column.rstrip(':')} {label}" if is_prefix and is_entry else label
+            first = columns.setdefault(class_key(name), column)
+            if is_entry and first != column and not all(map(names_classes, (first, column))):
+                raise DatasetError(
+                    f"{layout.sheet.path}: found {label} in both columns {first} and {column}. To "
+                    f"tell them apart, end the titles with a colon in all files, as in '{column}:'"
+                )
+            merged[name] = np.maximum(merged.get(name, values), values)
+    return merged
+
+
+def _actor(column: str) -> str:
+    """Return whose column it is, such as "dog 2" for "Dog 2 posture"; "" if that is not stated."""
+    words = words_of(column)
+    actors = [word for word in words if _ACTOR.fullmatch(word) or title(word).role == "subject"]
+    numbers = [word for word in words if word.isdigit() or len(word) == 1]
+    return " ".join(actors + numbers) if actors else ""
+
+
+def _column_flags(layout: FrameLayout, table: FrameRows, index: int) -> Flags:
     """Return the classes of one column; {} if it has none."""
+    name, lines, cells = layout.header.cells[index], table.lines, table.cells[index]
     flags = {cell: flag_of(cell) for cell in dict.fromkeys(cells)}
     others = [cell for cell, flag in flags.items() if flag is None]
     has_names = bool(others) and not any(map(NUMBER.fullmatch, flags)) and not layout.has_poses
@@ -192,21 +244,21 @@ def _column_flags(
             f"{layout.sheet.path} line {lines[cells.index(others[0])]}: expected 0 or 1 in column "
             f"{name}, found {others[0]!r}. Correct it, or delete the column if it is no behaviour"
         )
-    if {*flags.values()} == {UNKNOWN}:
-        return {}
     # People often enter only the ones.
-    flags[""] = UNKNOWN if 0 in flags.values() else 0
+    flags[""] = 0 if 1 in flags.values() and 0 not in flags.values() else UNKNOWN
     return {name: np.array([flags[cell] for cell in cells], np.int8)}
 
 
 def _class_flags(cells: Sequence[str]) -> Flags:
-    names = {
-        cell: BACKGROUND[0]
-        if is_missing(cell) or cell.casefold() in _BACKGROUND
-        else class_key(cell)
-        if NUMBER.fullmatch(cell)
-        else spelling
-        for cell, spelling in one_spelling(cells).items()
-    }
+    names = one_spelling(cells)
+    for cell in names:
+        if is_missing(cell) or cell.casefold() in _BACKGROUND:
+            names[cell] = BACKGROUND[0]
+        elif NUMBER.fullmatch(cell):
+            names[cell] = class_key(cell)
     labels, codes = np.unique([names[cell] for cell in cells], return_inverse=True)
-    return {label: (codes == code).astype(np.int8) for code, label in enumerate(labels.tolist())}
+    is_unknown = np.isin(labels, ["-1", "-1.0"])
+    return {
+        str(labels[code]): np.where(is_unknown[codes], UNKNOWN, codes == code).astype(np.int8)
+        for code in np.flatnonzero(~is_unknown)
+    }

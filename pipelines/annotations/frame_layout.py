@@ -9,12 +9,11 @@ from typing import NamedTuple
 import numpy as np
 
 from pipelines.annotations.cells import UNCLEAR, is_missing
-from pipelines.annotations.columns import column_names, title
+from pipelines.annotations.columns import column_names, title, words_of
 from pipelines.annotations.frame_columns import (
     DEEPLABCUT_HEADER,
     INDEX_TITLES,
     LIKELIHOODS,
-    SCORES,
     SIDES,
     SYNONYMS,
     point_columns,
@@ -33,11 +32,21 @@ _FLAGS = {
     **dict.fromkeys(("0", "false", "no", "falsch", "faux"), 0),
     **dict.fromkeys(("-1", *UNCLEAR), UNKNOWN),
 }
-# Columns of 0 and 1 that describe the tracking or the apparatus.
+# Words in the titles of 0/1 columns that describe the tracking or the apparatus.
 _TECHNICAL = re.compile(
-    rf"(?<![a-z])({'|'.join((*LIKELIHOODS, *SCORES))}|(in)?valid|interpolated|detected|tracked|"
-    r"success|missing|lost|occluded|outlier|predicted|sync|ttl|led|id|idx|index|camera|arena|trial"
-    r"|ind|identity|number|keypoints?|node|bodypart|[xyz]|m_\d\d|center_\d)(?![a-z])"
+    r"(?<![a-z])(likelihoods?|confidences?|conf|certainty|probability|prob|scores?|visibility|"
+    r"(in)?valid|interpolated|tracked|occluded|outlier|predicted|ttl|idx?|identity|keypoints?|"
+    r"bodypart|trial.(start|end)|m_\d\d|center_\d)(?![a-z])"
+)
+# These are technical only with a keypoint or a word of `_APPARATUS`, or alone: `nose_lost` and
+# `tracking_success` are, but `lost_balance` and `rear_success` are behaviours.
+_AMBIGUOUS = re.compile(
+    "[cpxyz]|vis|visible|presence|detected|success|missing|lost|sync|led|index|camera|arena|trial|"
+    "ind|number|node|ncams|error"
+)
+_APPARATUS = re.compile(
+    "is|has|in|not|on|off|left|right|state|status|flag|active|type|pulse|signal|trigger|"
+    "[0-9]+|light|frames?|data|track(ing)?|detection|pose|face|body|animal|mouse|subject"
 )
 _NOTES = re.compile("(?i)note|comment|remark|observer|date")
 
@@ -53,6 +62,21 @@ class FrameLayout(NamedTuple):
     is_declared: bool = False  # whether the program says that `labels` are behaviours
 
 
+class FrameRows(NamedTuple):
+    lines: Sequence[int]
+    cells: Mapping[int, Sequence[str]]  # by column index
+    owners: dict[tuple[str, str], list[int]]  # row indices by (video, subject)
+
+
+def frame_rows(layout: FrameLayout, lines: list[int], cells: dict[int, list[str]]) -> FrameRows:
+    keys, blank = layout.keys, [""] * len(lines)
+    videos, subjects = (cells[keys[key]] if key in keys else blank for key in ("video", "subject"))
+    owners: dict[tuple[str, str], list[int]] = {}
+    for row, owner in enumerate(zip(videos, subjects, strict=True)):
+        owners.setdefault(owner, []).append(row)
+    return FrameRows(lines, cells, owners)
+
+
 def flag_of(cell: str) -> int | None:
     """Return 1, 0 or `UNKNOWN` for a cell of a behaviour's column; None for anything else."""
     text = re.sub(r"[.,]0*(e[+-]0+)?$", "", cell.casefold()).replace("\u2212", "-")
@@ -65,10 +89,9 @@ def names_classes(column: str) -> bool:
     return column_names([name]) == ["label"] or name in ("state", "syllable", "annotations")
 
 
-def positions_of(
-    layout: FrameLayout, lines: Sequence[int], cells: Mapping[int, Sequence[str]]
-) -> DoubleArray:
+def positions_of(layout: FrameLayout, table: FrameRows) -> DoubleArray:
     """Return the frame number or the time of each row."""
+    lines, cells, owners = table
     path, index = layout.sheet.path, layout.keys.get("frame", layout.keys.get("time"))
     if index is None:
         # In a single column, an empty line is a frame without a label.
@@ -78,31 +101,38 @@ def positions_of(
     if "time" in layout.keys and any(":" in cell for cell in cells[index][:1]):
         places = (f"{path} line {line}" for line in lines)
         return np.array([*map(parse_seconds, cells[index], places)])
-    return parse_numbers(
-        cells[index], path, lines, layout.header.cells[index] or "1", "frame" in layout.keys
-    )
+    column = layout.header.cells[index] or "1"
+    positions = parse_numbers(cells[index], path, lines, column, "frame" in layout.keys)
+    if "time" in layout.keys:
+        has_names = any(names_classes(layout.header.cells[n]) for n in layout.labels)
+        may_repeat = bool(has_names or layout.has_poses or layout.ignored)
+        for of_owner in owners.values():
+            positions[of_owner] = _unrounded(positions[of_owner], may_repeat)
+    return positions
 
 
-def rows_by_owner(
-    layout: FrameLayout, cells: Mapping[int, Sequence[str]], num_rows: int
-) -> dict[tuple[str, str], list[int]]:
-    """Group the rows by (video, subject)."""
-    videos, subjects = (
-        cells[layout.keys[name]] if name in layout.keys else [""] * num_rows
-        for name in ("video", "subject")
-    )
-    rows: dict[tuple[str, str], list[int]] = {}
-    for row, owner in enumerate(zip(videos, subjects, strict=True)):
-        rows.setdefault(owner, []).append(row)
-    return rows
+def _unrounded(times: DoubleArray, may_repeat: bool) -> DoubleArray:
+    """Restore even steps where rounding looks like skipped or repeated frames.
+
+    At 80 fps, A-SOiD writes 0, 0.01, 0.02, 0.04. With `may_repeat`, equal times are one frame.
+    """
+    steps = np.diff(times).round(6)
+    unit = steps[steps > 0].min(initial=np.inf)
+    if unit not in (0.1, 0.01, 0.001) or (may_repeat and not steps.all()):
+        return times
+    runs = np.split(times, np.flatnonzero(~((steps >= 0) & (steps <= 2 * unit))) + 1)
+    for run in runs:
+        if np.sum(np.diff(run).round(6) != unit) > 2:  # Fewer are more likely missing rows.
+            rows = np.arange(len(run))
+            even = np.polyval(np.polyfit(rows, run, 1), rows)
+            if np.abs(even - run).max() < 0.7 * unit:
+                run[1:] = even[1:].clip(run[0] + 1e-6 * rows[1:])
+    return np.concatenate(runs)
 
 
 def find_frame_layout(sheet: Sheet) -> FrameLayout | None:
-    if simba_project.stage_of(sheet.path) not in (
-        "",
-        simba_project.ANNOTATED,
-        simba_project.PREDICTED,
-    ):
+    stage = simba_project.stage_of(sheet.path)
+    if stage and stage not in (simba_project.ANNOTATED, simba_project.PREDICTED):
         return None
     # Lines above the header, such as a title, have fewer cells than it.
     widths = {n: sum(map(bool, sheet.head[n].cells)) for n in sheet.headers()}
@@ -119,8 +149,7 @@ def find_frame_layout(sheet: Sheet) -> FrameLayout | None:
         return None
     cells = dict(enumerate(zip(*(row.cells for row in rows), strict=True)))
     layout = _layout(sheet, header, cells)
-    has_labels = layout.labels and _is_by_frame(layout, [row.line for row in rows], cells)
-    return layout if has_labels else None
+    return layout if layout.labels and _is_by_frame(layout, rows) else None
 
 
 def _flattened(levels: Sequence[Row]) -> Row:
@@ -175,28 +204,25 @@ def _layout(sheet: Sheet, header: Row, cells: Mapping[int, Sequence[str]]) -> Fr
     others = [
         n for n, text in enumerate(titles) if text not in INDEX_TITLES and n not in keys.values()
     ]
-    of_points = {point + word for point in points for word in ("error", "ncams")} | {
-        *SIDES * has_poses
-    }
+    is_deepethogram = titles[:2] == ["", "background"] and not has_poses  # only has behaviours
 
     def may_have_labels(index: int) -> bool:
         text, values = titles[index], {*cells[index]}
         if names_classes(text):
             return not any(re.fullmatch(r"-?\d*[.,]\d*[1-9]\d*", value) for value in values)
-        if _TECHNICAL.search(text) or text in of_points or title(text).role in ("time", "split"):
+        is_technical = _is_technical(text, points) or (has_poses and text in SIDES)
+        if (is_technical and not is_deepethogram) or title(text).role in ("time", "split"):
             return False
         num_flags = sum(flag_of(cell) is not None for cell in cells[index])
         if has_poses:
             return num_flags == len(cells[index])
-        return num_flags > 0.9 * len(cells[index]) or (any_text and _are_names(values))
+        has_numbers = any(NUMBER.fullmatch(value) or ":" in value for value in values)
+        return num_flags > 0.9 * len(cells[index]) or (any_text and not has_numbers)
 
     data = [n for n in others if not _NOTES.match(titles[n])]
     labels = [*filter(may_have_labels, data)]
-    if (
-        keys.get("frame") == 0
-        and titles[0] != "frame"
-        and any(f"{point}p" in titles for point in points)
-    ):
+    has_index = keys.get("frame") == 0 and titles[0] != "frame"
+    if has_index and any(f"{point}p" in titles for point in points):
         # SimBA appends behaviours after its features, some of which are 0 or 1 too.
         predicted = [n for n in labels if f"probability_{titles[n]}" in titles]
         labels = predicted or [*takewhile(labels.__contains__, data[::-1])][::-1]
@@ -204,34 +230,32 @@ def _layout(sheet: Sheet, header: Row, cells: Mapping[int, Sequence[str]]) -> Fr
     return FrameLayout(sheet, header, keys, labels, ignored, has_poses)
 
 
-def _are_names(values: Collection[str]) -> bool:
-    return not any(NUMBER.fullmatch(value) or ":" in value for value in values)
+def _is_technical(column: str, points: Collection[str]) -> bool:
+    words = {*words_of(column)}
+    ambiguous = {*filter(_AMBIGUOUS.fullmatch, words)}
+    others = words.difference(ambiguous, words_of(" ".join(points)))
+    return bool(_TECHNICAL.search(column) or (ambiguous and all(map(_APPARATUS.fullmatch, others))))
 
 
-def _is_by_frame(
-    layout: FrameLayout, lines: Sequence[int], cells: Mapping[int, Sequence[str]]
-) -> bool:
+def _is_by_frame(layout: FrameLayout, head: Sequence[Row]) -> bool:
     """Tell rows of frames from those of clips, events and animals."""
     index = layout.keys.get("frame", layout.keys.get("time"))
     if layout.has_poses:
         return True
     if index is None or layout.header.cells[index].casefold() in INDEX_TITLES:
-        rows = [*zip(*(cells[number] for number in layout.labels), strict=True)]
+        rows = [tuple(row.cells[number] for number in layout.labels) for row in head]
         has_data = not all(map(_NOTES.match, layout.ignored))
         if has_data or layout.keys.keys() - {"frame"} or len({*rows}) == len(rows):
             return False
     with suppress(DatasetError):
         # Leave bad cells to the reader, which reports their line.
-        valid = [
-            row
-            for row in range(len(lines))
-            if index is None or re.match(r"[-.,]?\d", cells[index][row])
-        ] or [0]
-        cells = {number: [column[row] for row in valid] for number, column in cells.items()}
-        positions = positions_of(layout, [lines[row] for row in valid], cells)
-        groups = rows_by_owner(layout, cells, len(valid)).values()
+        valid = [row for row in head if index is None or re.match(r"[-.,]?\d", row.cells[index])]
+        valid = valid or [head[0]]
+        cells = {number: [row.cells[number] for row in valid] for number in layout.keys.values()}
+        table = frame_rows(layout, [row.line for row in valid], cells)
+        positions, groups = positions_of(layout, table), table.owners.values()
         steps = np.concatenate([np.diff(np.unique(positions[rows])) for rows in groups])
-        # Rounded times have uneven steps.
-        is_even = len(steps) > 1 and np.mean(steps < 1.5 * steps.min()) > 0.7
+        # Rounded times have uneven steps, such as 0.02 and 0.03 at 40 fps.
+        is_even = len(steps) > 1 and np.mean(steps < 1.51 * steps.min()) > 0.7
         return bool(is_even and (len(steps) > 3 or steps.min() <= 1))
     return False

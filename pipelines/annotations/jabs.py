@@ -5,15 +5,16 @@ Sources: jabs/project/video_labels.py and track_labels.py, and the README of JAB
 
 import re
 from pathlib import Path
-from typing import Annotated, NamedTuple
+from typing import Annotated
 
 import msgspec
 
-from pipelines.annotations.intervals import merged
-from pipelines.annotations.observation import Annotations, Coded, CodingScheme, joined
-from pipelines.annotations.sheets import Row, Sheet
+from pipelines.annotations.frame_layout import flag_of
+from pipelines.annotations.intervals import ALWAYS, merged
+from pipelines.annotations.observation import Annotations, CodingScheme, Observation
+from pipelines.annotations.sheets import EventFile, Format, Row, Sheet, sheet_format
 from pipelines.annotations.time_cells import parse_numbers
-from pipelines.annotations.timed_events import Event, EventRecord, checked
+from pipelines.annotations.timed_events import Event, checked
 from pipelines.io.atomic import decoded
 from pipelines.io.errors import DatasetError
 
@@ -35,98 +36,91 @@ class _Labels(msgspec.Struct):
     external_identities: dict[str, str | int] = {}
 
 
-class Bouts(NamedTuple):
-    sheet: Sheet
-    header_index: int
-
-
-def has_labels(beginning: str) -> bool:
+def _has_labels(file: EventFile) -> bool:
     keys = r'"file"\s*:\s*"', r'"labels"\s*:\s*{', r'"num_frames"\s*:\s*"?\d|"present"\s*:\s*[tf]'
-    return all(re.search(key, beginning) for key in keys)
+    return all(re.search(key, file.beginning) for key in keys)
 
 
-def read_labels(path: Path) -> Annotations:
+def _read_labels(file: EventFile) -> Annotations:
+    path, observations = file.path, []
     try:
         text, _ = decoded(path, path.read_bytes(), DatasetError)
-        file = msgspec.json.decode(text, type=_Labels, strict=False)
+        labels = msgspec.json.decode(text, type=_Labels, strict=False)
     except msgspec.DecodeError as error:
         raise DatasetError(
             f"{path}: expected annotations of JABS, found an error ({error}); save them again"
         ) from error
-    annotations = joined(
-        _of_animal(
-            path, file.file, str(file.external_identities.get(key, key)), blocks, file.num_frames
-        )
-        for key, blocks in (file.unfragmented_labels or file.labels).items()
-    )
-    return annotations._replace(remarks=[f"{path}: only labelled frames count as observed"])
+    for key, blocks in (labels.unfragmented_labels or labels.labels).items():
+        subject = str(labels.external_identities.get(key, key))
+        if any(blocks.values()):
+            observations.append(_of_animal(path, labels.file, subject, blocks, labels.num_frames))
+    return Annotations(observations, [f"{path}: only labelled frames count as observed"])
 
 
 def _titles(row: Row) -> list[str]:
     return [cell.casefold().replace(" ", "_") for cell in row.cells]
 
 
-def find_bouts(sheet: Sheet) -> Bouts | None:
+def _find_bouts(sheet: Sheet) -> tuple[Sheet, int] | None:
     headers = (n for n in sheet.headers() if {*BOUT_COLUMNS} <= {*_titles(sheet.head[n])})
-    return next((Bouts(sheet, index) for index in headers), None)
+    return next(((sheet, index) for index in headers), None)
 
 
-def read_bouts(bouts: Bouts) -> Annotations:
+def _read_bouts(bouts: tuple[Sheet, int]) -> Annotations:
     sheet, index = bouts
-    path, header = sheet.path, sheet.head[index]
+    path, header, observations = sheet.path, sheet.head[index], []
     if index < 2 or "Behavior" not in sheet.head[index - 2].cells:
         raise DatasetError(
             f"{path}: expected two lines above the header, Behavior and its name, as JABS writes "
             "them; add them"
         )
     label = sheet.head[index - 1].cells[sheet.head[index - 2].cells.index("Behavior")]
-    lines, cells = sheet.columns(header, map(_titles(header).index, BOUT_COLUMNS))
-    videos, *texts = cells.values()
+    titles = _titles(header)
+    lines, cells = sheet.columns(header, range(len(titles)))
+    columns = {name: cells[titles.index(name)] for name in titles}
+    # `longterm_idx` is the same mouse in all videos; `animal_idx` is its track in one of them.
+    if not any(columns.get("longterm_idx", ())):
+        columns["longterm_idx"] = columns["animal_idx"]
     numbers = [
-        parse_numbers(column, path, lines, name, is_count=True).tolist()
-        for name, column in zip(BOUT_COLUMNS[1:], texts, strict=True)
+        parse_numbers(columns[name], path, lines, name, is_count=True).tolist()
+        for name in ("longterm_idx", "animal_idx", "start", "duration")
     ]
-    blocks: dict[tuple[str, str], list[_Block]] = {}
+    videos, states = columns["video_name"], [*map(flag_of, columns["is_behavior"])]
+    blocks: dict[tuple[str, str, str], list[_Block]] = {}
     ends: dict[str, int] = {}
-    for line, video, *row in zip(lines, videos, *numbers, strict=True):
-        if not video or not all(number.is_integer() for number in row):
+    for line, video, state, *row in zip(lines, videos, states, *numbers, strict=True):
+        if not video or state is None or not all(number.is_integer() for number in row):
             raise DatasetError(
-                f"{path} line {line}: expected {', '.join(BOUT_COLUMNS)}; fill them in"
+                f"{path} line {line}: expected a video_name, whole numbers for the animal, start "
+                "and duration, and 1, 0 or -1 for is_behavior; fill them in"
             )
-        animal, start, duration, state = map(int, row)
+        identity, track, start, duration = map(int, row)
+        subject = str(identity) if identity >= 0 else f"unlinked {track}"
         ends[video] = max(ends.get(video, 0), start + duration)
         if state >= 0:  # -1 is time without a pose
             block = _Block(start, start + duration - 1, state == 1)
-            blocks.setdefault((video, str(animal)), []).append(block)
-    annotations = joined(
-        _of_animal(path, video, subject, {label: of_animal}, ends[video])
-        for (video, subject), of_animal in blocks.items()
-    )
-    # If the other rows were filtered out, the observed time is unknown.
-    return annotations._replace(coded=[]) if len(annotations.records) == len(lines) else annotations
+            blocks.setdefault((video, subject, str(track)), []).append(block)
+    is_filtered = {*states} == {1}  # Without the other rows, the observed time is unknown.
+    for (video, subject, track_name), of_animal in blocks.items():
+        one = _of_animal(path, video, subject, {label: of_animal}, ends[video])
+        if is_filtered:
+            one = one._replace(intervals=[ALWAYS], subjects=(), is_complete=False, num_frames=0)
+        observations.append(one._replace(is_predicted=True, tracks={subject: track_name}))
+    return Annotations(observations)
 
 
 def _of_animal(
     path: Path, video: str, subject: str, blocks: dict[str, list[_Block]], num_frames: int
-) -> Annotations:
-    events = [
-        (checked(Event(block.start, block.end + 1, label, subject), str(path)), block.present)
-        for label, of_label in blocks.items()
-        for block in of_label
-    ]
-    spans = merged(event for event, _ in events)
-    part = Coded(
-        video,
-        observation=subject,
-        # A frame that is labelled for one behaviour says nothing about the others.
-        is_complete=all(
-            merged(e for e, _ in events if e.label == name) == spans for name in blocks
-        ),
-        scheme=CodingScheme(frozenset(blocks)),
-        subjects=(subject,),
-        num_frames=num_frames,
-    )
-    return Annotations(
-        [EventRecord(video, event, "", True, subject) for event, is_shown in events if is_shown],
-        [part._replace(start=start, end=end) for start, end in spans],
-    )
+) -> Observation:
+    events, labelled = [], {}
+    for label, of_label in blocks.items():
+        spans = [checked(Event(b.start, b.end + 1, label, subject), str(path)) for b in of_label]
+        events += [span for span, block in zip(spans, of_label, strict=True) if block.present]
+        labelled[label] = merged(spans)
+    scheme = CodingScheme(frozenset(blocks), is_closed=True)
+    one = Observation(video, events, [], scheme, (subject,), name=subject, is_complete=True)
+    return one.labelled_in(labelled)._replace(counts_frames=True, num_frames=num_frames)
+
+
+LABELS = Format({".json"}, _read_labels, _has_labels)
+BOUTS = sheet_format(_find_bouts, _read_bouts)

@@ -8,12 +8,12 @@ import json
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
-from pipelines.annotations.observation import Annotations, Coded
-from pipelines.annotations.timed_events import Event, EventRecord, checked
-from pipelines.io.csv_rows import CsvRow, Table
+from pipelines.annotations.observation import Annotations, Observation
+from pipelines.annotations.sheets import EventFile, Format
+from pipelines.annotations.timed_events import Event, checked
+from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow
 from pipelines.io.errors import DatasetError
 from pipelines.video.video_files import VIDEOS
 
@@ -27,44 +27,49 @@ _VIDEO_NAME = re.compile(
 )
 # Common names of the data field that `frameRate="$fps"` in a <Video> tag refers to.
 _FRAME_RATE = re.compile(r"(video)?(fps|framerate|framespersecond)")
+_JSON_KEYS = r'(?s)\s*\[.*?"(annotations|annotator|annotation_id|timelinelabels|framesCount)"'
 
 
-def has_events(path: Path) -> bool:
-    content = path.read_bytes()
+def _has_events(file: EventFile) -> bool:
+    if file.has_columns(CSV_COLUMNS):
+        # Timeline labels are JSON lists; the class of a whole video is plain text.
+        rows = file.table(CSV_COLUMNS).rows
+        return any(text[:1] == "[" for row in rows for text in row.values.values())
+    if file.ending != ".json" or not re.match(_JSON_KEYS, file.beginning):
+        return False
+    content = file.path.read_bytes()
     if b'"timelinelabels"' in content:
         return True
     if b'"labels"' in content and b'"annotation' in content:
         with suppress(DatasetError):
-            return bool(read_export(path, 1).records)
+            return any(observation.events for observation in _read(file).observations)
     return False
 
 
-def read_export(path: Path, frame_rate: float, table: Table | None = None) -> Annotations:
-    """Read a JSON or JSON-MIN export, or a CSV export already parsed as `table`.
-
-    `frame_rate` is that of the project's <Video> tag, used for tasks that don't specify one.
-    """
-    records, coded = [], []
+def _read(file: EventFile) -> Annotations:
+    path, observations = file.path, []
     try:
-        tasks = json.loads(path.read_bytes()) if table is None else [*map(_parsed, table.rows)]
+        if file.ending == ".json":
+            tasks = json.loads(path.read_bytes())
+        else:
+            tasks = [*map(_parsed, file.table(CSV_COLUMNS).rows)]
         # If a video has several annotations, the last one wins.
         for task in sorted(tasks, key=_precedence):
             data: Mapping[str, Any] = task.get("data", task)
             if not (video := _video(data)):
                 continue
-            rate = _frame_rate(data) or frame_rate
-            for annotation, regions in _regions(task).items():
-                coded.append(Coded(video, observation=annotation, replaces_earlier=True))
-                events = (event for region in regions for event in _events(region, rate))
-                records += [
-                    EventRecord(video, checked(event, f"{path}, {video}"), observation=annotation)
-                    for event in events
-                ]
+            rate, location = _frame_rate(data) or file.frame_rate, f"{path}, {video}"
+            for name, regions in _regions(task).items():
+                events = [checked(e, location) for region in regions for e in _events(region, rate)]
+                observations.append(Observation(video, events, name=name, replaces_earlier=True))
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise DatasetError(
             f"{path}: expected events that Label Studio has exported, found {error!r}"
         ) from error
-    return Annotations(records, coded)
+    return Annotations(observations)
+
+
+EXPORT = Format({".json", *TABLE_ENDINGS}, _read, _has_events)
 
 
 def _parsed(row: CsvRow) -> dict[str, Any]:

@@ -1,26 +1,26 @@
 """Data model of behavioural observations: subjects, observed time, ethogram and events.
 
-Readers return `Annotations`, the raw records of a file, which are grouped into `Observation`s. Time
-budgets, agreement, training and the exporters all work on observations.
+Every reader returns observations. Time budgets, agreement, training and the exporters work on them.
 """
 
-import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import IntEnum
+from functools import reduce
+from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key, one_spelling
-from pipelines.annotations.intervals import ALWAYS, Span, merged, shared, within
+from pipelines.annotations.intervals import ALWAYS, Span, merged, shared, within, without
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped
-from pipelines.annotations.timed_events import NOTHING, Event, EventRecord
+from pipelines.annotations.timed_events import NOTHING, Event
 
 # Joins a behaviour and its modifiers, as in groom|self. BORIS allows it in neither.
 MODIFIER_SEPARATOR = "|"
 
 
 class Origin(IntEnum):
-    """The kind of file; the higher, the likelier that its columns only look like annotations."""
+    """The kind of file; of two that code the same, the lower is preferred."""
 
     EVENTS = 0
     FRAME_TABLE = 1
@@ -31,21 +31,19 @@ class CodingScheme(NamedTuple):
     """The behaviours and subjects that a file declares. Their names are case-sensitive."""
 
     behaviours: frozenset[str] = frozenset()
-    points: frozenset[str] = frozenset()  # the behaviours that are point events, not states
+    points: frozenset[str] = frozenset()  # the behaviours that are exported as point events
     subjects: frozenset[str] = frozenset()  # "" means no subject
     is_closed: bool = False  # whether the observer could code only the declared behaviours
     unused: frozenset[str] = frozenset()  # behaviours of an ethogram that the file never uses
     exclusions: frozenset[tuple[str, str]] = frozenset()  # exclusive states, as (a, b) and (b, a)
 
     @classmethod
-    def closed(
-        cls, behaviours: Iterable[str], points: Iterable[str], events: Iterable[Event]
-    ) -> "CodingScheme":
+    def closed(cls, behaviours: Iterable[str], events: Iterable[Event]) -> "CodingScheme":
         """Return a scheme that allows only `behaviours` and the labels used in `events`."""
         by_key = {class_key(label): label for label in sorted({event.label for event in events})}
         declared = {*behaviours}
         added = {by_key[key] for key in by_key.keys() - {NOTHING, *map(class_key, declared)}}
-        return cls(frozenset(declared | added), frozenset(points), is_closed=True)
+        return cls(frozenset(declared | added), is_closed=True)
 
 
 class Observation(NamedTuple):
@@ -59,17 +57,25 @@ class Observation(NamedTuple):
     seconds: float = 0.0  # the video's length; 0 if unknown
     fps: float = 0.0
     name: str = ""  # distinguishes several observations of one video
-    # Subjects and behaviours counted in another observation instead, see `repeated_observations`.
-    skipped_subjects: frozenset[str] = frozenset()
-    skipped_behaviours: frozenset[str] = frozenset()
+    unobserved: Mapping[str, Sequence[Span]] = {}  # behaviour -> time that is not labelled for it
+    skipped_subjects: frozenset[str] = frozenset()  # those that count in another observation
     group: str = ""  # recordings of one group share a cross-validation fold
-    counts_frames: bool = False  # whether the events and intervals are in frame numbers
-    # The remaining fields are documented in the class `Coded`.
-    num_frames: int = 0
-    is_complete: bool = False
-    has_gaps: bool = False
-    replaces_earlier: bool = False
+    file: Path = Path()
     origin: Origin = Origin.EVENTS
+    counts_frames: bool = False  # whether all times are frame numbers
+    num_frames: int = 0  # the video's length according to a format with labels by frame
+    is_complete: bool = False  # fully annotated, regardless of the settings
+    has_gaps: bool = False  # whether some of its events could not be read
+    has_modifiers: bool = False  # whether labels may end with modifiers
+    is_predicted: bool = False  # whether a model wrote it; it may have been corrected since
+    is_guessed: bool = False  # whether its columns may be zones or stimuli instead of behaviours
+    replaces_earlier: bool = False  # whether it supersedes the file's earlier ones of this video
+    tracks: Mapping[str, str] = {}  # subject -> its name in the track file, if that differs
+    trial: tuple[str, ...] = ()  # EthoVision's names of the trial, arena and subject
+
+    @property
+    def title(self) -> str:
+        return f"{self.name} in {self.file}" if self.name else str(self.file)
 
     @property
     def coded_subjects(self) -> set[str]:
@@ -79,14 +85,42 @@ class Observation(NamedTuple):
     def coded_behaviours(self) -> set[str]:
         return {behaviour_of(event.label) for event in self.events} - {NOTHING}
 
+    @property
+    def behaviours(self) -> set[str]:
+        return self.coded_behaviours | self.scheme.behaviours
+
     def watches_subject(self, subject: str) -> bool:
         declared = self.subjects or self.scheme.subjects
         return subject not in self.skipped_subjects and (not declared or subject in declared)
 
-    def watches_behaviour(self, label: str) -> bool:
-        is_declared = not self.scheme.behaviours.isdisjoint([label, behaviour_of(label)])
-        is_skipped = behaviour_of(label) in self.skipped_behaviours
-        return not is_skipped and (is_declared or not self.scheme.is_closed)
+    def observed(self, label: str) -> list[Span]:
+        """Return the intervals that are labelled for a behaviour."""
+        behaviour = label if label in self.scheme.behaviours else behaviour_of(label)
+        if self.scheme.is_closed and behaviour not in self.scheme.behaviours:
+            return []
+        return without(self.intervals, self.unobserved.get(behaviour, ()))
+
+    def labelled_in(self, spans: Mapping[str, Sequence[Span]]) -> "Observation":
+        """Set the observed time from that of each behaviour."""
+        intervals = merged(span for of_label in spans.values() for span in of_label)
+        gaps = {label: without(intervals, of_label) for label, of_label in spans.items()}
+        return self._replace(intervals=intervals, unobserved=gaps)
+
+    def without_behaviours(self, behaviours: Iterable[str]) -> "Observation":
+        return self._replace(unobserved={**self.unobserved, **{b: [ALWAYS] for b in behaviours}})
+
+    def retimed(self, seconds: Callable[[float], float]) -> "Observation":
+        """Convert all times to seconds in the video."""
+
+        def converted(spans: Iterable[Span]) -> list[Span]:
+            return [(seconds(start), seconds(end)) for start, end in spans]
+
+        return self._replace(
+            events=[e._replace(start=seconds(e.start), end=seconds(e.end)) for e in self.events],
+            intervals=converted(self.intervals),
+            unobserved={label: converted(spans) for label, spans in self.unobserved.items()},
+            counts_frames=False,
+        )
 
     def clipped(self, spans: Sequence[Span]) -> "Observation":
         """Restrict the observed time and the events to some intervals."""
@@ -105,7 +139,6 @@ class Observation(NamedTuple):
         ]
         scheme = self.scheme._replace(
             behaviours=mapped(self.scheme.behaviours, labels),
-            points=mapped(self.scheme.points, labels),
             unused=mapped(self.scheme.unused, labels),
             subjects=mapped(self.scheme.subjects, subjects),
         )
@@ -114,103 +147,21 @@ class Observation(NamedTuple):
             scheme=scheme,
             subjects=tuple(dict.fromkeys(subjects.get(name, name) for name in self.subjects)),
             skipped_subjects=mapped(self.skipped_subjects, subjects),
-            skipped_behaviours=mapped(self.skipped_behaviours, labels),
+            unobserved={labels.get(name, name): gaps for name, gaps in self.unobserved.items()},
         )
 
 
-class Coded(NamedTuple):
-    """A file's record that an interval of a video was observed, with or without events."""
-
-    video: str  # the recording's name in the annotation file
-    start: float = 0.0
-    end: float = math.inf  # inf: to the end of the video
-    observation: str = ""  # observation name, for formats that allow several per recording
-    is_complete: bool = False  # fully annotated, regardless of the settings
-    has_gaps: bool = False  # whether some of its events could not be read
-    replaces_earlier: bool = False  # whether it supersedes the video's earlier observations
-    # `scheme`, `subjects` and `seconds` are documented in the class `Observation`.
-    scheme: CodingScheme = CodingScheme()
-    subjects: tuple[str, ...] = ()
-    seconds: float = 0.0
-    num_frames: int = 0  # number of labelled frames, in formats with one label per frame
-    origin: Origin = Origin.EVENTS
-
-
 class Annotations(NamedTuple):
-    records: list[EventRecord]
-    coded: list[Coded]
+    """The content of one file, with the videos named as they are there."""
+
+    observations: Sequence[Observation]
     remarks: Sequence[str] = ()  # warnings about what was skipped or guessed
     skipped: Skipped = NONE_SKIPPED  # recordings that `motion find` could not search
+    saved: float = 0.0  # modification time, by which files are ranked
 
     @property
     def videos(self) -> set[str]:
-        return {record.video for record in self.records} | {part.video for part in self.coded}
-
-    def observations(
-        self, paths: Mapping[str, str], splits_modifiers: bool = False
-    ) -> list[Observation]:
-        """Group the records into observations, in the file's order.
-
-        `paths` maps video names in the file to paths; other videos are dropped.
-        """
-        grouped: defaultdict[tuple[str, str], tuple[list[Coded], list[EventRecord]]]
-        grouped = defaultdict(lambda: ([], []))
-        for part in self.coded:
-            if part.video in paths:
-                grouped[paths[part.video], part.observation][0].append(part)
-        for record in self.records:
-            if record.video in paths:
-                grouped[paths[record.video], record.observation][1].append(record)
-        return [
-            _observation(video, name, coded or [Coded(video)], records, splits_modifiers)
-            for (video, name), (coded, records) in grouped.items()
-        ]
-
-
-def joined(parts: Iterable[Annotations]) -> Annotations:
-    """Concatenate the annotations of a file's sheets or animals."""
-    records, coded, remarks = [], [], list[str]()
-    for part in parts:
-        records += part.records
-        coded += part.coded
-        remarks += part.remarks
-    return Annotations(records, coded, [*dict.fromkeys(remarks)])
-
-
-def _observation(
-    video: str,
-    name: str,
-    coded: Sequence[Coded],
-    records: Sequence[EventRecord],
-    splits_modifiers: bool,
-) -> Observation:
-    events = [
-        record.event._replace(label=f"{record.event.label}{MODIFIER_SEPARATOR}{record.modifiers}")
-        if splits_modifiers and record.modifiers
-        else record.event
-        for record in records
-    ]
-    first = coded[0]
-    observation = Observation(
-        video,
-        events,
-        scheme=first.scheme,
-        seconds=first.seconds,
-        name=name,
-        group=next((record.group for record in reversed(records) if record.group), ""),
-        counts_frames=any(record.counts_frames for record in records)
-        or bool(first.num_frames and first.end < math.inf),
-        origin=first.origin,
-        num_frames=first.num_frames,
-        is_complete=first.is_complete,
-        has_gaps=any(part.has_gaps for part in coded),
-        replaces_earlier=first.replaces_earlier,
-    )
-    # A subject with events was observed, even if it is not listed.
-    if first.subjects:
-        subjects = dict.fromkeys([*first.subjects, *sorted(observation.coded_subjects)])
-        observation = observation._replace(subjects=tuple(subjects))
-    return observation.clipped(merged((part.start, part.end) for part in coded))
+        return {observation.video for observation in self.observations}
 
 
 def behaviour_of(label: str) -> str:
@@ -225,9 +176,19 @@ def observed_time(
         span
         for observation in observations
         if subject is None or observation.watches_subject(subject)
-        if label is None or observation.watches_behaviour(label)
-        for span in observation.intervals
+        for span in (observation.intervals if label is None else observation.observed(label))
     )
+
+
+def observed_together(observations: Sequence[Observation], label: str) -> list[Span]:
+    """Return the intervals in which all subjects that are labelled for a behaviour were observed.
+
+    If they were observed in turn, return the intervals of any of them.
+    """
+    subjects = {name for one in observations for name in one.subjects or one.coded_subjects}
+    of_each = (observed_time(observations, subject, label) for subject in subjects)
+    of_any = observed_time(observations, None, label)
+    return reduce(shared, filter(None, of_each), of_any) or of_any
 
 
 def spellings(observations: Sequence[Observation]) -> tuple[dict[str, str], dict[str, str]]:
@@ -245,6 +206,7 @@ def spellings(observations: Sequence[Observation]) -> tuple[dict[str, str], dict
     for label in labels - behaviours.keys():
         behaviour = behaviour_of(label)
         behaviours[label] = behaviours[behaviour] + label.removeprefix(behaviour)
+    behaviours |= {label: NOTHING for label in labels if label.casefold() == NOTHING}
     return behaviours, _spellings(
         [event.subject for event in events],
         {scheme.subjects for scheme in schemes} | listed_subjects,

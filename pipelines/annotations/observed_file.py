@@ -7,6 +7,7 @@ It also lists the recordings that could not be searched. Edited events take prec
 
 import json
 import math
+import re
 from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
@@ -14,14 +15,17 @@ from pathlib import Path
 import msgspec
 
 from pipelines.annotations.edited_names import Names, current_classes, current_subjects, on_removed
-from pipelines.annotations.observation import Annotations, Coded, CodingScheme, Observation
+from pipelines.annotations.observation import Annotations, CodingScheme, Observation
+from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import Skipped, animal_in
-from pipelines.annotations.timed_events import NOTHING, Event, EventRecord
+from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.io.atomic import digest_of, sibling
 from pipelines.io.errors import listed
 from pipelines.video.video_names import matching_names
 
 SIGNATURE = b'{"states": '  # the start of each sidecar
+# `motion find` writes its confidence in a CSV column, or in comments for BORIS and ELAN.
+_BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability|[">]\d+ % sure["<]')
 
 
 class _Recording(msgspec.Struct, omit_defaults=True):
@@ -40,6 +44,11 @@ class _Observed(msgspec.Struct, omit_defaults=True):
     skipped: dict[str, str] = {}  # recording -> why it could not be searched
     # The columns video and label -> their values before any edit. Legacy (0.5): only in DataFrames.
     with_events: dict[str, list[str]] = {}
+
+
+def is_model_labelled(file: EventFile) -> bool:
+    """Return whether `motion find` wrote the file; it may have been corrected since."""
+    return bool(_BY_MODEL.search(file.beginning))
 
 
 def observed_path(path: Path) -> Path:
@@ -98,17 +107,16 @@ def completed(
         return _ignoring(origin, annotations, error)
     if not is_detected and not content.with_events:  # Legacy (0.5): edits can't be recognised.
         return _ignoring(origin, annotations, f"{path.name} has no column probability")
-    active = {animal_in(record.video, record.event.subject) for record in annotations.records}
+    observations = annotations.observations
+    active = {animal_in(one.video, event.subject) for one in observations for event in one.events}
     skipped = {name: why for name, why in content.skipped.items() if name not in active}
     annotations = annotations._replace(skipped=skipped)
     if content.sha256:
         if content.sha256 != digest_of(path.read_bytes()):
             return _ignoring(origin, annotations, f"{path.name} was edited")
-        recordings = content.recordings.items()
-        records = [EventRecord(video, event) for video, one in recordings for event in one.events]
-        is_complete = any(part.is_complete for part in annotations.coded)
-        coded = [Coded(video, is_complete=is_complete) for video in content.recordings]
-        annotations = annotations._replace(records=records, coded=coded)
+        stored = content.recordings.items()
+        observations = [Observation(video, one.events, is_complete=True) for video, one in stored]
+        annotations = annotations._replace(observations=observations)
     elif unknown := _follow_videos(content, annotations.videos):
         return _ignoring(origin, annotations, f"the search did not include {listed(unknown, 3)}")
     return _reconciled(path, annotations, content)
@@ -141,13 +149,16 @@ def _are_two_files(one: Path, other: Path) -> bool:
 
 
 def _reconciled(path: Path, annotations: Annotations, content: _Observed) -> Annotations:
+    by_video = {video: Observation(video) for video in content.recordings}
+    by_video |= {one.video: one for one in annotations.observations}
     events, used, stated = [], defaultdict(set), defaultdict(set)
-    for video, event, *_ in annotations.records:
-        if event.label.casefold() != NOTHING:
-            events.append(event)
-            used[video].add(event.subject)
-        elif event.subject and event.end == math.inf:
-            stated[video].add(event.subject)
+    for video, observation in by_video.items():
+        for event in observation.events:
+            if event.label.casefold() != NOTHING:
+                events.append(event)
+                used[video].add(event.subject)
+            elif event.subject and event.end == math.inf:
+                stated[video].add(event.subject)
     labels, searched = {event.label for event in events}, [*content.states, *content.points]
     classes, on_classes = current_classes(Names(searched, content.with_events.get("label"), labels))
     subjects, on_subjects = current_subjects(
@@ -158,13 +169,11 @@ def _reconciled(path: Path, annotations: Annotations, content: _Observed) -> Ann
         }
     )
     subjects |= {video: sorted(names) for video, names in stated.items()}
-    scheme = CodingScheme.closed(classes, {*content.points} & {*classes}, events)
-    about = Coded("", is_complete=any(one.is_complete for one in annotations.coded), scheme=scheme)
-    coded = [
-        about._replace(video=video, subjects=tuple(subjects[video]), seconds=recording.seconds)
-        for video, recording in content.recordings.items()
-    ]
-    coded += [part for part in annotations.coded if part.video not in content.recordings]
+    scheme = CodingScheme.closed(classes, events)
+    for video, recording in content.recordings.items():
+        by_video[video] = by_video[video]._replace(
+            scheme=scheme, subjects=tuple(subjects[video]), seconds=recording.seconds
+        )
     removed = sorted({*content.with_events.get("video", ())} - annotations.videos)
     remarks = [f"{path}: {text}" for text in (*on_removed(removed), *on_classes, *on_subjects)]
-    return annotations._replace(coded=coded, remarks=[*annotations.remarks, *remarks])
+    return Annotations([*by_video.values()], [*annotations.remarks, *remarks], annotations.skipped)

@@ -4,7 +4,8 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.event_files import ANSWERS, beginning_of, has_answers
+from pipelines.annotations.answers import ANSWERS, has_answers
+from pipelines.annotations.sheets import EventFile
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
 from pipelines.video.video_files import VIDEOS
 
@@ -17,6 +18,7 @@ class Unread(NamedTuple):
 _AS_TABLE = "save the events as a table with columns video, start, end and label"
 _NO_EVENTS = Unread("no event times", "name the columns video, start, end and label")
 UNNAMED = Unread("unknown recording", "name the file after its recording, or add a column video")
+PREDICTED = Unread("predictions", "once they are corrected, end the name with _labels instead")
 _BY_ENDING = {
     **dict.fromkeys(
         WORKBOOK_ENDINGS, Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
@@ -44,30 +46,17 @@ _BY_CONTENT = {
 _EXTENSIONS = sorted(extension for extension in VIDEOS.extensions if not extension[1:].isdigit())
 _VIDEO_NAME = rf"(?i)\w({'|'.join(map(re.escape, _EXTENSIONS))})\b"
 _BUDGET = re.compile(r"video\W+subject\W+label\W+bin\W")
-# `motion find` writes its confidence in a CSV column, or in comments for BORIS and ELAN.
-_BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability|[">]\d+ % sure["<]')
-
-
-def is_model_labelled(path: Path) -> bool:
-    """Return whether `motion find` wrote the file; it may have been corrected since."""
-    return bool(_BY_MODEL.search(beginning_of(path)))
-
-
-def has_predictions(path: Path) -> bool:
-    """Return whether a file is the output of `motion find`, or of SimBA's or JABS's classifiers."""
-    is_foreign = re.search(r",Probability_\w|\bis_behavior\b", beginning_of(path))
-    return bool(is_foreign) or is_model_labelled(path)
 
 
 def why_not_read(path: Path) -> Unread | None:
     """Return why a file's events can't be read, or None if it is unlikely to have any."""
-    ending = path.suffix.lower()
+    file, ending = EventFile(path), path.suffix.lower()
     if ending in _BY_ENDING:
         return _BY_ENDING[ending]
-    if has_answers(path):
+    if has_answers(file):
         return Unread("answers to `motion ask`", f"only {ANSWERS} is read, and only for training")
     patterns = {_VIDEO_NAME: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
-    text = beginning_of(path) if patterns else ""
+    text = file.beginning if patterns else ""
     if _BUDGET.match(text):
         return None
     return next((why for pattern, why in patterns.items() if re.search(pattern, text)), None)

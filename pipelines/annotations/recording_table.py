@@ -8,13 +8,14 @@ import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from pipelines.annotations.columns import event_columns
-from pipelines.annotations.event_table import table_records
-from pipelines.annotations.timed_events import Event, EventRecord, checked, parse_seconds
-from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, CsvRow, Table
+from pipelines.annotations.observation import Annotations, Observation
+from pipelines.annotations.sheets import EventFile, Format
+from pipelines.annotations.timed_events import Event, checked, parse_seconds
+from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, TABLE_ENDINGS, table_lines
 from pipelines.io.errors import DatasetError
 
-COLUMNS = ("label", "start")
+# The names of classifier outputs in DeepEthogram and A-SOiD.
+PREDICTIONS = re.compile(r"(?i)_(predictions|annotated_iteration-\d+)$")
 # Suffixes such as _events that follow the recording's name in a table's file name.
 _ABOUT = re.compile(
     r"[ ._-]+(labels?|labell?ed|events?|annotations?|segments?|markers?|bouts?|behaviou?rs?|"
@@ -29,39 +30,26 @@ def recording_name(table: Path) -> str:
     >>> recording_name(Path("day1.mp4.csv")), recording_name(Path("day 2_events.txt"))
     ('day1.mp4', 'day 2')
     """
-    name, before = table.stem, ""
+    name, before = PREDICTIONS.sub("", table.stem), ""
     while name != before:
         before, name = name, _ABOUT.sub("", name)
     return name
 
 
-def columns_of(header: Sequence[str]) -> list[str]:
-    """Like `event_columns`, for a table without a video column."""
-    return event_columns(["video", *header])[1:]
-
-
-def named_table_records(path: Path, table: Table) -> list[EventRecord]:
-    """Return the events of a table whose header was read with `columns_of`."""
-    name = {"video": recording_name(path)}
-    return table_records(
-        path, table._replace(rows=[CsvRow(line, name | values) for line, values in table.rows])
-    )
-
-
-def has_times_alone(beginning: str) -> bool:
+def _has_times_alone(file: EventFile) -> bool:
     """Return whether the text starts with headerless rows of start, end and label."""
     try:
-        labels = [event.label for event in _events("", beginning.splitlines()[:MAX_ABOVE])]
+        labels = [event.label for event in _events("", file.beginning.splitlines()[:MAX_ABOVE])]
     except (DatasetError, csv.Error):
         return False
     # Three numeric columns could be any data, so require a letter in a label.
     return any(re.search(r"[^\W\d]", label) for label in labels)
 
 
-def headerless_records(path: Path, text: str) -> list[EventRecord]:
-    return [
-        EventRecord(recording_name(path), event) for event in _events(str(path), text.splitlines())
-    ]
+def _read_headerless(file: EventFile) -> Annotations:
+    with table_lines(file.path) as lines:
+        events = [*_events(str(file.path), [*lines])]
+    return Annotations([Observation(recording_name(file.path), events)])
 
 
 def _events(path: str, lines: Sequence[str]) -> Iterator[Event]:
@@ -78,3 +66,6 @@ def _events(path: str, lines: Sequence[str]) -> Iterator[Event]:
         if cells[2].strip():
             event = Event(start or 0.0, float("inf") if end is None else end, cells[2].strip())
             yield checked(event, location)
+
+
+HEADERLESS = Format(TABLE_ENDINGS, _read_headerless, _has_times_alone)

@@ -6,89 +6,122 @@
 | different behaviours | passes | each, for its behaviours |
 | events in different parts of the video | continued | both |
 | a subject and a behaviour in common, at one time | repeated | the later one, for that subject |
+
+They may be in one file or in several. Labels by frame and detections state which subjects and
+behaviours they cover. For the others, that is inferred from their events.
 """
 
 from collections.abc import Sequence
+from functools import reduce
 from itertools import product
 
-from pipelines.annotations.intervals import Span, merged, shared, within, without
+from pipelines.annotations.intervals import ALWAYS, Span, merged, shared, within, without
 from pipelines.annotations.observation import Observation, behaviour_of, companions
-from pipelines.annotations.timed_events import Event, with_length
+from pipelines.annotations.timed_events import NOTHING, Event, with_length
 from pipelines.io.errors import listed
 
 
 def combined(observations: Sequence[Observation]) -> tuple[list[Observation], list[str]]:
     """Return a video's observations without duplicate coding, and the names of what was dropped."""
-    if len(observations) == 1:
-        return [*observations], []
-    if observations[-1].replaces_earlier:
-        return [observations[-1]], [earlier.name for earlier in observations[:-1]]
-    counted: list[Observation] = []
-    left_out: list[str] = []
-    for observation in reversed(_with_focal_subjects(observations)):
-        is_blank = not observation.events and not observation.subjects
-        if is_blank and any(other.events and _meet(observation, other) for other in observations):
-            left_out.append(f"{observation.name} (no events)")
-            continue
-        parts, dropped = _not_repeated(observation, counted)
-        counted += parts
-        if dropped:
-            names = {": ".join(filter(None, [event.subject, event.label])) for event in dropped}
-            left_out.append(f"{observation.name} ({listed(sorted(names), 5)})")
+    last_in_file = {one.file: one for one in observations}
+    replaced = [o for o in observations if o.replaces_earlier and o is not last_in_file[o.file]]
+    observations = [one for one in observations if one not in replaced]
+    with_events = merged(span for one in observations if one.events for span in one.intervals)
+    counted, left_out = list[Observation](), [one.title for one in replaced]
+    together = companions(one.coded_subjects for one in observations)
+    for one in reversed(observations):
+        # A focal sample covers the subjects that it codes, and those coded with them elsewhere.
+        focal = (together[subject] for subject in one.coded_subjects)
+        is_focal = one.events and not one.subjects
+        others = frozenset(together).difference(*focal) if is_focal else frozenset()
+        is_blank = not (one.events or one.subjects or _is_explicit(one))
+        if is_blank and shared(one.intervals, with_events):
+            left_out.append(f"{one.title} (no events)")
+        else:
+            parts, dropped = _not_repeated(one._replace(skipped_subjects=others), counted)
+            counted += parts
+            if dropped:
+                left_out.append(f"{one.title} ({listed(sorted(dropped), 5)})")
     return _with_passes(counted[::-1]), left_out[::-1]
 
 
-def _meet(first: Observation, second: Observation) -> bool:
-    return bool(shared(first.intervals, second.intervals))
+def _is_explicit(one: Observation) -> bool:
+    """Return whether the absence of events is stated too."""
+    return one.is_complete or one.is_predicted
 
 
-def _with_focal_subjects(observations: Sequence[Observation]) -> list[Observation]:
-    """Limit each observation to the subjects it codes, plus those coded with them elsewhere."""
-    together = companions(observation.coded_subjects for observation in observations)
-    return [
-        observation._replace(
-            skipped_subjects=frozenset(together).difference(
-                *(together[subject] for subject in observation.coded_subjects)
-            )
-        )
-        if observation.events and not observation.subjects
-        else observation
-        for observation in observations
-    ]
+def _subjects(one: Observation) -> set[str]:
+    if not _is_explicit(one):
+        return one.coded_subjects
+    return ({*one.subjects, *one.coded_subjects} or {""}) - one.skipped_subjects
+
+
+def _common_subjects(first: Observation, second: Observation) -> set[str]:
+    """Return the subjects of `second` that `first` may be about too."""
+    of_first, of_second = _subjects(first), _subjects(second)
+    # A file without subjects, such as an export for FERAL, may be about any of them.
+    if first.file != second.file and {""} in (of_first, of_second):
+        return of_second
+    return of_first & of_second
 
 
 def _not_repeated(
     observation: Observation, later: Sequence[Observation]
-) -> tuple[list[Observation], list[Event]]:
-    """Return the parts of an observation that no later one codes again, and the dropped events."""
-    parts, dropped = [], []
-    for subject in sorted(observation.coded_subjects):
-        repeats = [other for other in later if _repeats(observation, other, subject)]
+) -> tuple[list[Observation], set[str]]:
+    """Return the parts of an observation that no later one codes again, and what was dropped."""
+    parts, dropped = [], set()
+    for subject in sorted(_subjects(observation)):
+        events = [event for event in observation.events if event.subject == subject]
+        part = observation._replace(events=events, subjects=(subject,))
+        repeats = [other for other in later if _repeats(part, other)]
         if not repeats:
             continue
-        repeated = merged(span for other in repeats for span in other.intervals)
-        events = _events_of(observation, subject)
-        dropped += within(events, repeated, is_closed=True)
-        if rest := without(observation.intervals, repeated):
-            # A point event on the boundary of a repeated interval belongs to the later observation.
-            events = [e for e in events if e.start < e.end or not within([e], repeated, True)]
-            parts.append(observation._replace(events=events, subjects=(subject,)).clipped(rest))
+        part = reduce(_remainder, repeats, part)
+        if part.intervals:
+            parts.append(part)
+        labels = {event.label for event in {*events} - {*part.events}} or {"no events"}
+        dropped |= {f"{subject}: {label}" if subject else label for label in labels}
         observation = observation._replace(
             events=[event for event in observation.events if event.subject != subject],
             skipped_subjects=observation.skipped_subjects | {subject},
         )
-    return ([observation, *parts] if observation.events or not dropped else parts), dropped
+    return ([observation, *parts] if _subjects(observation) or not dropped else parts), dropped
 
 
-def _repeats(first: Observation, second: Observation, subject: str) -> bool:
-    """Return whether two observations code the same behaviour of `subject` in overlapping times."""
+def _remainder(earlier: Observation, later: Observation) -> Observation:
+    """Remove each behaviour's time that a later observation covers."""
+    covered = {label: later.observed(label) for label in earlier.behaviours}
+    covered[NOTHING] = [*later.intervals]
+    if earlier.is_complete and not later.is_complete:
+        covered |= {label: [] for label in earlier.behaviours - later.behaviours}
+    rest = {label: without(earlier.observed(label), spans) for label, spans in covered.items()}
+    events = []
+    for event in earlier.events:
+        behaviour = behaviour_of(event.label)
+        # A point event on the boundary of a repeated interval belongs to the later observation.
+        if event.start < event.end or not within([event], covered[behaviour], is_closed=True):
+            events += within([event], rest[behaviour], is_closed=True)
+    # An export lacks the interval of its observation, and must not extend it.
+    is_export = earlier.name and earlier.name == later.name and not earlier.scheme.is_closed
+    if earlier.file != later.file and ALWAYS in earlier.intervals and (is_export or not events):
+        return earlier._replace(events=[], intervals=[])
+    return earlier._replace(events=events).labelled_in(rest)
+
+
+def _repeats(first: Observation, second: Observation) -> bool:
+    """Return whether `second` codes a behaviour of the only subject of `first` at the same time."""
+    subjects = _common_subjects(first, second)
+    second = second._replace(events=[event for event in second.events if event.subject in subjects])
     common_time = shared(first.intervals, second.intervals)
-    sides = [_events_of(observation, subject) for observation in (first, second)]
-    coded = [within(events, common_time) for events in sides]
-    if not all(coded) or not shared(*map(_extent, coded)):
+    if not subjects or not common_time:
         return False
-    behaviours = [{behaviour_of(event.label) for event in events} for events in sides]
-    if behaviours[0] & behaviours[1]:
+    coded = [within(one.events, common_time) for one in (first, second)]
+    behaviours = [_behaviours(first), _behaviours(second)]
+    if not (coded[0] or _is_explicit(first)) or not (coded[1] or _is_explicit(second)):
+        return False
+    if not (_is_explicit(first) or _is_explicit(second) or shared(*map(_extent, coded))):
+        return False
+    if any(shared(first.observed(b), second.observed(b)) for b in behaviours[0] & behaviours[1]):
         return True
 
     def time_of(events: Sequence[Event], behaviour: str) -> list[Span]:
@@ -102,8 +135,8 @@ def _repeats(first: Observation, second: Observation, subject: str) -> bool:
     )
 
 
-def _events_of(observation: Observation, subject: str) -> list[Event]:
-    return [event for event in observation.events if event.subject == subject]
+def _behaviours(one: Observation) -> set[str]:
+    return {*filter(one.observed, one.behaviours)} if _is_explicit(one) else one.coded_behaviours
 
 
 def _extent(events: Sequence[Event]) -> list[Span]:
@@ -118,18 +151,16 @@ def _with_passes(observations: Sequence[Observation]) -> list[Observation]:
     """
     passes = []
     for observation in observations:
-        coded = observation.coded_behaviours
+        coded = _behaviours(observation)
         passes.append(coded | {b for a, b in observation.scheme.exclusions if a in coded})
     return [
-        observation._replace(
-            skipped_behaviours=frozenset(
-                behaviour
-                for other, other_pass in zip(observations, passes, strict=True)
-                if this_pass.isdisjoint(other_pass)
-                and observation.coded_subjects & other.coded_subjects
-                and _meet(observation, other)
-                for behaviour in other_pass
-            )
+        observation.without_behaviours(
+            behaviour
+            for other, other_pass in zip(observations, passes, strict=True)
+            if this_pass.isdisjoint(other_pass)
+            and _common_subjects(observation, other)
+            and shared(observation.intervals, other.intervals)
+            for behaviour in other_pass
         )
         for observation, this_pass in zip(observations, passes, strict=True)
     ]

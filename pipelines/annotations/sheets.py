@@ -1,24 +1,28 @@
-"""Rows of a text table or an Excel workbook, for formats whose header has no fixed names."""
+"""The reader that all annotation formats share, for text tables, workbooks and DataFrames."""
 
 import csv
 import io
 import re
 import warnings
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
+from functools import cache, cached_property
 from itertools import islice
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 from zipfile import BadZipFile
 
-from pipelines.io.atomic import decoded, encoding_of
-from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, cell_text, composed
-from pipelines.io.errors import DatasetError
+from pipelines.annotations.observation import Annotations
+from pipelines.io import csv_rows
+from pipelines.io.atomic import decoded
+from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, TABLE_ENDINGS, Names, cell_text, composed
+from pipelines.io.errors import DatasetError, PipelineError
 
 WORKBOOK = ".xlsx"
 # A format is recognised by this many rows, within this many bytes of a text file.
 HEAD_ROWS, HEAD_BYTES = 200, 1 << 17
 NUMBER = re.compile(r"[-+\u2212]?(\d+[.,]?\d*|[.,]\d+)([eE][-+]?\d+)?")
+Layout = TypeVar("Layout")
 
 
 class Row(NamedTuple):
@@ -31,10 +35,6 @@ class Sheet(NamedTuple):
     key: str  # the name of a worksheet, or the separator of a text file
     head: Sequence[Row]  # the first rows that are not empty, padded to one length
     in_memory: Sequence[Sequence[str]] = ()  # all rows, if there is no file
-
-    @classmethod
-    def of(cls, name: Path, rows: Sequence[Sequence[str]]) -> "Sheet":
-        return cls(name, "", _head(map(list, rows)), rows)
 
     def headers(self) -> Iterator[int]:
         """Yield the indices in `head` of the rows without numbers, which may be the header."""
@@ -53,11 +53,8 @@ class Sheet(NamedTuple):
         cleaned: dict[str, str] = {}
         with closing(self._rows()) as rows:
             for line, cells in islice(enumerate(rows, 1), header.line, None):
-                if is_unquoted and any(map(cell_text, cells[width:])):
-                    raise DatasetError(
-                        f"{self.path} line {line}: expected {width} cells, found more; a comma "
-                        "inside a cell needs quotes around the cell"
-                    )
+                if is_unquoted:
+                    csv_rows.check_width(self.path, line, width, cells)
                 if any(map(cell_text, cells)):
                     lines.append(line)
                     for index, column in columns.items():
@@ -68,39 +65,102 @@ class Sheet(NamedTuple):
     def _rows(self) -> Generator[list[str]]:
         if self.in_memory:
             yield from map(list, self.in_memory)
-            return
-        if self.path.suffix.lower() == WORKBOOK:
+        elif ending_of(self.path) == WORKBOOK:
             with _workbook(self.path) as workbook:
                 yield from _cells(workbook[self.key])
-            return
-        with self.path.open("rb") as binary:
-            encoding = encoding_of(binary.read(4))
-        try:
-            with self.path.open(encoding=encoding, newline="") as file:
-                yield from csv.reader(file, delimiter=self.key, strict=True)
-        except UnicodeDecodeError:
-            decoded(self.path, self.path.read_bytes(), DatasetError)  # raises with the line number
-            raise
-        except csv.Error as error:
-            raise DatasetError(f"{self.path}: expected a CSV file, found {error}") from error
+        else:
+            with csv_rows.table_lines(self.path) as lines:
+                yield from csv.reader(lines, delimiter=self.key, strict=True)
 
 
-def readings_of(path: Path) -> Iterator[list[Sheet]]:
-    """Yield the sheets of a workbook, or a text file as one sheet for each likely separator."""
-    if path.suffix.lower() == WORKBOOK:
-        sheets = []
-        with suppress(DatasetError), _workbook(path) as workbook:
-            sheets = [Sheet(path, one.title, _head(_cells(one))) for one in workbook.worksheets]
-        yield sheets
-        return
+class EventFile:
+    """A file that may have annotations, or the `rows` of a table in memory, header first."""
+
+    def __init__(
+        self, path: Path, frame_rate: float = 1, rows: Sequence[Sequence[str]] = ()
+    ) -> None:
+        self.path, self.rows = path, rows
+        self.frame_rate = frame_rate  # the setting for Label Studio
+        self.ending = ".csv" if rows else ending_of(path)
+        self.table = cache(self._table)
+
+    @cached_property
+    def beginning(self) -> str:
+        return "" if self.rows else beginning_of(self.path)
+
+    def has_columns(self, needed: Sequence[str], names: Names = list) -> bool:
+        if self.rows:
+            return {*needed} <= {*names(self.rows[0])}
+        return self.ending in TABLE_ENDINGS and csv_rows.has_columns(self.beginning, needed, names)
+
+    def _table(self, needed: Sequence[str], names: Names = list) -> csv_rows.Table:
+        if not self.rows:
+            return csv_rows.read_table(self.path, needed, names)
+        header, *rows = self.rows
+        return csv_rows.table_of(self.path, header, enumerate(rows, 2), needed, names)
+
+    def layouts(self, find: Callable[[Sheet], Layout | None]) -> list[Layout]:
+        """Return what `find` recognises in each worksheet, or with the first separator to fit."""
+        layouts = filter(None, map(find, self._sheets))
+        return [*layouts] if self.ending == WORKBOOK else [*islice(layouts, 1)]
+
+    @cached_property
+    def _sheets(self) -> list[Sheet]:
+        path, sheets = self.path, []
+        if self.rows:
+            return [Sheet(path, "", _head(map(list, self.rows)), self.rows)]
+        if self.ending == WORKBOOK:
+            with suppress(DatasetError), _workbook(path) as workbook:
+                sheets = [Sheet(path, one.title, _head(_cells(one))) for one in workbook.worksheets]
+            return sheets
+        lines = [*io.StringIO(self.beginning, newline="")]
+        if path.stat().st_size > HEAD_BYTES:
+            del lines[-1:]  # It may be cut off.
+        lines = lines[:HEAD_ROWS]
+        counts = {sign: sum(sign in line for line in lines) for sign in SEPARATORS[::-1]}
+        frequent = [sign for sign in counts if 2 * counts[sign] > max(counts.values())]
+        for separator in frequent or ",":
+            with suppress(csv.Error):
+                sheets.append(Sheet(path, separator, _head(csv.reader(lines, delimiter=separator))))
+        return sheets
+
+
+class Format(NamedTuple):
+    """An entry of the registry in `event_files`."""
+
+    endings: Collection[str]
+    read: Callable[[EventFile], Annotations]
+    recognise: Callable[[EventFile], object] = lambda _: True  # true for a file of this format
+    is_project: bool = False  # whether it is preferred to tables that were exported with it
+
+
+def sheet_format(
+    find: Callable[[Sheet], Layout | None], read: Callable[[Layout], Annotations]
+) -> Format:
+    """Return a format that reads every sheet in which `find` recognises its layout."""
+
+    def read_all(file: EventFile) -> Annotations:
+        parts = [*map(read, file.layouts(find))]
+        remarks = dict.fromkeys(remark for part in parts for remark in part.remarks)
+        return Annotations([one for part in parts for one in part.observations], [*remarks])
+
+    return Format({*TABLE_ENDINGS, WORKBOOK}, read_all, lambda file: file.layouts(find))
+
+
+def ending_of(path: Path) -> str:
+    """Return the lower-case extension, treating .boris.gz as .boris."""
+    return ".boris" if path.name.lower().endswith(".boris.gz") else path.suffix.lower()
+
+
+def beginning_of(path: Path) -> str:
+    """Return the start of a text file, detecting its encoding."""
     with path.open("rb") as file:
         content = file.read(HEAD_BYTES)
-    lines = [*io.StringIO(content.decode(encoding_of(content), "replace"), newline="")]
-    lines = lines[: min(HEAD_ROWS, len(lines) - (len(content) == HEAD_BYTES))]
-    counts = {sign: sum(sign in line for line in lines) for sign in SEPARATORS[::-1]}
-    for separator in [sign for sign in counts if 2 * counts[sign] > max(counts.values())] or ",":
-        with suppress(csv.Error):
-            yield [Sheet(path, separator, _head(csv.reader(lines, delimiter=separator)))]
+    # The prefix may end inside a multi-byte character.
+    for end in range(len(content), max(len(content) - 4, 0), -1):
+        with suppress(PipelineError):
+            return decoded(path, content[:end])[0]
+    return content.decode("cp1252", "replace")
 
 
 def _clean(cell: str) -> str:

@@ -41,18 +41,6 @@ class Event(NamedTuple):
     subject: str = ""  # the animal or person that performs it
 
 
-class EventRecord(NamedTuple):
-    """An event with its recording, as named in an annotation file."""
-
-    video: str
-    event: Event
-    group: str = ""  # recordings of one group share a cross-validation fold
-    counts_frames: bool = False  # whether the times are frame numbers, not seconds
-    # Name of the observation, for formats that allow several per recording.
-    observation: str = ""
-    modifiers: str = ""  # the event's BORIS modifiers, joined by |
-
-
 def with_length(events: Iterable[Event]) -> list[Event]:
     """Widen point events to `POINT_SECONDS`."""
     half = POINT_SECONDS / 2
@@ -106,12 +94,15 @@ def parse_seconds(text: str, location: str) -> float:
         return float(text.replace(",", "."))
     clock = _12_HOURS.fullmatch(text)
     if clock:
-        hours = int(clock[1]) % 12 + 12 * (clock[3].lower() == "p")
+        hours = int(clock[1]) % 12
+        if clock[3].lower() == "p":
+            hours += 12
         text = f"{hours}{clock[2]}"
     match = _CLOCK.fullmatch(text) or _WITH_UNITS.fullmatch(text)
     if not match or not text:
-        counts_frames = re.fullmatch(r"\d+:\d+:\d+[:;]\d+", text)
-        hint = ". The last field counts frames: write decimal seconds instead" * bool(counts_frames)
+        hint = ""
+        if re.fullmatch(r"\d+:\d+:\d+[:;]\d+", text):
+            hint = ". The last field counts frames: write decimal seconds instead"
         raise DatasetError(
             f"{location}: expected a time in seconds, such as 62.5, or 1:02.5, found {text!r}{hint}"
         )

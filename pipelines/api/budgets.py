@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pandas as pd
 
-from pipelines.annotations.event_files import has_answers, is_event_file
+from pipelines.annotations.answers import has_answers
+from pipelines.annotations.event_files import is_event_file
 from pipelines.annotations.intervals import seconds
+from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import warn_of_skipped
 from pipelines.api.arguments import Paths, check_number, listed_videos, output_path
 from pipelines.api.event_frames import event_input
@@ -156,7 +158,7 @@ def check_budget_files(table: Path) -> None:
 
 
 def _check_table(out: Path, columns: Sequence[str]) -> None:
-    if out.is_file() and (has_answers(out) or is_event_file(out)):
+    if out.is_file() and (has_answers(EventFile(out)) or is_event_file(out)):
         raise ConfigError(
             f"{out} contains events that would be overwritten; change {option('out')}"
         )

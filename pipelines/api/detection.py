@@ -89,7 +89,10 @@ def find_events(
 
 
 def _without_links(videos: Sequence[str]) -> list[str]:
-    """Drop other names of a recording, unless they select other tracks, such as another cage."""
+    """Keep one path of each video file, so that a link to it is not searched again.
+
+    Links with track files of their own stay: cage1.mp4 and cage2.mp4 may be one video of two cages.
+    """
 
     def identity(path: str | Path | None) -> object:
         if not path or not Path(path).exists():

@@ -12,9 +12,10 @@ import numpy as np
 import pandas as pd
 
 from pipelines.annotations.columns import EVENT_COLUMNS, TIMES, event_columns, title
-from pipelines.annotations.event_files import read_cells
+from pipelines.annotations.event_files import read_file
 from pipelines.annotations.observation import Annotations
 from pipelines.annotations.observed_file import completed, describe_observed
+from pipelines.annotations.sheets import EventFile
 from pipelines.io.csv_rows import cell_text
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.observations.reading import EventInput, InMemory
@@ -77,7 +78,7 @@ def _read_frame(name: Path, frame: pd.DataFrame, frame_rate: float) -> Annotatio
                 f"{name}: {num_empty} rows have no {role}. Those with times continue the row "
                 "above, like merged cells; to leave them out, use DataFrame.dropna"
             )
-    annotations = read_cells(name, titles, [*zip(*texts, strict=True)], frame_rate)
+    annotations = read_file(EventFile(name, frame_rate, [titles, *zip(*texts, strict=True)]))
     if {"states", "points", "recordings"} <= frame.attrs.keys():
         metadata = {str(key): value for key, value in frame.attrs.items()}
         annotations = completed(name, annotations, metadata, f"the attrs of {name}")

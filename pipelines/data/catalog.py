@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pipelines.annotations.event_files import ANSWERS
+from pipelines.annotations.answers import ANSWERS
 from pipelines.data import ava, demo, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.class_subsets import select_classes
 from pipelines.data.download_sources import download_command, unfinished_marker
@@ -102,10 +102,12 @@ def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
     is_annotated = False
     if isinstance(options, CsvOptions):
         annotations = csv_adapter.annotated(options)
-        reported = {file for _, file in annotations.passed_over} | annotations.unread.keys()
-        expected = [csv_adapter.table_path(root, options), *annotations.sources.values(), *reported]
+        expected = [csv_adapter.table_path(root, options), *annotations.unread]
+        for source in annotations.sources.values():
+            expected += [*source.files, *source.unused]
         is_annotated = bool(annotations.recordings)
-        expected += [root / ANSWERS] * is_annotated
+        if is_annotated:
+            expected.append(root / ANSWERS)
     remarks: list[str] = []
     # Unlabelled videos may be recordings to search.
     if is_annotated or adapter is folder_adapter.ADAPTER:

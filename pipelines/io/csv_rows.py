@@ -8,6 +8,7 @@ import io
 import re
 import unicodedata
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import lru_cache
 from itertools import chain, islice
 from pathlib import Path
@@ -161,20 +162,27 @@ def stream_rows(
     The header comes first and is not validated. Other rows are padded to its length, and their
     cells are not yet cleaned by `cell_text`.
     """
+    with table_lines(path) as lines:
+        head = [*islice(lines, MAX_ABOVE)]
+        header = _find_header(head, needed, names)
+        rows = _read_cells(path, chain(head, lines), header, needed, names, str)
+        line, titles = next(rows, (1, []))
+        yield line, [*map(cell_text, titles)]
+        for line, cells in rows:
+            if any(map(cell_text, cells)) and cells[0] != "```":
+                check_width(path, line, len(titles), cells)
+                yield line, cells[: len(titles)] + [""] * (len(titles) - len(cells))
+
+
+@contextmanager
+def table_lines(path: Path) -> Iterator[Iterator[str]]:
+    """Open a text table. Errors of decoding and of `csv.reader` become DatasetErrors."""
     with path.open("rb") as binary:
         beginning = binary.read(4)
     _check_no_workbook(path, beginning)
     try:
         with path.open(encoding=encoding_of(beginning), newline="") as file:
-            head = [*islice(file, MAX_ABOVE)]
-            header = _find_header(head, needed, names)
-            rows = _read_cells(path, chain(head, file), header, needed, names, str)
-            line, titles = next(rows, (1, []))
-            yield line, [*map(cell_text, titles)]
-            for line, cells in rows:
-                if any(map(cell_text, cells)) and cells[0] != "```":
-                    _check_width(path, line, len(titles), cells)
-                    yield line, cells[: len(titles)] + [""] * (len(titles) - len(cells))
+            yield file
     except UnicodeDecodeError:
         decoded(path, path.read_bytes(), DatasetError)  # raises with the line number
         raise
@@ -258,7 +266,9 @@ def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _
         for separator in separators:
             if has_needed(lines[number], separator):
                 return _Header(number, separator)
-    rows = [(number, delimiter) for number in head[bool(stated) :] for delimiter in separators]
+    if stated:
+        del head[0]
+    rows = [(number, delimiter) for number in head for delimiter in separators]
     split = [row for row in rows if len(_split(lines[row[0]], row[1])) > 1]
     partial_matches = [row for row in split if {*needed} & {*names(_split(lines[row[0]], row[1]))}]
     top = [row for row in split if row[0] == rows[0][0]]
@@ -319,7 +329,7 @@ def _unique_names(path: Path, names: Sequence[str], needed: Sequence[str]) -> li
     ]
 
 
-def _check_width(path: Path, line: int, num_columns: int, cells: Sequence[str]) -> None:
+def check_width(path: Path, line: int, num_columns: int, cells: Sequence[str]) -> None:
     if any(map(cell_text, cells[num_columns:])):
         raise DatasetError(
             f"{path} line {line}: more cells than the header has columns; a comma inside a cell "
@@ -328,7 +338,7 @@ def _check_width(path: Path, line: int, num_columns: int, cells: Sequence[str]) 
 
 
 def _row(path: Path, line: int, columns: Sequence[str], cells: Sequence[str]) -> CsvRow:
-    _check_width(path, line, len(columns), cells)
+    check_width(path, line, len(columns), cells)
     texts = dict.fromkeys(columns, "")
     for name, cell in zip(columns, cells, strict=False):
         # Paths must keep the Unicode form that they have on disk.

@@ -15,8 +15,7 @@ from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.answers import read_answers, write_answer
-from pipelines.annotations.event_files import ANSWERS
+from pipelines.annotations.answers import ANSWERS, read_answers, write_answer
 from pipelines.annotations.skipped import skipped_notes, warn_of_skipped
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.annotation_files import USUAL_TABLE

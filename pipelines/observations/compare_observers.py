@@ -4,12 +4,18 @@ import logging
 import math
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
+from itertools import chain, product
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations import intervals
-from pipelines.annotations.intervals import Span
-from pipelines.annotations.observation import Observation, observed_time
+from pipelines.annotations.annotation_table import joined_names
+from pipelines.annotations.intervals import Span, merged, shared, within
+from pipelines.annotations.observation import (
+    Observation,
+    observed_time,
+    observed_together,
+    spellings,
+)
 from pipelines.annotations.skipped import Skipped, skipped_notes, whole_recordings
 from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
 from pipelines.data.own.annotation_files import Source
@@ -19,12 +25,10 @@ from pipelines.observations.reading import (
     EVERYTHING,
     EventInput,
     Selection,
-    find_videos,
     on_timeline,
     path_of,
     read_sources,
     video_info,
-    with_one_spelling,
 )
 from pipelines.video.video_names import matching_names
 
@@ -112,7 +116,8 @@ def kappa(times: Confusion, classes: frozenset[str]) -> float:
     for (one, other), seconds in times.items():
         first[one & classes] += seconds / total
         second[other & classes] += seconds / total
-        agreed += seconds / total * (one & classes == other & classes)
+        if one & classes == other & classes:
+            agreed += seconds / total
     by_chance = sum(share * second[category] for category, share in first.items())
     return (agreed - by_chance) / (1 - by_chance) if by_chance < 1 - 1e-12 else math.nan
 
@@ -128,31 +133,28 @@ def read_pairs(
 
     `videos` provide their durations.
     """
-    read = (
-        read_sources(first, frame_rate, selections[0]),
-        read_sources(second, frame_rate, selections[1]),
-    )
+    inputs = zip((first, second), selections, strict=True)
+    read = [read_sources(events, videos, frame_rate, selection) for events, selection in inputs]
     first, second = path_of(first), path_of(second)
-    sources = with_one_spelling(read[0][0], read[1][0])
+    sources = read[0][0], read[1][0]
+    every = [one for side in sources for source in side.values() for one in source.observations]
+    labels, subjects = spellings(every)
+    for remark in (*joined_names(labels), *joined_names(subjects)):
+        log.warning("%s", remark)
     partners, skipped = _partners(sources, [read[0][1], read[1][1]], (first, second))
-    of_first, of_second = (
-        find_videos(first, sources[0], videos),
-        find_videos(second, sources[1], videos),
-    )
     pairs, without_length = [], []
     left_out: set[str] = set()
     for names in partners:
         both = [side[name] for side, name in zip(sources, names, strict=True)]
         _check_are_two(both[0], both[1], names[0])
-        video = of_first.get(names[0]) or of_second.get(names[1])
-        observations = (*both[0].observations, *both[1].observations)
+        sides = [[one.renamed(labels, subjects) for one in source.observations] for source in both]
         try:
-            info = video_info(names[0], video, observations)
+            info = video_info([*sides[0], *sides[1]])
         except UnreadableVideoError as error:
             skipped[names[0]] = str(error)
             continue
-        sides = [on_timeline(source, info) for source in both]
-        common_time = intervals.shared(*(observed_time(side, None, None) for side in sides))
+        sides = [on_timeline(side, info) for side in sides]
+        common_time = shared(*(observed_time(side, None, None) for side in sides))
         if common_time and common_time[-1][1] == math.inf:
             without_length.append(names[0])
             times = (t for side in sides for one in side for e in one.events for t in e[:2])
@@ -182,15 +184,16 @@ def read_pairs(
 
 def _check_are_two(first: Source, second: Source, recording: str) -> None:
     """Refuse to compare an observation with itself, also in a copy of its project."""
-    is_copy = bool(first.left_out) and first[2:] == second[2:]
-    names = {one.name for one in first.observations} & {one.name for one in second.observations}
-    are_files = first.file.exists() and second.file.exists()
-    if names and (is_copy or (are_files and first.file.samefile(second.file))):
-        raise ConfigError(
-            f"{first.file}: expected two observations of {recording}, found "
-            f"{listed(sorted(names - {''})) or 'the same'} on both sides. Give two files, or "
-            f"choose with {option('first_observations')} and {option('second_observations')}"
-        )
+    events = [[one.events for one in source.observations] for source in (first, second)]
+    is_copy = first.left_out and second.left_out and not first.unused and events[0] == events[1]
+    for one, other in product(first.observations, second.observations):
+        is_same = one.file.exists() and other.file.exists() and one.file.samefile(other.file)
+        if one.name == other.name and (is_same or is_copy):
+            raise ConfigError(
+                f"{one.file}: expected two observations of {recording}, found "
+                f"{one.name or 'the same'} on both sides. Give two files, or choose with "
+                f"{option('first_observations')} and {option('second_observations')}"
+            )
 
 
 def _partners(
@@ -257,27 +260,21 @@ def _pair(
     """Return a subject's events where both files observe it, and the behaviours never compared."""
 
     def common_time(label: str | None) -> list[Span]:
+        if subject is None and label:
+            return shared(*(observed_together(side, label) for side in files))
         # Events without a subject count even if the file declares subjects.
-        return intervals.shared(
-            *(observed_time(s, subject or None, label) for s in (first, second))
-        )
+        return shared(*(observed_time(side, subject or None, label) for side in files))
 
-    observations = (*first, *second)
+    files, observations = (first, second), (*first, *second)
     labels = {event.label for one in observations for event in one.events}
     labels = labels.union(*(one.scheme.behaviours for one in observations))
-    observed, spans = common_time(None), {label: common_time(label) for label in labels}
-    sides = [
-        [event for one in side for event in one.events if subject in (None, event.subject)]
-        for side in (first, second)
-    ]
-    left_out = {
-        ": ".join(filter(None, [subject, event.label]))
-        for event in (*sides[0], *sides[1])
-        if not spans[event.label]
-    }
-    clipped = [
-        [part for event in side for part in intervals.within([event], spans[event.label], True)]
-        for side in sides
-    ]
+    spans = {label: common_time(label) for label in labels}
+    observed = merged(chain(*spans.values())) or common_time(None)
+    clipped, left_out = [], set()
+    for side in files:
+        events = [event for one in side for event in one.events if subject in (None, event.subject)]
+        clipped.append([part for e in events for part in within([e], spans[e.label], True)])
+        uncompared = {event.label for event in events if not spans[event.label]}
+        left_out |= {f"{subject}: {label}" if subject else label for label in uncompared}
     narrower = {label: spans[label] for label in labels if spans[label] != observed}
     return Pair(clipped[0], clipped[1], observed, narrower), left_out

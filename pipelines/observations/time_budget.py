@@ -41,9 +41,7 @@ COLUMNS = ("video", *Budget._fields)
 
 
 def time_budget(
-    observations: Sequence[Observation],
-    classes: Sequence[str],
-    bin_seconds: float = math.inf,
+    observations: Sequence[Observation], classes: Sequence[str], bin_seconds: float = math.inf
 ) -> Iterator[Budget]:
     """Yield rows for one video as a whole, and for its time bins if there are several.
 
@@ -111,7 +109,8 @@ def _binned(
     for event, previous in zip(events, [None, *events], strict=False):
         number = bin_of(event.start)
         # A point event at the very end of the observed time belongs to the last observed bin.
-        number -= number > 0 and not observed_between(borders[number], borders[number + 1])
+        if number > 0 and not observed_between(borders[number], borders[number + 1]):
+            number -= 1
         started[number].append(event)
         if previous and not without([(min(previous.end, event.start), event.start)], spans):
             gaps[number].append(max(0.0, event.start - previous.end))

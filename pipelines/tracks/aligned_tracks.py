@@ -49,7 +49,9 @@ class AlignedTracks(NamedTuple):
 
     def at(self, seconds: Sequence[float]) -> FloatArray:
         """Return the boxes (A, T, 4) at T times, in seconds."""
-        frames = self.times.shown_at(seconds) * (not self.is_fixed)
+        frames = self.times.shown_at(seconds)
+        if self.is_fixed:
+            frames = np.zeros_like(frames)
         boxes = self.boxes[:, frames.clip(max=self.boxes.shape[1] - 1)]
         boxes[:, frames >= self.boxes.shape[1]] = np.nan
         return boxes
@@ -148,7 +150,9 @@ def _poses(
         return None
     first, end, _ = frames.indices(tracks.boxes.shape[1])
     tracked = np.arange(tracks.points.shape[1]) * tracks.point_stride - first
-    numbers = tracked * stride + (stride - 1) * tracks.is_relative
+    numbers = tracked * stride
+    if tracks.is_relative:
+        numbers += stride - 1
     rows = slice(*np.searchsorted(numbers, [0, min((end - first) * stride, times.num_frames)]))
     points = tracks.points[:, rows]
     max_gap = round(MAX_GAP_SECONDS * times.fps / (stride * tracks.point_stride))
@@ -218,7 +222,8 @@ def _in_every_frame(
     """Upsample strided boxes to every frame, and interpolate short gaps."""
     num_frames = boxes.shape[1] * stride
     spread = np.full((len(boxes), num_frames, 4), np.nan, np.float32)
-    spread[:, (stride - 1) * is_last_of_stride :: stride] = boxes
+    first = stride - 1 if is_last_of_stride else 0
+    spread[:, first::stride] = boxes
     max_gap = max(round(MAX_GAP_SECONDS * times.fps), stride - 1)
     return np.stack([_without_gaps(track, max_gap) for track in spread])
 

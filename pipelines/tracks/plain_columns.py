@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pipelines.annotations.columns import title
+from pipelines.annotations.columns import title, words_of
 from pipelines.annotations.frame_columns import LIKELIHOODS, SCORES, SIDES, SYNONYMS, point_columns
 from pipelines.io.errors import listed
 from pipelines.tracks.track_tables import LAYOUT
@@ -70,7 +70,9 @@ def plain_columns(titles: Sequence[str]) -> Columns:
         for name in _confidences("", titles)
         if not of_points and (has_boxes or name != "score")
     ]
-    used = {*SYNONYMS, *INSTANCE_SCORES, *SIDES * has_boxes, *of_points, *of_rows}
+    used = {*SYNONYMS, *INSTANCE_SCORES, *of_points, *of_rows}
+    if has_boxes:
+        used.update(SIDES)
     used.update(*(point.axes for point in points))
     legacy = {
         prefix + word
@@ -80,10 +82,6 @@ def plain_columns(titles: Sequence[str]) -> Columns:
     return Columns(
         points, of_rows, used, prefixes != pairs or bool({*of_points, *of_rows} - legacy)
     )
-
-
-def words_of(name: str) -> list[str]:
-    return re.findall(r"[^\W\d_]+|\d+", name)
 
 
 def _is_position(prefix: str, titles: Sequence[str]) -> bool:
@@ -123,4 +121,4 @@ def _possible_animals(prefixes: Sequence[str]) -> list[str]:
     is_series = len(parts) == 1 and all(parts)  # as point1, point2
     named = [part for owner, part in pairs if owner and not owner[0].isdigit()]
     is_unclear = (is_grid and not is_series) or len({*named}) < len(named)
-    return [f"{prefix}x" for prefix in prefixes] * is_unclear
+    return [f"{prefix}x" for prefix in prefixes] if is_unclear else []

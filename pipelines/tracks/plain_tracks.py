@@ -12,6 +12,7 @@ import numpy as np
 
 from pipelines.annotations.annotation_table import one_spelling
 from pipelines.annotations.cells import is_missing
+from pipelines.annotations.columns import words_of
 from pipelines.annotations.frame_columns import (
     SCORES,
     SIDES,
@@ -28,7 +29,6 @@ from pipelines.tracks.plain_columns import (
     Columns,
     numbered_columns,
     plain_columns,
-    words_of,
 )
 from pipelines.tracks.track_tables import LAYOUT, Chunk, Table, with_times
 from pipelines.tracks.tracker_tables import idtracker_attributes
@@ -264,11 +264,14 @@ def _check_unique(path: Path, other_columns: Sequence[str], *arrays: np.ndarray)
     order = np.argsort(keys, kind="stable")
     differs = (np.diff(keys[order]) == 0) & np.diff(boxes[order], axis=0).any(axis=1)
     for first, second in zip(order[:-1][differs], order[1:][differs], strict=True):
+        hint = ""
+        if other_columns:
+            hint = (
+                f"If a column ({listed(other_columns, 5)}) names animals or keypoints, call it "
+                "subject or keypoint. "
+            )
         raise DatasetError(
             f"{path} line {lines[second]}: expected one position of "
             f"{subjects[first] or 'the animal'} at a time, found another in line {lines[first]}. "
-            + f"If a column ({listed(other_columns, 5)}) names animals or keypoints, call it "
-            "subject or keypoint. "
-            * bool(other_columns)
-            + f"{LAYOUT}. Several animals need identity tracking"
+            f"{hint}{LAYOUT}. Several animals need identity tracking"
         )

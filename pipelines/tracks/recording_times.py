@@ -1,5 +1,7 @@
 """The duration and frame times of a recording: a video, or a track file without one."""
 
+import logging
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
@@ -18,6 +20,8 @@ from pipelines.video.frame_times import FrameTimes, frame_times
 from pipelines.video.tracker_names import is_track_file
 
 MAX_SECONDS = 30 * 24 * 3600
+
+log = logging.getLogger(__name__)
 
 
 def recording_length(path: Path, is_header_only: bool = False) -> tuple[float, float]:
@@ -66,14 +70,35 @@ def recording_times(path: Path) -> FrameTimes:
     return FrameTimes(starts, fps)
 
 
+def frame_clock(path: Path, num_labels: int = 0) -> Callable[[float], float]:
+    """Return the conversion of annotated frame numbers to seconds, usually by the timestamps.
+
+    Some programs label duration * fps frames even if the camera dropped some. If `num_labels` shows
+    that, frames are converted by the rate.
+    """
+    times = recording_times(path)
+    if not num_labels or abs(num_labels - times.num_frames) <= 1:
+        return times.seconds
+    seconds, fps = recording_length(path)
+    is_on_grid = abs(num_labels - seconds * fps) < 2
+    reading = f"at {fps:g} per second" if is_on_grid else "as the labels of its first frames"
+    log.warning(
+        f"{path} has {num_labels} labels for its {times.num_frames} frames; they are read "
+        f"{reading}. Check that they were made for this exact file"
+    )
+    return (lambda frame: frame / fps) if is_on_grid else times.seconds
+
+
 def _labelled_times(table: Path) -> FrameTimes:
     """Return the times of a table of labels by frame that has neither video nor tracks."""
-    num_frames = max((part.num_frames for part in read_annotations(table, 0).coded), default=0)
+    num_frames = max(
+        (part.num_frames for part in read_annotations(table, 0).observations), default=0
+    )
     if not 0 < num_frames <= MAX_BOXES:
         raise DatasetError(f"{table}: expected a video or tracks, found annotations")
     tracks = table.with_stem(recording_name(table))
     if not (fps := read_alignment(tracks, tracks).fps):
-        raise _no_rate(table, tracks)
+        raise DatasetError(f"{_no_rate(table, tracks)}. If it has a video, name the file after it")
     return FrameTimes(np.arange(num_frames) / fps, fps)
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations.event_files import beginning_of
+from pipelines.annotations.sheets import beginning_of
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.io.csv_rows import Table, has_columns, read_table
 from pipelines.io.errors import DatasetError, did_you_mean

@@ -60,16 +60,16 @@ def read_tracks(
         tracks = track_formats.read(Request(path, video, max_rows, buffer))
     except _MALFORMED as error:
         raise_machine_error(error, path)
+        cause = f"no {error}" if isinstance(error, KeyError) else error
         raise DatasetError(
-            f"{path}: expected the positions of the animals, found "
-            f"{'no ' * isinstance(error, KeyError)}{error}"
+            f"{path}: expected the positions of the animals, found {cause}"
         ) from error
     source = path.parent / (tracks.converted_from or path.name)
     alignment = read_alignment(source, video)
     clock = "" if alignment.fps else tracks.time_column
     ignored = tuple(name for name in tracks.ignored_columns if name not in ("", clock))
     remark = f"{path}: columns ignored as tracks: {listed(ignored, MAX_LISTED_COLUMNS)}"
-    remarks = tracks.remarks + (remark,) * bool(ignored)
+    remarks = (*tracks.remarks, remark) if ignored else tracks.remarks
     tracks = tracks._replace(alignment=alignment, ignored_columns=ignored, remarks=remarks)
     keeps_depth = bool(tracks.alignment.unit) or is_track_file(video)
     if buffer.has_3d_poses and not keeps_depth:
@@ -106,5 +106,5 @@ def _with_keypoints(
         )
     points = buffer.points(*tracks.boxes.shape[:2])
     remark = f"{path}: to limit memory, keypoints are read from one in {buffer.stride} frames"
-    remarks = tracks.remarks + (remark,) * (buffer.stride > 1)
+    remarks = (*tracks.remarks, remark) if buffer.stride > 1 else tracks.remarks
     return tracks._replace(points=points, point_stride=buffer.stride, remarks=remarks)

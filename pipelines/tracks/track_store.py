@@ -198,12 +198,12 @@ def read_movement(file: h5py.File, request: Request) -> Tracks:
     boxes = np.hstack([boxes_in(rows) for rows in _chunks(len(times), max_rows)])
     tracks = by_frame(path, labels("individual"), np.rint(times[:max_rows]), boxes)
     is_scaled = '"scale"' in log and not _attribute(file["position"], "space_unit")
+    remark = f"{path}: the positions were scaled without a unit; they are read as px"
     return tracks._replace(
         unit=_space_unit(file),
         fps=fps,
         converted_from=PureWindowsPath(_attribute(file, "source_file")).name,
-        remarks=(f"{path}: the positions were scaled without a unit; they are read as px",)
-        * is_scaled,
+        remarks=(remark,) if is_scaled else (),
     )
 
 

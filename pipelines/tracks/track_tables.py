@@ -9,13 +9,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from pipelines.annotations.event_files import beginning_of
 from pipelines.annotations.frame_columns import (
     DEEPLABCUT_HEADER,
     SIDES,
     SYNONYMS,
     time_column,
 )
+from pipelines.annotations.sheets import beginning_of
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.io.arrays import DoubleArray
 from pipelines.io.csv_rows import cell_text, composed, has_columns, stream_rows

@@ -18,6 +18,7 @@ from pipelines.annotations.frame_columns import (
     INDEX_TITLES,
     time_column,
 )
+from pipelines.io.errors import listed
 from pipelines.tracks.keypoints import numbered
 from pipelines.tracks.track_tables import Table, with_times
 from pipelines.tracks.tracks import (
@@ -51,8 +52,7 @@ def recognise_simba(table: Table) -> TrackHeader | None:
 
 def read_simba(table: Table, request: Request) -> Tracks:
     titles = _last_titles(table)
-    is_single = simba_project.configured(table.path, "animal_no") == ["1"]
-    columns = _simba_columns(titles, is_single)
+    columns = _simba_columns(titles, table.path)
     tracks = _read_poses(table, request, columns)
     return tracks._replace(is_reinterpreted=columns != _simba_columns(titles))
 
@@ -71,10 +71,11 @@ def _last_titles(table: Table) -> Sequence[str]:
     return _header_rows(table)[-1][1:]
 
 
-def _simba_columns(titles: Sequence[str], is_single: bool = False) -> list[tuple[str, ...]]:
+def _simba_columns(titles: Sequence[str], path: Path | None = None) -> list[tuple[str, ...]]:
     """Convert the titles PART_x, PART_y and PART_p to DeepLabCut's columns; [] if there are none.
 
     With several animals, each part ends with the animal's number, and may start with its name.
+    Given the table's `path`, the settings of its project take precedence.
 
     >>> parts = "JJ_Nose_2", "JJ_Tail_2", "Simon_Nose_1", "Simon_Tail_1"
     >>> _simba_columns([f"{part}_{axis}" for part in parts for axis in "xyp"])[-1]
@@ -83,7 +84,8 @@ def _simba_columns(titles: Sequence[str], is_single: bool = False) -> list[tuple
     matches = [*map(_SIMBA_COLUMN.fullmatch, titles)]
     parts = [match[1] for match in matches if match and match[2] == "p"]
     parts = [part for part in parts if {f"{part}_x", f"{part}_y"} <= {*titles}]
-    owners = _simba_animals([] if is_single else parts) or {part: ("", part) for part in parts}
+    owners = _configured_animals(parts, path) if path else _simba_animals(parts)
+    owners = owners or {part: ("", part) for part in parts}
     return [
         ("", *owners[match[1]], match[2].replace("p", "likelihood"))
         if match and match[1] in owners
@@ -91,6 +93,48 @@ def _simba_columns(titles: Sequence[str], is_single: bool = False) -> list[tuple
         for title, match in zip(titles, matches, strict=True)
         if owners
     ]
+
+
+def _configured_animals(parts: Sequence[str], path: Path) -> dict[str, tuple[str, str]]:
+    """Split each part into (animal, keypoint) by `animal_no` and `id_list`; {} for one animal."""
+    count = "".join(simba_project.configured(path, "animal_no")[:1])
+    if count == "1":
+        return {}
+    id_list = ",".join(simba_project.configured(path, "id_list"))
+    names = [name.strip() for name in id_list.split(",") if name.strip()]
+    numbers = numbered(min(int(count), len(parts))) if count.isdecimal() else ()
+    owners = _named_animals(parts, names) or _simba_animals(parts) or _named_animals(parts, numbers)
+    num_animals = len({animal for animal, _ in owners.values()})
+    noses = [part for part in parts if re.search(r"(?i)_(nose|snout)$", part)]
+    noses = [part for part in noses if not re.match("(?i)(left|right|top|side|tip|[lr])_", part)]
+    if (numbers and num_animals != len(numbers)) or (not owners and len(noses) > 1):
+        raise ValueError(
+            f"the body parts {listed(parts, 6)}, which can't be divided among "
+            f"{count or 'several'} animals. Keep the table in its SimBA project, and state "
+            f"animal_no and the animals' names as id_list in {simba_project.CONFIG}"
+        )
+    return owners
+
+
+def _named_animals(parts: Sequence[str], names: Sequence[str]) -> dict[str, tuple[str, str]]:
+    """Give each part to the longest name that it contains; {} unless every part has one."""
+    keypoints: dict[str, dict[str, str]] = {}
+    for part in parts:
+        # Whole words come first: the animal `a` does not own `b_tail`.
+        words = [name for name in names if f"_{name}_" in f"_{part}_"]
+        if not (fitting := words or [name for name in names if name in part]):
+            return {}
+        name = max(fitting, key=lambda name: (len(name), part.endswith(name)))
+        rest = f"_{part}_".replace(f"_{name}_" if words else name, "_", 1)
+        keypoints.setdefault(name, {})[part] = rest.strip("_")
+    owners = {}
+    for name, of_animal in keypoints.items():
+        # SimBA may append the animal's number, as in JJ_Nose_2.
+        endings = {keypoint.rpartition("_")[2] for keypoint in of_animal.values()}
+        number = f"_{min(endings)}" if len(endings) == 1 and min(endings).isdigit() else ""
+        for part, keypoint in of_animal.items():
+            owners[part] = name, keypoint.removesuffix(number)
+    return owners if len(keypoints) > 1 else {}
 
 
 def _simba_animals(parts: Sequence[str]) -> dict[str, tuple[str, str]]:
@@ -114,7 +158,8 @@ def _read_poses(table: Table, request: Request, columns: Sequence[Sequence[str]]
     num_header_rows = len(_header_rows(table))
     # pandas writes the name of the index in a row of its own.
     first, *rest = table.head()[num_header_rows]
-    num_header_rows += not first.isdigit() and not any(rest)
+    if not first.isdigit() and not any(rest):
+        num_header_rows += 1
     titles = ["frame", *(" ".join(name[-2:]) for name in columns)]
 
     def chunks(used: list[int]) -> Iterator[tuple[np.ndarray, np.ndarray]]:
@@ -154,6 +199,7 @@ def read_idtracker(table: Table, request: Request) -> Tracks:
 
 
 def idtracker_attributes(path: Path) -> dict[str, Any]:
-    beside = path.with_name(f"attributes{'_tidy' * path.stem.endswith('_tidy')}.json")
+    is_tidy = path.stem.endswith("_tidy")
+    beside = path.with_name("attributes_tidy.json" if is_tidy else "attributes.json")
     is_described = beside.is_file() and "trajectories" in path.stem
     return dict(json.loads(beside.read_bytes())) if is_described else {}

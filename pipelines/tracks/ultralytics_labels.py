@@ -61,13 +61,14 @@ def read_labels(by_video: Mapping[str, dict[int, Path]], request: Request) -> Tr
     lines = [line for line in lines if is_polygon or len(line[1]) == max(lengths)]
     with_id = [line for line in lines if re.fullmatch(r"[1-9]\d*", line[1][-1])]
     has_ids = max(lengths) > 5 and len(with_id) >= len(lines) * (0.5 if is_polygon else 1)
+    num_id_cells = 1 if has_ids else 0
     lines = with_id if has_ids else lines
     frames = [frame for frame, _ in lines]
     if not has_ids and len({*frames}) < len(frames):
         raise ValueError("several boxes in a frame without tracks; use `yolo track`")
     if is_polygon:
         # A leftover value after the (x, y) pairs is the confidence.
-        polygons = (cells[1:][: (len(cells) - 1 - has_ids) // 2 * 2] for _, cells in lines)
+        polygons = (cells[1:][: (len(cells) - 1 - num_id_cells) // 2 * 2] for _, cells in lines)
         corners = (np.array(polygon, np.float32).reshape(-1, 2) for polygon in polygons)
         boxes = np.array([[*chain(xy.min(axis=0), xy.max(axis=0))] for xy in corners], np.float32)
     else:
@@ -76,8 +77,10 @@ def read_labels(by_video: Mapping[str, dict[int, Path]], request: Request) -> Tr
     subjects = [cells[-1] if has_ids else "" for _, cells in lines]
     tracks = by_row(folder, subjects, frames, boxes)
     # A single value after the box is its confidence.
-    if not is_polygon and max(lengths) - has_ids > 6:
-        values = np.array([cells[5 : max(lengths) - has_ids] for _, cells in lines], np.float32)
+    if not is_polygon and max(lengths) - num_id_cells > 6:
+        values = np.array(
+            [cells[5 : max(lengths) - num_id_cells] for _, cells in lines], np.float32
+        )
         points = _ultralytics_points(values, boxes)
         animals = [*map(tracks.subjects.index, subjects)]
         for name, positions in zip(numbered(len(points)), points, strict=True):

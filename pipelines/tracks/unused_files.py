@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipelines.annotations.columns import event_columns
-from pipelines.annotations.event_files import beginning_of
+from pipelines.annotations.sheets import beginning_of
 from pipelines.io.csv_rows import TABLE_ENDINGS, has_columns
 from pipelines.io.errors import DatasetError, listed
 from pipelines.tracks.track_alignment import TRACK_SETTINGS
@@ -106,7 +106,9 @@ def _reason(file: Path, stems: set[str]) -> str:
         return _UNREADABLE if (has_points or is_damaged) and not has_events else ""
     if ending in STORES:
         return _UNREADABLE if is_named else ""
-    return _UNSUPPORTED.get(ending) or _AMBIGUOUS.get(ending, "") * is_named
+    if is_named and ending in _AMBIGUOUS:
+        return _AMBIGUOUS[ending]
+    return _UNSUPPORTED.get(ending, "")
 
 
 def describe_unused(root: Path, reasons: Mapping[Path, str], most: int = 5) -> list[str]:

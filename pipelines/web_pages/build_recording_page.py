@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from pipelines.annotations import intervals
-from pipelines.annotations.event_files import ANSWERS
+from pipelines.annotations.answers import ANSWERS
 from pipelines.annotations.skipped import skipped_notes
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events.learn_events import (

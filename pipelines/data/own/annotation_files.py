@@ -1,126 +1,223 @@
-"""Discovery of annotation files, and selection of one file per recording."""
+"""From annotation files to each recording's observations, for training, budgets and agreement.
 
-from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+`read_files` reads them. The caller locates the videos that they name, and `by_recording` combines
+the files of each.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import combinations
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.event_files import ending_of
-from pipelines.annotations.observation import Observation, Origin
+from pipelines.annotations.annotation_table import class_key, joined_names
+from pipelines.annotations.ethovision import with_arenas
+from pipelines.annotations.event_files import format_of, read_file
+from pipelines.annotations.intervals import ALWAYS, shared
+from pipelines.annotations.observation import (
+    Annotations,
+    Observation,
+    Origin,
+    behaviour_of,
+    observed_time,
+    spellings,
+)
+from pipelines.annotations.other_programs import PREDICTED, Unread, why_not_read
+from pipelines.annotations.recording_table import PREDICTIONS, recording_name
 from pipelines.annotations.repeated_observations import combined
-from pipelines.data.own.split_record import is_generated
-from pipelines.io.errors import listed
+from pipelines.annotations.sheets import EventFile
+from pipelines.annotations.timed_events import NOTHING
+from pipelines.io.errors import DatasetError, UnreadableVideoError, listed, option
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video import simba_project
-from pipelines.video.video_files import files_below, input_files
 
 USUAL_TABLE = CsvOptions(root=".").annotations
-# Files copied together have nearly equal modification times, in an arbitrary order.
-SAME_TIME_SECONDS = 2.0
-# BORIS and ELAN project files, which are preferred to tables exported from them.
-_PROJECTS = frozenset({".boris", ".eaf"})
+Readings = Mapping[Path, Annotations]
 
 
 class Source(NamedTuple):
-    """One file's annotations of one recording."""
+    """The annotations of one recording."""
 
-    file: Path
-    saved: float  # modification time (Unix seconds)
-    observations: list[Observation]  # the observations that are used
+    observations: list[Observation]  # those that count
     left_out: list[str]  # descriptions of the superseded observations
+    unused: list[Path]  # the files of which nothing counts
 
     @property
-    def origin(self) -> Origin:
-        return min((one.origin for one in self.observations), default=Origin.EVENTS)
-
-    @property
-    def classes(self) -> set[str]:
-        names = (one.coded_behaviours | one.scheme.behaviours for one in self.observations)
-        return {class_key(name) for of_one in names for name in of_one}
+    def files(self) -> list[Path]:
+        return sorted({observation.file for observation in self.observations})
 
 
-def without_predictions(files: Iterable[Path], folder: Path) -> list[Path]:
-    """Drop the output of SimBA's classifiers, unless that folder itself was asked for."""
-    return [
-        file
-        for file in files
-        if file.parent.name != simba_project.PREDICTED or file.parent == folder
-    ]
+def read_files(
+    paths: Iterable[Path], asked: Path, frame_rate: float
+) -> tuple[Readings, dict[Path, Unread], dict[Path, DatasetError]]:
+    """Return the annotations, the files that may have some but are not read, and the invalid ones.
 
-
-def without_lookalikes(
-    sources: Mapping[str, list[Source]],
-) -> tuple[dict[str, list[Source]], list[str]]:
-    """Drop tables by frame that share no class with the other annotations; also return messages.
-
-    Their columns are then more likely zones or stimuli than behaviours.
+    Other programs' predictions are read only if they are the file or folder that was `asked` for.
     """
-    every = [source for of_recording in sources.values() for source in of_recording]
-    with_events = [one for one in every if any(part.events for part in one.observations)]
-    best = min((source.origin for source in with_events), default=Origin.EVENTS)
-    classes = {name for source in every if source.origin <= best for name in source.classes}
-    dropped = {one.file for one in every if one.origin > best and not one.classes & classes}
-    used = {
-        name: [one for one in ones if one.file not in dropped] for name, ones in sources.items()
-    }
-    remark = (
-        f"Not read as annotations: {listed(sorted(map(str, dropped)), 3)} (labels by frame that "
-        "share no class with the other annotations)"
-    )
-    return {name: ones for name, ones in used.items() if ones}, [remark] * bool(dropped)
+    readings, unread, errors = {}, {}, {}
+    for path in paths:
+        if path.parent.name == simba_project.PREDICTED and asked not in (path, path.parent):
+            continue
+        file = EventFile(path, frame_rate)
+        try:
+            if file_format := format_of(file):
+                reading = read_file(file, file_format)
+                is_output = PREDICTIONS.search(path.stem) and recording_name(path) in reading.videos
+                if is_output and path != asked:
+                    unread[path] = PREDICTED
+                else:
+                    readings[path] = reading
+            elif reason := why_not_read(path):
+                unread[path] = reason
+        except DatasetError as error:
+            errors[path] = error
+    return readings, unread, errors
 
 
-def possible_files(root: Path, options: CsvOptions, table: Path) -> list[Path]:
-    """Return candidate annotation files; none if the table is a generated table of clips.
-
-    Candidates are the table and, by default, all files below the root. If `table` is a folder, they
-    are the files in it.
-    """
-    if is_generated(table):
-        return []
-    files: Iterable[Path] = ()
-    if table.is_dir():
-        files = without_predictions(files_below(table), table)
-    elif options.annotations == USUAL_TABLE:
-        files = without_predictions(input_files(root), root)
-    candidates = sorted({*files} - {table})
-    return [table, *candidates] if table.is_file() else candidates
+def located(
+    readings: Readings, recordings: Mapping[tuple[Path, str], str]
+) -> tuple[list[Observation], list[str]]:
+    """Return the observations whose (file, video) has a recording, preferred last, and warnings."""
+    observations: dict[object, Observation] = {}
+    for file in sorted(readings, key=lambda file: (readings[file].saved, file)):
+        for one in readings[file].observations:
+            if not (recording := recordings.get((file, one.video))):
+                continue
+            # A table may spell one video's name in several ways.
+            key = file, recording, one.name, one.trial, one.scheme, *one.intervals
+            first = observations.get(key, Observation(""))
+            events, subjects = [*first.events, *one.events], [*first.subjects, *one.subjects]
+            if subjects:  # A subject with events was observed, even if it is not listed.
+                subjects += sorted(first.coded_subjects | one.coded_subjects)
+            whole = one._replace(video=recording, file=file, group=one.group or first.group)
+            observations[key] = whole._replace(events=events, subjects=(*dict.fromkeys(subjects),))
+    clipped = [observation.clipped([ALWAYS]) for observation in observations.values()]
+    return _without_lookalikes(sorted(with_arenas(clipped), key=lambda one: -one.origin))
 
 
 def by_recording(
-    file: Path, saved: float, observations: Iterable[Observation]
-) -> dict[str, Source]:
-    by_video = defaultdict(list)
-    for observation in observations:
-        by_video[observation.video].append(observation)
-    return {video: Source(file, saved, *combined(group)) for video, group in by_video.items()}
+    observations: Sequence[Observation], table: Path, root: Path = Path(), modifiers: bool = False
+) -> tuple[dict[str, Source], list[str]]:
+    """Combine the `located` observations of each recording below `root`; also return warnings."""
+    labels, subjects = spellings(observations)
+    remarks = [*_on_copied_rows(observations), *joined_names(labels), *joined_names(subjects)]
+    by_video, classes = defaultdict(list), defaultdict[Path, set[str]](set)
+    plain = labels if modifiers else {label: behaviour_of(name) for label, name in labels.items()}
+    for one in observations:
+        renamed = one.renamed(plain if one.has_modifiers else labels, subjects)
+        by_video[one.video].append(renamed)
+        classes[one.file] |= renamed.behaviours
+    used = {event.label for one in observations if one.has_modifiers for event in one.events}
+    if modified := sorted({plain[label] for label in used if plain[label] != labels[label]}):
+        remarks.append(
+            f"The modifiers of {listed(modified, 5)} are ignored. Budgets and agreement count each "
+            f"as a class of its own with {option('modifiers')}"
+        )
+    sources = {}
+    for video, candidates in sorted(by_video.items()):
+        preferred = _in_one_unit(_of_preferred_table(candidates, table), root / video)
+        counted, left_out = combined(_without_corrected(preferred, classes))
+        unused = {one.file for one in candidates} - {one.file for one in counted}
+        sources[video] = Source(counted, left_out, sorted(unused))
+    _extend_passes(sources, classes)
+    return sources, [*_on_unlabelled(sources), *remarks, *_on_repeats(sources)]
 
 
-def remarks_on_repeats(sources: Mapping[str, Source]) -> list[str]:
+def _without_lookalikes(observations: Sequence[Observation]) -> tuple[list[Observation], list[str]]:
+    """Drop tables that may list zones or stimuli, and share no class with the other files."""
+    best = min((one.origin for one in observations if one.events), default=Origin.EVENTS)
+    annotated = {one.video for one in observations if not one.is_guessed and one.origin == best}
+    guessed = [o for o in observations if o.is_guessed and recording_name(o.file) == o.file.stem]
+    doubtful = {one.file for one in guessed if one.origin > best}
+    doubtful |= {one.file for one in guessed if not one.origin and one.video in annotated}
+    classes = [(one.file, {*map(class_key, one.behaviours)}) for one in observations]
+    trusted = {name for file, names in classes if file not in doubtful for name in names}
+    dropped = doubtful - {file for file, names in classes if names & trusted}
+    remark = (
+        f"Not read as annotations: {listed(sorted(map(str, dropped)), 3)} (tables that "
+        "share no class with the other annotations). If they are, end their names with _labels"
+    )
+    return [one for one in observations if one.file not in dropped], [remark] if dropped else []
+
+
+def _of_preferred_table(observations: list[Observation], table: Path) -> list[Observation]:
+    of_table = [one for one in observations if one.file == table]
+    return of_table or [one for one in observations if one.file.name == USUAL_TABLE] or observations
+
+
+def _in_one_unit(observations: list[Observation], recording: Path) -> list[Observation]:
+    """Convert frame numbers only if other files have seconds, since that reads the whole video."""
+    if len({one.counts_frames for one in observations}) == 1:
+        return observations
+    from pipelines.tracks.recording_times import frame_clock  # slow to load
+
+    try:
+        clock = frame_clock(recording, max(one.num_frames for one in observations))
+    except (DatasetError, UnreadableVideoError, FileNotFoundError):
+        return [one for one in observations if not one.counts_frames]
+    return [one.retimed(clock) if one.counts_frames else one for one in observations]
+
+
+def _without_corrected(
+    observations: Sequence[Observation], classes: Mapping[Path, set[str]]
+) -> list[Observation]:
+    """Drop detections that a preferred file corrects; otherwise deleted events would return."""
+
+    def corrects(later: Observation, detected: Observation) -> bool:
+        if later.file == detected.file or not detected.is_predicted:
+            return False
+        times = {event[:2] for event in detected.events}
+        if 2 * len(times & {event[:2] for event in later.events}) > len(times):
+            return not (later.is_complete and detected.is_complete)
+        is_related = classes[later.file] & classes[detected.file] or not classes[later.file]
+        return bool(is_related) and not later.is_predicted
+
     return [
-        f"{source.file} has several observations of {video}. Used: "
-        f"{', '.join(dict.fromkeys(obs.name for obs in source.observations))}. Superseded by a "
-        f"later one: {', '.join(source.left_out)}"
-        for video, source in sources.items()
-        if source.left_out
+        one
+        for index, one in enumerate(observations)
+        if not any(corrects(later, one) for later in observations[index + 1 :])
     ]
 
 
-def preferred_source(sources: Sequence[Source], table: Path) -> Source:
-    """Select the configured table, else a file with the default name, else the newest file.
+def _extend_passes(sources: Mapping[str, Source], classes: Mapping[Path, set[str]]) -> None:
+    """If groom.csv leaves a behaviour to rear.csv in one recording, let it do so in all."""
+    left: defaultdict[Path, set[str]] = defaultdict(set)
+    for one in (one for source in sources.values() for one in source.observations):
+        left[one.file] |= {label for label, gaps in one.unobserved.items() if ALWAYS in gaps}
+    for observations, *_ in sources.values():
+        for index, one in enumerate(observations):
+            observations[index] = one.without_behaviours(left[one.file] - classes[one.file])
 
-    Using one file avoids counting events twice, as with an old export next to its project, or
-    detections next to their corrected version. Lists of events precede labels by frame.
-    """
-    for name in (table, USUAL_TABLE):
-        sources = [
-            source for source in sources if name in (source.file, source.file.name)
-        ] or sources
-    origin = min(source.origin for source in sources)
-    sources = [source for source in sources if source.origin == origin]
-    newest = max(source.saved for source in sources)
-    return max(
-        (source for source in sources if source.saved > newest - SAME_TIME_SECONDS),
-        key=lambda source: (ending_of(source.file) in _PROJECTS, source.saved, source.file),
-    )
+
+def _on_copied_rows(observations: Iterable[Observation]) -> Iterator[str]:
+    for one in observations:
+        counts = Counter(event for event in one.events if event.label.casefold() != NOTHING)
+        if copied := [event for event, count in counts.items() if count > 1]:
+            yield (
+                f"{one.file}: {len(copied)} events are listed more than once, such as "
+                f"{copied[0].label} at {copied[0].start:g} in {one.video}. Each row counts in a "
+                "budget; remove those that are copies"
+            )
+
+
+def _on_unlabelled(sources: Mapping[str, Source]) -> Iterator[str]:
+    observations = [one for source in sources.values() for one in source.observations]
+    for label in sorted({event.label for one in observations for event in one.events} - {NOTHING}):
+        videos = [v for v in sources if not observed_time(sources[v].observations, None, label)]
+        if videos:
+            yield f"{label} is not labelled in {listed(videos, 3)}, so it is not counted as absent"
+
+
+def _on_repeats(sources: Mapping[str, Source]) -> Iterator[str]:
+    for video, (observations, left_out, _) in sources.items():
+        if left_out:
+            used = ", ".join(dict.fromkeys(one.title for one in observations))
+            yield f"{video} is coded twice. Used: {used}. Superseded: {', '.join(left_out)}"
+        for first, second in combinations(observations, 2):
+            common = first.coded_behaviours & second.coded_behaviours
+            overlap = any(shared(first.observed(label), second.observed(label)) for label in common)
+            if overlap and first.coded_subjects & second.coded_subjects:
+                yield (
+                    f"{first.title} and {second.title} have events in different parts of {video}, "
+                    "so both count. If they are by two observers, choose one"
+                )

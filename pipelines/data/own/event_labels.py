@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-from pipelines.annotations.event_table import read_event_table, table_records, time_units
+from pipelines.annotations.event_table import read_event_table, table_events, time_units
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.data.listing import nameable_files
@@ -93,7 +93,6 @@ def _read(path: Path) -> Table:
 def _rows(path: Path, table: Table) -> Iterator[tuple[str | None, Event, Values]]:
     """Yield (video path or None if it is missing, event, cells) for each row."""
     names = VideoNames(nameable_files(path.parent)[0])
-    marks = table_records(path, table)
-    videos = names.find((mark.video for mark in marks), path, path.parent)
-    for row, mark in zip(table.rows, marks, strict=True):
-        yield videos.get(mark.video), mark.event, row.values
+    videos = names.find((row.values["video"] for row in table.rows), path, path.parent)
+    for row, event in zip(table.rows, table_events(path, table), strict=True):
+        yield videos.get(row.values["video"]), event, row.values

@@ -564,10 +564,11 @@ def _assign_all_roles(
             "; if the clips in a subfolder come from different recordings, add `recording: "
             "'[^/]+$'` next to the dataset's `root`"
         )
-        has_groups = any(row.get("group") for row in rows.values())
+        if not any(row.get("group") for row in rows.values()):
+            hint = ""
         raise DatasetError(
             f"cannot create a test set: expected a class in {location} with at least two clips "
-            f"from different recordings, found none. Add clips{hint * has_groups}"
+            f"from different recordings, found none. Add clips{hint}"
         )
     copies = labelled_copies(Path(options.root), rows, rows)
     if not options.recording:

@@ -6,10 +6,10 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.event_files import ending_of
-from pipelines.annotations.other_programs import Unread, has_predictions
+from pipelines.annotations.other_programs import Unread
+from pipelines.annotations.sheets import ending_of
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.data.own.annotation_files import USUAL_TABLE
+from pipelines.data.own.annotation_files import USUAL_TABLE, Source
 from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.recordings import AnnotatedDataset, Recording, read_annotated
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS, write_csv_rows
@@ -18,7 +18,7 @@ from pipelines.settings.datasets import CsvOptions
 
 
 class SummaryRow(NamedTuple):
-    """One row per recording, with the annotation file used and a summary of its events.
+    """One row per recording, with the annotation files used and a summary of its events.
 
     Further rows list missing videos and files that were not read.
     """
@@ -28,7 +28,7 @@ class SummaryRow(NamedTuple):
     first: str  # Start of the first event, as h:mm:ss or as a frame number.
     last: str  # End of the last event, as h:mm:ss, a frame number, or "end" of the recording.
     subjects: str  # Subjects of the events, separated by commas.
-    file: str  # The annotation file.
+    file: str  # The annotation files.
     remark: str  # What was skipped, and why.
 
 
@@ -45,22 +45,17 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
     with_source = [r for r in dataset.recordings if r.path in dataset.sources]
     events = Counter(event.label for recording in with_source for event in recording.events)
     classes = listed([f"{name} {count}" for name, count in events.most_common()])
-    files = listed([*dict.fromkeys(_name(root, file) for file in dataset.sources.values())], 3)
+    observations = [one for source in dataset.sources.values() for one in source.observations]
+    files = listed([*dict.fromkeys(_name(root, one.file) for one in observations)], 3)
     num = f"{len(with_source)} of {len(dataset.recordings)}"
     messages = [f"{num} recordings are annotated in {files}: {classes}"]
     messages += _aligned([*islice(_rows(root, dataset), min(len(with_source), MAX_SHOWN))])
     if len(with_source) > MAX_SHOWN:
         messages.append(f"and {len(with_source) - MAX_SHOWN} more recordings")
     messages += typo_warnings(events)
-    if dataset.passed_over:
-        by_file = defaultdict(list)
-        for recording, file in dataset.passed_over:
-            by_file[_name(root, file)].append(recording)
-        unused = [f"{file} for {listed(names, 3)}" for file, names in by_file.items()]
-        messages.append(
-            f"One annotation file is used per recording: {USUAL_TABLE}, or else the newest. Not "
-            f"used: {listed(unused, 3)}"
-        )
+    unused = [(file, video) for video, source in dataset.sources.items() for file in source.unused]
+    if names := listed([f"{_name(root, file)} for {video}" for file, video in unused], 3):
+        messages.append(f"Not used: {names}. {USUAL_TABLE} or a newer file is preferred")
     if dataset.missing:
         messages.append(
             f"Skipped because the video is missing: {len(dataset.missing)} "
@@ -70,8 +65,7 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
     messages += [*_unread_messages(root, dataset.unread), *dataset.remarks[:MAX_SHOWN]]
     if len(dataset.remarks) > MAX_SHOWN:
         messages.append(f"and {len(dataset.remarks) - MAX_SHOWN} more remarks on annotation files")
-    by_model = [_name(root, f) for f in sorted({*dataset.sources.values()}) if has_predictions(f)]
-    if by_model:
+    if by_model := sorted({_name(root, one.file) for one in observations if one.is_predicted}):
         messages.append(
             f"WARNING: {listed(by_model, 3)} began as model-labelled events. Unless you have "
             f"corrected them, move them out of {root}: otherwise predictions serve as ground truth"
@@ -106,37 +100,29 @@ def write_summary(path: Path, options: CsvOptions) -> bool:
     root, dataset = Path(options.root), annotated(options)
     if not dataset.recordings:
         return False
-    empty = dict.fromkeys(COLUMNS, "")
     missing = [{"recording": name, "remark": "the video is missing"} for name in dataset.missing]
     unread = [
         {"file": _name(root, file), "remark": f"not read ({reason.kind}): {reason.remedy}"}
         for file, reason in dataset.unread.items()
     ]
     remarks = [{"remark": remark} for remark in dataset.remarks]
-    left_out = [empty | row for row in (*missing, *unread, *remarks)]
-    write_csv_rows(path, COLUMNS, [*_rows(root, dataset), *left_out])
+    write_csv_rows(path, COLUMNS, [*_rows(root, dataset), *missing, *unread, *remarks])
     return True
 
 
 def _rows(root: Path, dataset: AnnotatedDataset) -> Iterator[dict[str, str]]:
-    passed_over = defaultdict(list)
-    for path, file in dataset.passed_over:
-        passed_over[path].append(_name(root, file))
     for recording in sorted(dataset.recordings, key=lambda r: r.path not in dataset.sources):
-        source = dataset.sources.get(recording.path)
-        unused = (
-            f"not used: {', '.join(passed_over[recording.path])}"
-            if passed_over[recording.path]
-            else ""
-        )
+        source = dataset.sources.get(recording.path, Source([], [], []))
+        unused = ", ".join(_name(root, file) for file in source.unused)
+        remark = f"not used: {unused}" if unused else ""
         yield {
             "recording": recording.path,
             "events": str(len(recording.events)),
             "first": _clock(min((e.start for e in recording.events), default=None), recording),
             "last": _clock(max((e.end for e in recording.events), default=None), recording),
             "subjects": ", ".join(sorted({event.subject for event in recording.events} - {""})),
-            "file": _name(root, source) if source else "",
-            "remark": unused if source else "no annotations",
+            "file": ", ".join(_name(root, file) for file in source.files),
+            "remark": remark if source.files else "no annotations",
         }
 
 

@@ -24,12 +24,13 @@ class Tracked(NamedTuple):
 
 
 def match_tracks(
-    root: Path, subjects: Mapping[str, set[str]]
+    root: Path, subjects: Mapping[str, set[str]], watched: Mapping[str, set[str]]
 ) -> tuple[dict[str, Tracked], list[str]]:
     """Match each recording's annotated subjects to its tracks; also return messages.
 
     A model needs the same kind of input for all recordings. Tracks are therefore used only if every
     recording has them, and animals are cropped separately only if every subject names a track.
+    `watched` has the subjects that the annotations list, for recordings without events.
     """
     by_video = find_track_files(root / path for path in subjects)
     files = {path: by_video[root / path] for path in subjects if root / path in by_video}
@@ -45,7 +46,9 @@ def match_tracks(
     matched = {}
     for path, file in files.items():
         # In focal sampling the other animals are not annotated, so exclude them from training.
-        annotated = sorted({*names.get(path, {}).values()}) or tracks[path]
+        keys = {*map(class_key, watched.get(path, ()))}
+        inactive = [track for track in tracks[path] if class_key(track) in keys]
+        annotated = sorted({*names.get(path, {}).values()}) or inactive or tracks[path]
         name = file.relative_to(root) if file.is_relative_to(root) else file
         digest = tracks_digest(file, root / path, headers[path])
         matched[path] = Tracked(
@@ -102,7 +105,9 @@ def tracks_digest(tracks: Path, video: Path, header: Tracks | None = None) -> st
     """Hash samples of a recording's track files, and their alignment to the video."""
     header = header or read_tracks(tracks, video, 1)
     alignment = header.alignment
-    digest = _digest(files_of(tracks, video)) + " v2" * header.is_reinterpreted
+    digest = _digest(files_of(tracks, video))
+    if header.is_reinterpreted:
+        digest += " v2"
     if alignment._replace(fps=None) != Alignment():
         # Offsets, scale and stride, then the unit. Keep this format: stored features are found by
         # this hash, and those from before `unit` existed must still match.

@@ -5,38 +5,36 @@ import re
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from functools import lru_cache, reduce
+from functools import lru_cache
+from itertools import chain
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.answers import Answer, is_answer_table, read_answers
-from pipelines.annotations.event_files import ANSWERS, event_reader
+from pipelines.annotations.answers import ANSWERS, Answer, has_answers, read_answers
+from pipelines.annotations.event_files import is_event_file
 from pipelines.annotations.intervals import ALWAYS, Span, Unobserved, merged, shared, without
-from pipelines.annotations.observation import (
-    Annotations,
-    Observation,
-    Origin,
-    observed_time,
-    spellings,
-)
-from pipelines.annotations.other_programs import UNNAMED, Unread, why_not_read
+from pipelines.annotations.observation import Observation, Origin, observed_time, observed_together
+from pipelines.annotations.other_programs import UNNAMED, Unread
 from pipelines.annotations.recording_table import recording_name
+from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
 from pipelines.data.manifest import video_id_of
 from pipelines.data.own.annotation_files import (
+    USUAL_TABLE,
+    Readings,
     Source,
     by_recording,
-    possible_files,
-    preferred_source,
-    remarks_on_repeats,
-    without_lookalikes,
+    located,
+    read_files,
 )
 from pipelines.data.own.duplicates import backups
 from pipelines.data.own.recording_tracks import Tracked, match_tracks
+from pipelines.data.own.split_record import is_generated
 from pipelines.io.errors import DatasetError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.tracks.track_files import recordings_below, tracks_without_video, without_track_files
@@ -44,6 +42,7 @@ from pipelines.tracks.track_reading import read_tracks
 from pipelines.tracks.tracks import CropMode
 from pipelines.tracks.unused_files import track_files_below
 from pipelines.video.tracker_names import is_track_file
+from pipelines.video.video_files import files_below, input_files
 from pipelines.video.video_names import VideoNames
 
 log = logging.getLogger(__name__)
@@ -71,6 +70,7 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
     observed: tuple[tuple[str, float, float | None], ...] | None = None
     # Observed intervals that were not labelled for a class, as (subject, class, start, end).
     unobserved: tuple[tuple[str, str, float, float | None], ...] = ()
+    num_labels: int = 0  # the number of labelled frames, if `observed` does not end there
 
     def unobserved_spans(self, subject: str, seconds: float) -> Unobserved:
         """Return the intervals in which a subject was not labelled for each class."""
@@ -106,161 +106,116 @@ class AnnotatedDataset(NamedTuple):
     """A dataset's annotated recordings; empty for a dataset of clips."""
 
     recordings: Sequence[Recording] = ()
-    sources: Mapping[str, Path] = {}  # recording -> the annotation file used
-    passed_over: Sequence[tuple[str, Path]] = ()  # (recording, unused annotation file)
+    sources: Mapping[str, Source] = {}
     missing: Sequence[str] = ()  # missing videos, as named in the files
     unread: Mapping[Path, Unread] = {}
     remarks: Sequence[str] = ()  # messages about the files that were read
 
 
-class _FileState(NamedTuple):
-    """A file's identity and version, as a cache key."""
-
-    path: Path
-    nanoseconds: int  # modification time
-    size: int
-    inode: int
-
-
 def read_annotated(root: Path, options: CsvOptions, table: Path) -> AnnotatedDataset:
-    """Read the annotations of a dataset's recordings; cached until a file changes."""
-    paths = possible_files(root, options, table)
-    if not paths:
+    """Read `table`, a file or folder, and by default all other annotation files below `root`.
+
+    The result is cached until a file changes.
+    """
+    if is_generated(table):  # a table of clips
         return AnnotatedDataset()
-    # The answers table is in the root even if the annotations are elsewhere.
-    if (root / ANSWERS).is_file() and root / ANSWERS not in paths:
-        paths += [root / ANSWERS] if is_answer_table(root / ANSWERS) else []
-    files = []
-    for path in without_track_files(paths):
-        status = path.stat()
-        files.append(_FileState(path, status.st_mtime_ns, status.st_size, status.st_ino))
-    if not files:
+    # The answers are in the root even if the annotations are elsewhere.
+    paths = {*filter(Path.is_file, [table, root / ANSWERS])}
+    if table.is_dir():
+        paths.update(files_below(table))
+    elif options.annotations == USUAL_TABLE:
+        paths.update(input_files(root))
+    if not (files := tuple(without_track_files(sorted(paths)))):
         return AnnotatedDataset()
-    videos = tuple(nameable_files(root)[0])
-    is_settled = max(file.nanoseconds for file in files) / 1e9 < time.time() - TICK_SECONDS
+    versions = tuple((one.st_mtime_ns, one.st_size, one.st_ino) for one in map(Path.stat, files))
+    is_settled = max(versions)[0] / 1e9 < time.time() - TICK_SECONDS
     read = _read if is_settled else _read.__wrapped__
     # The `splits` option does not apply to recordings, so keep it out of the cache key.
-    options = msgspec.structs.replace(options, splits=None)
-    return read(root, options, table, tuple(files), videos)
+    options = replace(options, splits=None)
+    return read(root, options, table, files, tuple(nameable_files(root)[0]), versions)
 
 
 class _Matches(NamedTuple):
     """Annotation files, matched to a set of recordings."""
 
     names: VideoNames
-    sources: dict[str, list[Source]]
+    observations: list[Observation]
     unmatched: dict[Path, set[str]]  # the names in each file that fit no recording
-    errors: list[DatasetError]
+    errors: dict[Path, DatasetError]
     remarks: list[str]
 
 
-def _match(
-    root: Path, table: Path, readings: Mapping[_FileState, Annotations], videos: Sequence[str]
-) -> _Matches:
+def _match(root: Path, readings: Readings, videos: Sequence[str]) -> _Matches:
     names = VideoNames({*videos} - backups(root, videos).keys())
-    sources, unmatched, errors = defaultdict(list), {}, []
+    recordings, unmatched, errors = dict[tuple[Path, str], str](), {}, {}
     for file, reading in readings.items():
         try:
-            paths = names.find(reading.videos, file.path, root)
+            paths = names.find(reading.videos, file, root)
         except DatasetError as error:
-            if file.path == table:
-                raise
-            errors.append(error)
+            errors[file] = error
             continue
         if missing := reading.videos - paths.keys():
-            unmatched[file.path] = missing
-        observations = reading.observations(paths)
-        for path, source in by_recording(file.path, file.nanoseconds / 1e9, observations).items():
-            sources[path].append(source)
-    used, remarks = without_lookalikes(sources)
-    return _Matches(names, used, unmatched, errors, remarks)
+            unmatched[file] = missing
+        recordings |= {(file, name): path for name, path in paths.items()}
+    observations, remarks = located(readings, recordings)
+    return _Matches(names, observations, unmatched, errors, remarks)
 
 
-def _match_videos_or_tracks(
-    root: Path, table: Path, readings: Mapping[_FileState, Annotations], videos: Sequence[str]
-) -> _Matches:
+def _match_videos_or_tracks(root: Path, readings: Readings, videos: Sequence[str]) -> _Matches:
     """Use track files as recordings if no annotated video is there, or labelled poses lack one."""
-    matches = _match(root, table, readings, videos)
-    origins = {source.origin for sources in matches.sources.values() for source in sources}
+    matches = _match(root, readings, videos)
+    origins = {one.origin for one in matches.observations}
     if origins - {Origin.POSE_TABLE} or not matches.unmatched:
         return matches
     named = {name for reading in readings.values() for name in reading.videos}
     tracks = [path.relative_to(root).as_posix() for path in tracks_without_video(root, named=named)]
-    of_tracks = _match(root, table, readings, tracks)
-    if not tracks or (origins and len(of_tracks.sources) <= len(matches.sources)):
+    of_tracks = _match(root, readings, tracks)
+    num_videos, num_tracks = (len({o.video for o in m.observations}) for m in (matches, of_tracks))
+    if not tracks or (num_videos and num_tracks <= num_videos):
         return matches
-    remark = "Some annotated recordings have no video, so no video is used"
-    return of_tracks._replace(remarks=[remark] * bool(origins) + of_tracks.remarks)
+    if num_videos:
+        of_tracks.remarks.append("Some annotated recordings have no video, so no video is used")
+    return of_tracks
 
 
 @lru_cache(maxsize=4)
 def _read(
-    root: Path, options: CsvOptions, table: Path, files: Sequence[_FileState], videos: Sequence[str]
+    root: Path,
+    options: CsvOptions,
+    table: Path,
+    files: Sequence[Path],
+    videos: Sequence[str],
+    _versions: object,
 ) -> AnnotatedDataset:
-    readings: dict[_FileState, Annotations] = {}
-    unread: dict[Path, Unread] = {}
-    errors: list[DatasetError] = []
-    answer_tables = [file.path for file in files if is_answer_table(file.path)]
-    for file in (file for file in files if file.path not in answer_tables):
-        try:
-            reading = _read_file(file.path, options.frame_rate)
-        except DatasetError as error:
-            if file.path == table:
-                raise
-            errors.append(error)
-            continue
-        if isinstance(reading, Annotations):
-            readings[file] = reading
-        elif file.path == table:
-            return AnnotatedDataset()
-        elif reading:
-            unread[file.path] = reading
-    names, sources, unmatched, ambiguous, remarks = _match_videos_or_tracks(
-        root, table, readings, videos
-    )
+    if table in files and not is_event_file(table):
+        return AnnotatedDataset()
+    answers = [file for file in files if file.name == ANSWERS and has_answers(EventFile(file))]
+    others = [file for file in files if file not in answers]
+    asked = table if table.exists() else root
+    readings, unread, invalid = read_files(others, asked, options.frame_rate)
+    matches = _match_videos_or_tracks(root, readings, videos)
+    names, observations, unmatched, ambiguous, remarks = matches
+    if error := (invalid | ambiguous).get(table):
+        raise error
     unread |= {file: UNNAMED for file in unmatched if unmatched[file] == {recording_name(file)}}
     # A pose table that is no recording is reported with the track files.
     missing = {name for file in unmatched.keys() - unread for name in unmatched[file] - {file.name}}
-    remarks += (text for file, one in readings.items() for text in _remarks_on(file.path, one))
-    unreadable = _unreadable_tracks(root, [*sources])
-    errors += [*ambiguous, *unreadable.values()]
+    unreadable = _unreadable_tracks(root, {one.video for one in observations})
+    errors = [*invalid.values(), *ambiguous.values(), *unreadable.values()]
     names.paths -= unreadable.keys()
-    sources = {path: sources[path] for path in sources.keys() - unreadable}
-    if not sources and (errors or missing):
+    observations = [one for one in observations if one.video not in unreadable]
+    if not observations and (errors or missing):
         raise errors[0] if errors else _no_videos_error(root, [*unmatched], sorted(missing))
-    selected = {path: preferred_source(reading, table) for path, reading in sorted(sources.items())}
-    remarks += remarks_on_repeats(selected)
-    recordings = _recordings(names.paths, selected, options) if selected else []
-    recordings, answer_messages = _with_answers(root, recordings, answer_tables, names)
-    recordings, track_messages = _with_tracks(root, recordings)
-    return AnnotatedDataset(
-        recordings,
-        {path: source.file for path, source in selected.items()},
-        [
-            (path, one.file)
-            for path in selected
-            for one in sources[path]
-            if one is not selected[path]
-        ],
-        sorted(missing),
-        unread,
-        [*track_messages, *answer_messages, *(f"Skipped: {error}" for error in errors), *remarks],
-    )
+    sources, on_files = by_recording(observations, table, root)
+    remarks += [*on_files, *(remark for reading in readings.values() for remark in reading.remarks)]
+    recordings = _recordings(names.paths, sources, options) if sources else []
+    recordings, on_answers = _with_answers(root, recordings, answers, names)
+    recordings, on_tracks = _with_tracks(root, recordings, sources)
+    remarks = [*on_tracks, *on_answers, *(f"Skipped: {error}" for error in errors), *remarks]
+    return AnnotatedDataset(recordings, sources, sorted(missing), unread, remarks)
 
 
-def _remarks_on(path: Path, reading: Annotations) -> list[str]:
-    has_modifiers = any(record.modifiers for record in reading.records)
-    remark = f"{path}: modifiers are ignored; only behaviours are used for training"
-    return [*reading.remarks, *[remark] * has_modifiers]
-
-
-def _read_file(path: Path, frame_rate: float) -> Annotations | Unread | None:
-    """Return a file's annotations, the reason it is unreadable, or None if it is unrelated."""
-    read = event_reader(path)
-    return read(frame_rate) if read else why_not_read(path)
-
-
-def _unreadable_tracks(root: Path, recordings: Sequence[str]) -> dict[str, DatasetError]:
+def _unreadable_tracks(root: Path, recordings: Collection[str]) -> dict[str, DatasetError]:
     """Return the errors of recordings without video whose animals can't be listed.
 
     Jobs record other errors, such as an unknown frame rate, unless all recordings have one.
@@ -279,11 +234,9 @@ def _unreadable_tracks(root: Path, recordings: Sequence[str]) -> dict[str, Datas
         return errors
 
     errors = errors_of(recording_times)
-    return (
-        errors
-        if len(errors) in (0, len(recordings))
-        else errors_of(lambda path: read_tracks(path, path, 1))
-    )
+    if len(errors) in (0, len(recordings)):
+        return errors
+    return errors_of(lambda path: read_tracks(path, path, 1))
 
 
 def _no_videos_error(root: Path, files: Sequence[Path], missing: Sequence[str]) -> DatasetError:
@@ -299,40 +252,28 @@ def _recordings(
     videos: Collection[str], sources: Mapping[str, Source], options: CsvOptions
 ) -> list[Recording]:
     """Build a Recording for each video in the dataset, and for annotated videos outside it."""
-    labels, _ = spellings([one for source in sources.values() for one in source.observations])
-    pattern = re.compile(options.recording) if options.recording else None
-    classes = {
-        labels[event.label]
-        for source in sources.values()
-        for observation in source.observations
-        for event in observation.events
-    } - {NOTHING}
+    every = (one for source in sources.values() for one in source.observations)
+    classes = sorted({event.label for one in every for event in one.events} - {NOTHING})
     recordings = []
     for path in sorted({*videos, *sources}):
         observations = sources[path].observations if path in sources else []
-        observations = [observation.renamed(labels, {}) for observation in observations]
+        observations = [one.renamed({}, one.tracks) for one in observations]
         events = [event for observation in observations for event in observation.events]
         background = [(event.start, event.end) for event in events if event.label == NOTHING]
-        if complete := [
-            span
-            for observation in observations
-            if (options.fully_marked or observation.is_complete) and not observation.has_gaps
-            for span in observation.intervals
-        ]:
-            background = merged([*background, *complete])
+        is_complete = options.fully_marked or all(one.is_complete for one in observations)
+        for one in observations:
+            if is_complete and not one.has_gaps:
+                background = merged([*background, *one.intervals])
         group = next((one.group for one in reversed(observations) if one.group), "")
-        match = pattern.search(path) if pattern else None
-        recordings.append(
-            Recording(
-                path,
-                group or (match[0] if match else path),
-                tuple(sorted({event for event in events if event.label != NOTHING})),
-                tuple(map(_open_ended, background)),
-                any(observation.counts_frames for observation in observations),
-                observed=_observed(observations),
-                unobserved=_unobserved(observations, classes),
-            )
+        match = re.search(options.recording, path) if options.recording else None
+        recording = Recording(
+            path,
+            group or (match[0] if match else path),
+            tuple(sorted({event for event in events if event.label != NOTHING})),
+            tuple(map(_open_ended, background)),
+            any(observation.counts_frames for observation in observations),
         )
+        recordings.append(_with_observed_time(recording, observations, classes))
     return recordings
 
 
@@ -340,37 +281,35 @@ def _open_ended(span: Span) -> tuple[float, float | None]:
     return span[0], None if span[1] == float("inf") else span[1]
 
 
-def _observed(
-    observations: Sequence[Observation],
-) -> tuple[tuple[str, float, float | None], ...] | None:
-    """Return (subject, start, end) of each observed interval; None if all time was observed."""
-    if all(list(observation.intervals) == [ALWAYS] for observation in observations):
-        return None
-    subjects = {event.subject for one in observations for event in one.events}
-    spans = {subject: observed_time(observations, subject, None) for subject in subjects}
-    # The whole frame is observed while all subjects are, unless they were observed in turn.
-    of_any = observed_time(observations, None, None)
-    spans[""] = reduce(shared, spans.values(), of_any) or of_any
-    return tuple((name, *_open_ended(span)) for name in sorted(spans) for span in spans[name])
+def _with_observed_time(
+    recording: Recording, observations: Sequence[Observation], classes: Sequence[str]
+) -> Recording:
+    # Events without a subject apply to every animal, and so does their absence.
+    of_all = [one for one in observations if one.coded_subjects == {""}]
+
+    def labelled(subject: str, label: str) -> list[Span]:
+        if not subject:
+            return observed_together(observations, label)
+        own = observed_time(observations, subject, label)
+        return merged(own + observed_time(of_all, None, label))
+
+    observed, unobserved = [], []
+    for subject in sorted({"", *(event.subject for one in observations for event in one.events)}):
+        by_class = {label: labelled(subject, label) for label in classes}
+        spans = merged(chain(*by_class.values())) or observed_time(observations, None, None)
+        observed += [(subject, *_open_ended(span)) for span in spans]
+        for label, of_class in by_class.items():
+            unobserved += [(subject, label, *_open_ended(gap)) for gap in without(spans, of_class)]
+    if any(ALWAYS not in one.intervals for one in observations):
+        recording = replace(recording, observed=tuple(observed))
+    num_labels = max((one.num_frames for one in observations if one.counts_frames), default=0)
+    if num_labels != _last_observed(recording):
+        recording = replace(recording, num_labels=num_labels)
+    return replace(recording, unobserved=tuple(unobserved))
 
 
-def _unobserved(
-    observations: Sequence[Observation], classes: Collection[str]
-) -> tuple[tuple[str, str, float, float | None], ...]:
-    """Return (subject, class, start, end) of the time that was labelled only for other classes."""
-    subjects = {name for one in observations for name in (*one.subjects, *one.coded_subjects)}
-    rows = []
-    for label in sorted(classes):
-        gaps = {
-            subject: without(
-                observed_time(observations, subject or None, None),
-                observed_time(observations, subject or None, label),
-            )
-            for subject in sorted({"", *subjects})
-        }
-        gaps[""] = merged(span for spans in gaps.values() for span in spans)
-        rows += [(name, label, *_open_ended(span)) for name in gaps for span in gaps[name]]
-    return tuple(rows)
+def _last_observed(recording: Recording) -> float:
+    return max((end or 0 for *_, end in recording.observed or ()), default=0)
 
 
 def _with_answers(
@@ -394,23 +333,28 @@ def _with_answers(
         if len(usable) < len(rows):
             remark += f"; {len(rows) - len(usable)} more are about missing videos or classes"
         remarks.append(remark)
-    replace = msgspec.structs.replace
     return [replace(one, answers=tuple(answers[one.path])) for one in recordings], remarks
 
 
-def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Recording], list[str]]:
+def _with_tracks(
+    root: Path, recordings: Sequence[Recording], sources: Mapping[str, Source]
+) -> tuple[list[Recording], list[str]]:
     """Attach tracks to the recordings; also return messages."""
     subjects = {
         one.path: {event.subject for event in (*one.events, *(a.event for a in one.answers))}
         for one in recordings
         if one.has_annotations
     }
-    tracks, remarks = match_tracks(root, subjects)
+    watched = {
+        path: {one.tracks.get(name, name) for one in source.observations for name in one.subjects}
+        for path, source in sources.items()
+    }
+    tracks, remarks = match_tracks(root, subjects, watched)
 
     def tracked(recording: Recording) -> Recording:
         track = tracks.get(recording.path)
         if track is None or not track.subjects:
-            return msgspec.structs.replace(recording, tracks=track)
+            return replace(recording, tracks=track)
 
         def renamed(event: Event) -> list[Event]:
             """Replace the subject with its track; an event without one applies to all tracks."""
@@ -419,9 +363,7 @@ def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Reco
 
         events = sorted({event for marked in recording.events for event in renamed(marked)})
         answers = [Answer(event, a.is_yes) for a in recording.answers for event in renamed(a.event)]
-        return msgspec.structs.replace(
-            recording, events=tuple(events), answers=tuple(answers), tracks=track
-        )
+        return replace(recording, events=tuple(events), answers=tuple(answers), tracks=track)
 
     return [*map(tracked, recordings)], remarks
 
@@ -429,54 +371,39 @@ def _with_tracks(root: Path, recordings: Sequence[Recording]) -> tuple[list[Reco
 def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
     """Convert frame numbers by the video's timestamps, and check the times against its length."""
     if recording.counts_frames:
-        from pipelines.tracks.recording_times import recording_times  # slow to load
+        from pipelines.tracks.recording_times import frame_clock  # slow to load
 
-        times = recording_times(video)
-        seconds, last = (
-            times.seconds,
-            max((end or 0 for *_, end in recording.observed or ()), default=0),
-        )
-        if last and abs(seconds(last) - times.duration) > SLACK_SECONDS:
-            log.warning(
-                f"{recording.path} has {times.num_frames} frames, but its labels end at frame "
-                f"{last:.0f}. Check that they were made at this frame rate"
-            )
-        recording = msgspec.structs.replace(
+        clock = frame_clock(video, recording.num_labels or round(_last_observed(recording)))
+
+        def timed(rows: Iterable[tuple[Any, ...]]) -> tuple[Any, ...]:
+            return tuple((*names, clock(start), end and clock(end)) for *names, start, end in rows)
+
+        recording = replace(
             recording,
-            events=tuple(
-                event._replace(start=seconds(event.start), end=seconds(event.end))
-                for event in recording.events
-            ),
-            marked=tuple(
-                (seconds(start), None if end is None else seconds(end))
-                for start, end in recording.marked
-            ),
-            observed=recording.observed
-            and tuple(
-                (subject, seconds(start), None if end is None else seconds(end))
-                for subject, start, end in recording.observed
-            ),
-            unobserved=tuple(
-                (subject, label, seconds(start), None if end is None else seconds(end))
-                for subject, label, start, end in recording.unobserved
-            ),
+            events=tuple(Observation("", recording.events).retimed(clock).events),
+            marked=timed(recording.marked),
+            observed=recording.observed and timed(recording.observed),
+            unobserved=timed(recording.unobserved),
             counts_frames=False,
         )
-    for event in recording.events:
+    check_times(recording.events, length, recording.path)
+    return recording
+
+
+def check_times(events: Iterable[Event], length: float, video: str) -> None:
+    hint = ". Also check the frame rate of the tracks" if is_track_file(video) else ""
+    for event in events:
         if event.start > length + SLACK_SECONDS:
             raise DatasetError(
-                f"{recording.path}: expected events within its {length:.0f} s, found "
+                f"{video}: expected events within its {length:.0f} s, found "
                 f"{event.label} at {event.start:g} s. Give times in seconds, such as 62.5 or "
-                "1:02.5; for frame numbers, name the columns start_frame and end_frame"
-                + ". Also check the frame rate of the tracks"
-                * is_track_file(video)
+                f"1:02.5; for frame numbers, name the columns start_frame and end_frame{hint}"
             )
         if length + SLACK_SECONDS < event.end < float("inf"):
             log.warning(
-                f"{recording.path} lasts {length:.0f} s, but {event.label} at {event.start:g} s "
+                f"{video} lasts {length:.0f} s, but {event.label} at {event.start:g} s "
                 f"ends at {event.end:g} s: is that a typo?"
             )
-    return recording
 
 
 def crop_mode_of(recording: Recording) -> CropMode:

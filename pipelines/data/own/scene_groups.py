@@ -134,7 +134,8 @@ def _name_groups(
         # New clips may link several known groups, whose folds are fixed: take the nearest.
         old = {*scene} - {*new}
         nearest = (p.first for p in pairs if p.first in old and p.second in new)
-        last_scene += not old
+        if not old:
+            last_scene += 1
         name = known[next(nearest, min(old))] if old else f"inferred_scene_{last_scene}"
         counts = Counter(labels[index] for index in scene)
         is_too_large = any(1 < n > MAX_SCENE_SHARE * totals[label] for label, n in counts.items())

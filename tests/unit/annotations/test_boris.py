@@ -5,6 +5,7 @@ import pytest
 
 from pipelines.annotations.event_files import read_annotations
 from pipelines.io.errors import DatasetError
+from tests.annotation_files import by_video
 from tests.films import greys, write_film
 
 TWO = ["part1.mp4", "part2.mp4"]
@@ -26,7 +27,7 @@ def read(folder, **observations):
 
 
 def times(annotations):
-    return sorted((video, *event[:2]) for video, event, *_ in annotations.records)
+    return sorted((video, *event[:2]) for video, event in by_video(annotations))
 
 
 def test_a_state_goes_on_in_the_next_file(tmp_path):
@@ -49,8 +50,8 @@ def test_states_with_other_modifiers_may_overlap(tmp_path):
 )
 def test_an_observation_without_events_is_coded_in_its_interval(tmp_path, interval, coded):
     more = {"observation time interval": interval, "time offset": 36000}
-    found = read(tmp_path, a=observation(files=TWO, **more)).coded
-    assert [part[:3] for part in found] == coded
+    found = read(tmp_path, a=observation(files=TWO, **more)).observations
+    assert [(part.video, *part.intervals[0]) for part in found] == coded
 
 
 @pytest.mark.parametrize("before", [0, 120])
@@ -89,7 +90,7 @@ def test_a_strange_observation_is_left_out_and_named(tmp_path, strange):
     good = observation((1, "peck", ""), files=["day2.mp4"])
     found = read(tmp_path, strange=strange, good=good)
     assert times(found) == [("day2.mp4", 1, 1)]
-    assert [video for video, *_ in found.coded] == ["day2.mp4"]
+    assert [video for video, *_ in found.observations] == ["day2.mp4"]
     assert len(found.remarks) == 1
     assert "observation strange" in found.remarks[0]
     with pytest.raises(DatasetError, match="observation strange"):
@@ -116,13 +117,13 @@ Time|Media file path|Total length|FPS|Subject|Behavior|Comment|Status
 def test_tables_without_lengths_take_those_of_files_beside_them(tmp_path):
     found = read_table(tmp_path, BORIS_7)
     assert times(found) == [("part1.avi", 1.5, 1.5)]
-    assert [part.has_gaps for part in found.coded] == [True]
+    assert [part.has_gaps for part in found.observations] == [True]
     assert "part1.avi" in found.remarks[0]
 
     write_film(tmp_path / "part1.avi", greys(30), fps=10)
     found = read_table(tmp_path, BORIS_7)
     assert times(found) == [("part1.avi", 1.5, 1.5), ("part2.avi", 1, 1)]
-    assert len(found.coded) == 2
+    assert len(found.observations) == 2
 
 
 @pytest.mark.parametrize(
@@ -154,5 +155,5 @@ player #1:day1.mp4|0.0||groom|START|2.0
 player #1:day1.mp4|0.0||groom|STOP|3.0"""
     found = read_table(tmp_path, text)
     assert times(found) == [("day1.mp4", 2, 3)]
-    assert [part.has_gaps for part in found.coded] == [True]
+    assert [part.has_gaps for part in found.observations] == [True]
     assert len(found.remarks) == 1

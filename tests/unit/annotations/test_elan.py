@@ -1,6 +1,7 @@
 from pipelines.annotations.elan import annotation_text
 from pipelines.annotations.event_files import read_annotations
 from pipelines.annotations.observation import Observation
+from tests.annotation_files import by_video
 
 SOUND = '<MEDIA_DESCRIPTOR MEDIA_URL="file:///x/a.wav" MIME_TYPE="audio/x-wav" TIME_ORIGIN="9"/>'
 
@@ -38,8 +39,8 @@ def read(folder, *tiers, slots=(0, None, None, 9000)):
         f'<ANNOTATION_DOCUMENT><HEADER>{SOUND}<MEDIA_DESCRIPTOR MEDIA_URL="file:///x/a 1.mkv"/>'
         f"</HEADER><TIME_ORDER>{''.join(times)}</TIME_ORDER>{text}</ANNOTATION_DOCUMENT>"
     )
-    marks, _, remarks, _ = read_annotations(path, 25)
-    return [(event.label, event.start, event.end) for _, event, *_ in marks], remarks
+    (observation,), remarks, *_ = read_annotations(path, 25)
+    return [(event.label, event.start, event.end) for event in observation.events], remarks
 
 
 def test_parts_without_times_share_that_of_their_parent(tmp_path):
@@ -79,14 +80,14 @@ def test_the_video_has_an_offset_of_its_own(tmp_path):
     path = tmp_path / "a.eaf"
     read(tmp_path, ("groom", "", timed("g", 0, 3)))
     path.write_text(path.read_text().replace('mkv"', 'mkv" TIME_ORIGIN="2000"'))
-    (mark,) = read_annotations(path, 25).records
-    assert (mark.video, *mark.event[:2]) == ("/x/a 1.mkv", 2, 11)
+    ((video, event),) = by_video(read_annotations(path, 25))
+    assert (video, *event[:2]) == ("/x/a 1.mkv", 2, 11)
 
 
 def test_a_file_without_media_refers_to_the_video_of_its_name(tmp_path):
     path = tmp_path / "day1.eaf"
     path.write_text("<ANNOTATION_DOCUMENT><HEADER/></ANNOTATION_DOCUMENT>")
-    assert [one.video for one in read_annotations(path, 25).coded] == ["day1"]
+    assert [one.video for one in read_annotations(path, 25).observations] == ["day1"]
 
 
 def test_elan_finds_a_video_with_spaces_and_umlauts(tmp_path):

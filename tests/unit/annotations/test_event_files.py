@@ -6,7 +6,9 @@ from pathlib import Path, PurePath
 import pytest
 
 from pipelines.annotations.event_files import is_event_file, read_annotations
+from pipelines.annotations.observation import behaviour_of
 from pipelines.io.errors import DatasetError
+from tests.annotation_files import by_video
 
 FORMATS = Path("../shared/data/events/formats")
 READ_AS_THEY_ARE = [
@@ -37,8 +39,8 @@ def test_exports_are_read_as_they_are(name):
     ]
     assert is_event_file(path)
     found = [
-        (PurePath(video).name, round(event.start, 3), round(event.end, 3), *event[2:])
-        for video, event, *_ in read_annotations(path, frame_rate=25).records
+        (PurePath(video).name, round(start, 3), round(end, 3), behaviour_of(label), subject)
+        for video, (start, end, label, subject) in by_video(read_annotations(path, frame_rate=25))
     ]
     assert sorted(found) == sorted(wanted)
 

@@ -3,8 +3,8 @@
 import pytest
 
 from pipelines.annotations.event_files import read_annotations
-from pipelines.annotations.event_table import read_event_table, table_records
 from pipelines.io.errors import DatasetError
+from tests.annotation_files import by_video
 
 
 @pytest.fixture
@@ -12,8 +12,7 @@ def read(tmp_path):
     def read(rows, header="video,start,end,label"):
         path = tmp_path / "events.csv"
         path.write_text(f"{header}\n{rows}\n")
-        marks = table_records(path, read_event_table(path))
-        return [(mark.video, *mark.event[:3]) for mark in marks]
+        return [(video, *event[:3]) for video, event in by_video(read_annotations(path, 0))]
 
     return read
 

@@ -25,8 +25,8 @@ def test_events_of_all_video_templates_are_read(tmp_path, regions, is_flat):
     path = tmp_path / "export.json"
     path.write_text(json.dumps(tasks))
     assert is_event_file(path)
-    (mark,), coded, *_ = read_annotations(path, frame_rate=24)
-    assert (mark.video, *mark.event[:3]) == (data["video_url"], 1, 2, "groom")
+    coded, *_ = read_annotations(path, frame_rate=24)
+    assert [event[:3] for event in coded[0].events] == [(1, 2, "groom")]
     assert [one.video for one in coded] == [data["video_url"], "day2.mp4"][: len(tasks)]
 
 
@@ -46,6 +46,6 @@ def test_the_newest_annotation_comes_last(tmp_path):
     ]
     path = tmp_path / "export.json"
     path.write_text(json.dumps([*rows, {"id": 8, "video": "day2.mp4", "annotation_id": None}]))
-    marks, coded, *_ = read_annotations(path, frame_rate=1)
-    assert [mark.observation for mark in marks] == ["annotation 1", "annotation 2"]
+    coded, *_ = read_annotations(path, frame_rate=1)
+    assert [one.name for one in coded] == ["annotation 1", "annotation 2"]
     assert {one.video for one in coded} == {"day1.mp4"}

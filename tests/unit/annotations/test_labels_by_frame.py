@@ -121,10 +121,11 @@ def save(folder, rows, separator=",", encoding="utf-8"):
 def read_bouts(path):
     return sorted(
         (
-            *(round(time * (1 if one.counts_frames else FPS), 3) for time in one.event[:2]),
-            one.event.label,
+            *(round(time * (1 if one.counts_frames else FPS), 3) for time in event[:2]),
+            event.label,
         )
-        for one in read_annotations(path, 0).records
+        for one in read_annotations(path, 0).observations
+        for event in one.events
     )
 
 
@@ -157,12 +158,61 @@ def test_unlabelled_frames_are_not_observed(tmp_path, make_video):
     assert {*pipelines.time_budget(path)["observed"]} == {2.5}
 
 
-def test_ethovision_trials_start_within_their_video(tmp_path):
-    starts = [
-        ["Start time", "03/15/2021 13:54:05.000"],
-        ["Video start time", "03/15/2021 13:54:03"],
-    ]
-    assert read_bouts(save(tmp_path, starts + ethovision_raw(FRAMES))) == bouts([""] * 50 + FRAMES)
+@pytest.mark.parametrize(
+    ("trial", "video", "offset"),
+    [
+        ("03/15/2021 13:54:05.000", "03/15/2021 13:54:03", 2),
+        ("03/02/2021 00:00:01", "03/01/2021 23:59:59", 2),
+        ("01.04.2021 00:00:01,000", "31.03.2021 23:59:59,000", 2),
+        ("1/1/2022 12:00:01 AM", "12/31/2021 11:59:59 PM", 2),
+        ("2021-03-15 13:54:03.000", "2021-03-15 13:54:03.200", -0.2),
+    ],
+)
+def test_ethovision_trials_are_moved_to_their_video(tmp_path, trial, video, offset):
+    starts = [["Start time", trial], ["Video start time", video]]
+    groom = pipelines.time_budget(save(tmp_path, starts + ethovision_raw(FRAMES))).iloc[0]
+    assert groom.observed == pytest.approx(min(1, 1 + offset))
+    assert read_bouts(tmp_path / "day1.csv")[-1] == (15 + offset * FPS, 25 + offset * FPS, "groom")
+
+
+@pytest.mark.parametrize("fps", [15, 29.97, 40, 45, 50, 59.94, 60, 70, 80, 90, 100, 120, 240])
+def test_rounded_times_are_even_steps(tmp_path, fps):
+    times = [n / fps for n in range(round(20 * fps)) if not 15 <= n / fps < 16]
+    rows = [[round(time, 2), int(2 <= time < 6 or 10 <= time < 14)] for time in times]
+    row = pipelines.time_budget(save(tmp_path, [["time", "groom"], *rows])).iloc[0]
+    assert (row.events, row.total, row.observed) == pytest.approx((2, 8, 19), abs=0.04)
+
+
+@pytest.mark.parametrize(
+    ("titles", "others", "name"),
+    [
+        (["Dog", "Owner"], ["", "sit", "talk"], "Dog sit"),
+        (["Mouse 1", "Mouse 2"], ["", "sit"], "Mouse 1 sit"),
+        (["Rex:", "Bello:"], ["", "sit"], "Rex sit"),
+        (["Dog posture", "Dog voice"], ["", "bark"], "sit"),
+        (["Behaviour", "Location"], ["", "corridor"], "sit"),
+    ],
+)
+def test_only_the_header_decides_the_name_of_a_class(tmp_path, titles, others, name):
+    for other in others:
+        cells = [["sit", ""]] * 5 + [["", other]] * 5
+        rows = [["Time", *titles], *([n / FPS, *row] for n, row in enumerate(cells))]
+        assert read_bouts(save(tmp_path, rows))[0] == (0, 5, name)
+
+
+@pytest.mark.parametrize("first", [0, 2])
+def test_r_numbers_its_quoted_rows_from_1(tmp_path, first):
+    rows = [f'"{n + 1}",{int(n == 5)}' for n in range(first, 10)]
+    (tmp_path / "day1.csv").write_text("\n".join(['"","groom"', *rows]))
+    assert read_bouts(tmp_path / "day1.csv") == [(5, 6, "groom")]
+
+
+def test_behaviours_may_contain_technical_words(tmp_path):
+    behaviours = ["arena_exploration", "c_start", "lost_balance", "rear_success"]
+    technical = ["success", "tracking_lost", "nose_visible", "LED_on", "nose_error", "is_valid"]
+    header = ["frame", "nose_x", "nose_y", *behaviours, *technical]
+    rows = [[n, 5.5, 6.5, *[int(n > 4)] * 10] for n in range(10)]
+    assert [bout[2] for bout in read_bouts(save(tmp_path, [header, *rows]))] == behaviours
 
 
 @settings(max_examples=20)
@@ -178,8 +228,8 @@ def test_jabs_has_behaviour_its_absence_and_unlabelled_frames(tmp_path_factory, 
     rows += [[0, "day1", a, b - a, int(present)] for a, b, present in runs]
     for path in (folder / "day1.json", save(folder, rows)):
         assert read_bouts(path) == [bout for bout in bouts(frames) if bout[2] == "groom"]
-        coded = read_annotations(path, 0).coded
-        assert sum(part.end - part.start for part in coded) == sum(map(bool, frames))
+        (observation,) = read_annotations(path, 0).observations
+        assert sum(end - start for start, end in observation.intervals) == sum(map(bool, frames))
 
 
 @pytest.mark.parametrize(
@@ -190,6 +240,19 @@ def test_jabs_has_behaviour_its_absence_and_unlabelled_frames(tmp_path_factory, 
         ([*deepethogram(FRAMES), [3, 1, 0, 0]], "line 27"),
         ([["frame", "a", "a"], *([n, *flags(x)] for n, x in enumerate(FRAMES))], "column a"),
         ([row for n, row in enumerate(observer(FRAMES)) if n != 3], "line 4"),
+        ([row for row in deepethogram(FRAMES) if row[0] != 0], "pandas"),
+        ([["Time", "Rex", "Bello"], *([n / FPS, x, x] for n, x in enumerate(FRAMES))], "Bello"),
+        *(
+            (
+                [
+                    ["Start time", "03/15/2021 13:00:00"],
+                    ["Video start time", start],
+                    *ethovision_raw(FRAMES),
+                ],
+                "Video start time",
+            )
+            for start in ("03/15/2021 14:00:00", "03/01/2021 13:00:00")
+        ),
     ],
 )
 def test_unclear_tables_are_refused(tmp_path, rows, cause):

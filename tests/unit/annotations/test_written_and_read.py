@@ -13,9 +13,10 @@ from hypothesis import strategies as st
 
 from pipelines.annotations import elan, feral
 from pipelines.annotations.event_files import is_event_file, read_annotations
-from pipelines.annotations.observation import Coded, CodingScheme, Observation
+from pipelines.annotations.observation import CodingScheme, Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.video.frame_times import FrameTimes
+from tests.annotation_files import by_video
 
 FPS = 25
 STATES = ("groom", "Schläge")
@@ -137,10 +138,10 @@ def test_a_program_may_have_a_clock_of_its_own(tmp_path, name, write, max_videos
         annotations = read_annotations(tmp_path / name, FPS)
         found = [
             (session.videos.index(video), round(1000 * start), round(1000 * end), *names)
-            for video, (start, end, *names), *_ in annotations.records
+            for video, (start, end, *names) in by_video(annotations)
         ]
         assert sorted(found) == sorted(session.events)
-        assert [one.video for one in annotations.coded] == session.videos
+        assert [one.video for one in annotations.observations] == session.videos
         assert not annotations.remarks
 
     check()
@@ -187,13 +188,13 @@ def test_label_studio_counts_frames_from_1(tmp_path, name):
                 writer.writerows(task | {"tl": json.dumps(task["tl"])} for task in tasks)
         else:
             (tmp_path / name).write_text(json.dumps(tasks))
-        marks, coded, *_ = read_annotations(tmp_path / name, frame_rate=1)
+        annotations = read_annotations(tmp_path / name, frame_rate=1)
         found = [
             (video, round(FPS * event.start), round(FPS * event.end), event.label)
-            for video, event, *_ in marks
+            for video, event in by_video(annotations)
         ]
         assert sorted(found) == sorted(in_frames(session))
-        assert [one.video for one in coded] == session.videos
+        assert [one.video for one in annotations.observations] == session.videos
 
     check()
 
@@ -207,13 +208,13 @@ def test_feral_may_have_unannotated_videos(tmp_path):
         "splits": {"train": ["a.mp4", "b.mp4"], "inference": ["c.mp4"]},
     }
     path.write_text(json.dumps(labels))
-    (mark,), coded, *_ = read_annotations(path, FPS)
-    assert (mark.video, mark.event, mark.counts_frames) == ("a.mp4", Event(1, 3, "groom"), True)
+    observations = read_annotations(path, FPS).observations
     scheme = CodingScheme(frozenset(["groom"]), is_closed=True)
-    assert coded == [
-        Coded("a.mp4", is_complete=True, scheme=scheme, num_frames=4),
-        Coded("b.mp4", is_complete=True, scheme=scheme, num_frames=2),
+    assert [one[:4] for one in observations] == [
+        ("a.mp4", [Event(1, 3, "groom")], [(0, 4)], scheme),
+        ("b.mp4", [], [(0, 2)], scheme),
     ]
+    assert all(one.counts_frames and one.is_complete for one in observations)
 
 
 def test_feral_has_a_class_for_each_frame(tmp_path):
@@ -232,13 +233,15 @@ def test_feral_has_a_class_for_each_frame(tmp_path):
         }
         path.write_text(feral.labels_text(recordings, ["rear"]))
         assert is_event_file(path)
-        marks, coded, *_ = read_annotations(path, FPS)
+        annotations = read_annotations(path, FPS)
         found = {
             (video, event.label, frame)
-            for video, event, *_ in marks
+            for video, event in by_video(annotations)
             for frame in range(int(event.start), int(event.end))
         }
-        names = dict(zip(session.videos, [one.video for one in coded], strict=True))
+        names = dict(
+            zip(session.videos, [one.video for one in annotations.observations], strict=True)
+        )
         assert found == {
             (names[video], label, frame)
             for video, first, last, label in in_frames(session)

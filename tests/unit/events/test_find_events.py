@@ -14,6 +14,7 @@ from pipelines.events.event_exports import write_events
 from pipelines.events.find_events import joined_parts
 from pipelines.io.unfinished import Unfinished
 from pipelines.observations.time_budget import budget_bytes, budget_rows
+from tests.annotation_files import by_video, events_of
 
 FOUND = [
     DetectedEvent(1.0, 2.4, "a <b>", 0.9),
@@ -30,7 +31,7 @@ def test_what_was_found_can_be_read_and_corrected(tmp_path, ending):
         Searched(str(video), 20.0, 25.0, FOUND[number:]) for number, video in enumerate(videos)
     ]
     paths = write_events(tmp_path / f"found.{ending}", Detections(searched))
-    marks = [mark for path in paths for mark in read_annotations(path, frame_rate=25).records]
+    marks = [mark for path in paths for mark in by_video(read_annotations(path, frame_rate=25))]
     found = {(Path(video).name, event) for video, event, *_ in marks}
     wanted = {(Path(one.video).name, Event(*event[:3])) for one in searched for event in one.events}
     assert found == wanted
@@ -54,7 +55,9 @@ def test_classes_that_were_not_detected_can_be_annotated(tmp_path):
         "wave [comment]",
     ]
     assert (
-        len(read_annotations(project, 25).records) == len(read_annotations(tiers, 25).records) == 3
+        len(by_video(read_annotations(project, 25)))
+        == len(by_video(read_annotations(tiers, 25)))
+        == 3
     )
 
     # The user adds an annotation without text to the tier of jump.
@@ -62,7 +65,7 @@ def test_classes_that_were_not_detected_can_be_annotated(tmp_path):
     times = {"TIME_SLOT_REF1": "ts1", "TIME_SLOT_REF2": "ts2"}
     ElementTree.SubElement(missed, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **times)
     document.write(tiers)
-    assert Event(2.0, 5.2, "jump") in [mark.event for mark in read_annotations(tiers, 25).records]
+    assert Event(2.0, 5.2, "jump") in events_of(read_annotations(tiers, 25))
 
 
 def test_exports_show_subject_and_confidence(tmp_path):
@@ -78,9 +81,7 @@ def test_exports_show_subject_and_confidence(tmp_path):
     ]
 
     for path in paths:
-        assert [mark.event for mark in read_annotations(path, 25).records] == [
-            one.event for one in events
-        ]
+        assert events_of(read_annotations(path, 25)) == [one.event for one in events]
     moments = json.loads(paths[1].read_text())["observations"]["day"]["events"]
     assert [moment[4] for moment in moments] == ["90 % sure", "40 % sure", "", ""]
     comments = ElementTree.parse(paths[2]).iterfind(".//REF_ANNOTATION/ANNOTATION_VALUE")

@@ -25,6 +25,7 @@ from pipelines.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.observations.time_budget import budget_bytes, budget_rows
 from pipelines.settings.datasets import CsvOptions
+from tests.annotation_files import events_of
 from tests.films import greys, write_film
 
 STATES = ("groom", "rest", "walk", "A", "a")
@@ -387,7 +388,7 @@ def test_point_events_stay_point_events():
     refs = dict(zip(("TIME_SLOT_REF1", "TIME_SLOT_REF2"), slots[1], strict=True))
     ElementTree.SubElement(added, "ALIGNABLE_ANNOTATION", ANNOTATION_ID="a9", **refs)
     document.write(elan)
-    assert [mark.event[:3] for mark in read_annotations(elan, math.nan).records] == [
+    assert [event[:3] for event in events_of(read_annotations(elan, math.nan))] == [
         (1, 1, "call"),
         (1, 1, "peck"),
         (1, 2, "run"),

@@ -33,7 +33,9 @@ def test_flags_next_to_poses_yield_to_an_event_table(tmp_path, column, num_annot
     for name in "ab":
         (tmp_path / f"{name}.csv").write_text(f"frame,x,y,{column}\n0,5,5,0\n1,6,6,1\n2,7,7,1\n")
     sources = annotated(CsvOptions(root=str(tmp_path))).sources
-    assert [file.name for file in sources.values()] == ["events.csv", "b.csv"][:num_annotated]
+    assert [file.name for one in sources.values() for file in one.files] == ["events.csv", "b.csv"][
+        :num_annotated
+    ]
 
 
 def test_tracks_without_annotations_are_named(tmp_path):

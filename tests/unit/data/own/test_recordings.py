@@ -207,11 +207,11 @@ def save(path, text, age=0):
 
 
 def test_of_several_files_about_a_recording_the_newest_counts(root):
-    save(root / "found.csv", "video,start,end,label\nday1.mp4,1,2,old\nday2.mp4,1,2,old\n", 9)
-    save(root / "old/export.csv", "video,start,end,label\nday1.mp4,1,2,older\n", 10)
-    save(root / "new.csv", "video,start,end,label\nC:\\v\\day1.mp4,1.5,2,new\n", 8)
+    save(root / "found.csv", "video,start,end,label\nday1.mp4,1,2,peck\nday2.mp4,1,2,peck\n", 9)
+    save(root / "old/export.csv", "video,start,end,label\nday1.mp4,1,3,peck\n", 10)
+    save(root / "new.csv", "video,start,end,label\nC:\\v\\day1.mp4,1.5,2,peck\n", 8)
 
-    assert marked(root) == {"day1.mp4": [(1.5, 2, "new")], "day2.mp4": [(1, 2, "old")]}
+    assert marked(root) == {"day1.mp4": [(1.5, 2, "peck")], "day2.mp4": [(1, 2, "peck")]}
 
     said = " ".join(update_annotations("mine", {"adapter": "csv", "root": str(root)}))
     assert "Not used: found.csv for day1.mp4, old/export.csv for day1.mp4" in said

@@ -1,0 +1,344 @@
+"""Training and budgets see the same events and observed time, in any formats and files."""
+
+import csv
+import json
+import os
+import shutil
+from pathlib import Path
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+import pipelines
+from pipelines.annotations import intervals
+from pipelines.annotations.event_files import FORMATS, format_of
+from pipelines.annotations.observation import observed_time
+from pipelines.annotations.sheets import EventFile
+from pipelines.data.own.csv_adapter import annotated
+from pipelines.data.own.recordings import in_seconds
+from pipelines.events.annotated_recordings import _training_data
+from pipelines.events.detections import Detections, Searched
+from pipelines.events.detector import DetectedEvent
+from pipelines.events.event_exports import write_events
+from pipelines.events.fit_detector import with_annotated_intervals
+from pipelines.features.step_settings import STEP_SECONDS, StepSettings
+from pipelines.observations.reading import read_observations
+from pipelines.settings.datasets import CsvOptions
+from tests.films import greys, write_film
+from tests.unit.annotations.test_labels_by_frame import bouts
+from tests.unit.observations.test_observed_time import observation, project
+
+# The writers take a text for each behaviour, with a sign for each second.
+FPS, SECONDS, FLAGS = 10, 8, {"#": 1, ".": 0, "?": -1}
+GROOM, REAR = {"groom": ".##....."}, {"rear": "....###."}
+
+
+def spans(text, signs="#"):
+    return [run[:2] for run in bouts([sign in signs for sign in text])]
+
+
+def events(labels):
+    return [(*span, label) for label, text in labels.items() for span in spans(text)]
+
+
+def frames(labels):
+    return [[FLAGS[text[n // FPS]] for text in labels.values()] for n in range(SECONDS * FPS)]
+
+
+def blocks(text):
+    return [(FPS * start, FPS * end, FLAGS[sign]) for start, end, sign in bouts(text)]
+
+
+def save(path, content):
+    """Write JSON or rows; each file is a minute newer than the last."""
+    path.parent.mkdir(exist_ok=True)
+    with path.open("w", newline="") as file:
+        if path.suffix == ".json":
+            json.dump(content, file)
+        else:
+            csv.writer(file).writerows(content)
+    saved = path.stat().st_mtime + 60 * len([*path.parent.parent.glob("*/*")])
+    os.utime(path, (saved, saved))
+    return path
+
+
+def table(folder, labels, videos=("day1",), subject=""):
+    rows = [[video, *event, subject] for video in videos for event in events(labels)]
+    return save(folder / "events.csv", [["video", "start", "end", "label", "subject"], *rows])
+
+
+def audacity(folder, labels):
+    return save(folder / "day1.txt", events(labels))
+
+
+def deepethogram(folder, labels, name="day1_labels.csv"):
+    return save(
+        folder / name, [["", *labels], *([n, *row] for n, row in enumerate(frames(labels)))]
+    )
+
+
+def ethovision(folder, labels, arena="Arena 1"):
+    head = [["Arena name", arena], ["Video file", "D:\\day1.avi"]]
+    rows = ([n / FPS, n / FPS, *row] for n, row in enumerate(frames(labels)))
+    return save(folder / "raw.txt", [*head, ["Trial time", "Recording time", *labels], *rows])
+
+
+def jabs(folder, labels):
+    of_animal = {
+        label: [{"start": a, "end": b - 1, "present": x == 1} for a, b, x in blocks(text) if x >= 0]
+        for label, text in labels.items()
+    }
+    content = {"file": "day1.avi", "num_frames": SECONDS * FPS, "labels": {"0": of_animal}}
+    return save(folder / "day1.json", content)
+
+
+def jabs_bouts(folder, labels, identity=0):
+    header = ["animal_idx", "longterm_idx", "video_name", "start", "duration", "is_behavior"]
+    for label, text in labels.items():
+        rows = [[0, identity, "day1", a, b - a, x if x < 0 else x == 1] for a, b, x in blocks(text)]
+        path = save(folder / f"{label}_bouts.csv", [["Behavior", "Gap"], [label, 5], header, *rows])
+    return path
+
+
+def feral(folder, labels):
+    content = {"class_names": dict(enumerate(labels)), "is_multilabel": True, "splits": {}}
+    return save(folder / "feral.json", content | {"labels": {"day1.avi": frames(labels)}})
+
+
+def label_studio(folder, labels):
+    regions = [
+        {"start": start, "end": end, "labels": [label]} for start, end, label in events(labels)
+    ]
+    return save(folder / "tasks.json", [{"video": "day1.avi", "annotation_id": 1, "l": regions}])
+
+
+def observer(folder, labels, duration="Duration_sf"):
+    rows = [["Time_Relative_sf", duration, "Observation", "Behavior", "Event_Type"]]
+    for start, end, label in events(labels):
+        rows += [
+            [start, end - start, "day1", label, "State start"],
+            [end, 0, "day1", label, "State stop"],
+        ]
+    return save(folder / "log.txt", rows)
+
+
+def log(folder, labels):
+    return observer(folder, labels, "Comment")
+
+
+def boris(folder, labels, **more):
+    folder.mkdir()
+    coded = [("", label, start, end) for start, end, label in events(labels)]
+    return project(
+        folder / "a.boris", [*labels], a=observation(*coded, videos=["day1.avi"], **more)
+    )
+
+
+def boris_export(folder, labels):
+    header = ["Observation id", "Source", "Subject", "Start (s)", "Stop (s)", "Behavior"]
+    return save(folder / "a.csv", [header, *(["a", "day1.avi", "", *e] for e in events(labels))])
+
+
+def elan(folder, labels, name="day1.eaf"):
+    detected = [DetectedEvent(*event, 0.9) for event in events(labels)]
+    searched = Searched(str(folder.parent / "day1.avi"), SECONDS, FPS, detected)
+    return write_events(folder / name, Detections([searched]))[0]
+
+
+WITH_UNLABELLED = [deepethogram, ethovision, jabs, jabs_bouts]
+WRITERS = [
+    *WITH_UNLABELLED,
+    table,
+    audacity,
+    feral,
+    label_studio,
+    observer,
+    log,
+    boris,
+    boris_export,
+    elan,
+]
+
+
+@pytest.fixture(scope="module")
+def new_root(tmp_path_factory):
+    video = write_film(tmp_path_factory.mktemp("film") / "day1.avi", greys(SECONDS * FPS), fps=FPS)
+    return lambda: Path(shutil.copy(video, tmp_path_factory.mktemp("root"))).parent
+
+
+@pytest.fixture
+def root(new_root):
+    root = new_root()
+    shutil.copy(root / "day1.avi", root / "day2.avi")
+    return root
+
+
+def as_text(events, label, observed):
+    text = np.full(SECONDS, "?")
+    for sign, parts in ((".", observed), ("#", [e[:2] for e in events if e.label == label])):
+        for start, end in parts:
+            assert (start, end) == pytest.approx((round(start), round(end)))
+            assert "#" not in text[round(start) : round(end)]
+            text[round(start) : round(end)] = sign
+    return "".join(text)
+
+
+def read(root, day=1):
+    """Return what training sees in a recording, after checking that a budget sees the same."""
+    recordings = annotated(CsvOptions(root=str(root))).recordings
+    classes = {event.label for one in recordings for event in one.events}
+    recording = in_seconds(recordings[day - 1], SECONDS, root / recordings[day - 1].path)
+    features = np.zeros(round(SECONDS / STEP_SECONDS))
+    one = _training_data(recording, "", features, StepSettings())
+    observed = with_annotated_intervals([one])[0].annotated
+    trained = {
+        label: as_text(
+            one.events, label, intervals.without(observed, one.unobserved.get(label, ()))
+        )
+        for label in classes
+    }
+    budget = read_observations(root, [], FPS)[0][day - 1]
+    counted = [event for part in budget for event in part.events]
+    assert trained == {
+        name: as_text(counted, name, observed_time(budget, None, name)) for name in classes
+    }
+    return trained
+
+
+def texts(write):
+    signs = "#.?" if write in WITH_UNLABELLED else "#."
+    return st.text(signs, min_size=SECONDS, max_size=SECONDS).filter(lambda text: "#" in text)
+
+
+def test_every_format_has_a_writer(root):
+    formats = [format_of(EventFile(write(root / write.__name__, GROOM))) for write in WRITERS]
+    assert all(one in formats for one in FORMATS)
+
+
+@pytest.mark.parametrize("write", WRITERS)
+@settings(max_examples=10)
+@given(st.data())
+def test_one_file_and_then_another_with_a_further_behaviour(new_root, write, data):
+    root, labels = new_root(), {name: data.draw(texts(write)) for name in ("groom", "rear")}
+    write(root / "a", labels)
+    assert read(root) == labels
+
+    other = data.draw(st.sampled_from(WRITERS))
+    further = {"walk": data.draw(texts(other))}
+    other(root / "b", further)
+    if {*spans(further["walk"])}.isdisjoint(event[:2] for event in events(labels)):  # no renaming
+        assert read(root) == labels | further
+
+
+@pytest.mark.parametrize("write", WRITERS)
+def test_a_copy_in_another_format_counts_once(root, write):
+    write(root / "a", GROOM | REAR)
+    table(root / "b", GROOM | REAR)
+    assert read(root) == GROOM | REAR
+
+
+@pytest.mark.parametrize("write", WITH_UNLABELLED)
+def test_the_newer_file_counts_where_it_is_labelled(root, write):
+    write(root / "a", {"groom": "#..#.???", **REAR})
+    write(root / "b", {"groom": "??....#?"})
+    assert read(root) == {"groom": "#.....#?", **REAR}
+
+
+@pytest.mark.parametrize("write", [*WITH_UNLABELLED, feral, boris, elan])
+def test_a_behaviour_that_a_file_does_not_declare_is_not_absent(root, write):
+    write(root / "a", GROOM)
+    deepethogram(root / "b", GROOM | REAR, "day2_labels.csv")
+    assert read(root) == GROOM | {"rear": "????????"}
+    assert pipelines.time_budget(root)["label"].tolist() == ["groom", "groom", "rear"]
+
+
+def test_a_table_for_each_behaviour_covers_only_its_recordings(root):
+    table(root / "a", GROOM, ["day1", "day2"])
+    table(root / "b", REAR)
+    assert (read(root), read(root, 2)) == (GROOM | REAR, GROOM | {"rear": "????????"})
+
+
+def test_a_table_for_each_animal_covers_only_its_recordings(root):
+    table(root / "a", GROOM, ["day1", "day2"], "male")
+    table(root / "b", GROOM, subject="female")
+    assert pipelines.time_budget(root)["subject"].tolist() == ["female", "male", "male"]
+
+
+def test_each_arena_may_have_a_file(root):
+    ethovision(root / "a", GROOM)
+    ethovision(root / "b", {"groom": "....????"}, "Arena 2")
+    budget = pipelines.time_budget(root)[["subject", "observed", "total"]]
+    assert budget.values.tolist() == [["Arena 1", 8, 2], ["Arena 2", 4, 0]]
+
+
+def test_an_export_does_not_extend_the_interval_of_its_project(root):
+    os.utime(boris_export(root / "a", {"groom": ".#....#."}))
+    boris(root / "b", {"groom": ".#....#."}, interval=(0, 4))
+    assert read(root) == {"groom": ".#..????"}
+
+
+@pytest.mark.parametrize("corrected", [{"groom": ".......#"}, {"wash": ".##.###."}])
+def test_corrected_detections_do_not_return(root, corrected):
+    elan(root / "a", GROOM | REAR, "found.csv")
+    table(root / "b", corrected)
+    assert read(root) == corrected
+
+
+def test_observers_agree_on_the_frames_that_both_labelled(root):
+    first = jabs(root / "a", {"groom": "#.??????", "rear": "??#.#.??"})
+    second = jabs(root / "b", {"groom": "#.##????", "rear": "#?#.??.."})
+    agreement = pipelines.agreement(first, second, videos=root)
+    assert (agreement["kappa"].tolist(), agreement.attrs["seconds"]) == ([1, 1, 1], 4)
+
+
+def test_jabs_has_an_identity_for_budgets_and_a_track_for_training(root):
+    jabs_bouts(root / "a", GROOM, identity=3)
+    assert pipelines.time_budget(root)["subject"].tolist() == ["3"]
+    assert annotated(CsvOptions(root=str(root))).recordings[0].events[0].subject == "0"
+
+
+def test_an_unlabelled_animal_is_no_background(root):
+    jabs(root / "a", {"groom": "....????"})
+    table(root / "b", GROOM, ["day2"], "1")
+    (root / "boxes.csv").write_text("subject,left,top,right,bottom\n0,0,0,8,8\n1,8,0,16,8\n")
+    recordings = annotated(CsvOptions(root=str(root))).recordings
+    assert [one.tracks.subjects for one in recordings] == [("0",), ("1",)]
+
+
+@pytest.mark.parametrize("name", ["day2_predictions.csv", "day2_annotated_iteration-0.csv"])
+def test_predictions_have_a_budget_but_are_not_trained_on(root, name):
+    path = deepethogram(root, GROOM, name)
+    assert [pipelines.time_budget(asked)["total"].item() for asked in (path, root)] == [2, 2]
+    deepethogram(root, GROOM)
+    dataset = annotated(CsvOptions(root=str(root)))
+    assert ([*dataset.sources], [*dataset.unread]) == (["day1.avi"], [path])
+
+
+@pytest.mark.parametrize(("write", "text"), [(deepethogram, "....#.??"), (feral, "....#...")])
+def test_labels_at_the_nominal_rate_of_a_video_with_dropped_frames(tmp_path, write, text):
+    times = [100 * n for n in range(SECONDS * FPS) if not 10 <= n < 30]
+    write_film(tmp_path / "day1.mp4", greys(len(times)), milliseconds=times)
+    write(tmp_path / "a", {"groom": text})
+    assert read(tmp_path) == {"groom": text}
+
+
+@pytest.mark.parametrize(("name", "added"), [("stimuli.csv", {}), ("more_labels.csv", REAR)])
+def test_a_table_without_a_label_column_adds_only_if_named_so(root, name, added):
+    table(root / "a", GROOM)
+    save(root / name, [["video", "start", "end", "sound"], ["day1", 4, 7, "rear"]])
+    assert read(root) == GROOM | added
+
+
+def test_minus_one_in_a_column_of_classes_is_unlabelled(root):
+    cells = ["groom"] * 10 + [""] * 20 + [-1] * 50
+    save(root / "day1.csv", [["frame", "label"], *enumerate(cells)])
+    assert read(root) == {"groom": "#..?????"}
+
+
+def test_elan_tiers_without_text_are_the_labelled_behaviours(root):
+    path = elan(root / "a", GROOM)
+    path.write_text(path.read_text().replace('"event"', '"default"').replace(">groom<", "><"))
+    table(root / "b", REAR, ["day2"])
+    assert read(root) == GROOM | {"rear": "????????"}

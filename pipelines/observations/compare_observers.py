@@ -150,7 +150,7 @@ def read_pairs(
         sides = [[one.renamed(labels, subjects) for one in source.observations] for source in both]
         try:
             info = video_info([*sides[0], *sides[1]])
-        except UnreadableVideoError as error:
+        except (DatasetError, UnreadableVideoError) as error:
             skipped[names[0]] = str(error)
             continue
         sides = [on_timeline(side, info) for side in sides]

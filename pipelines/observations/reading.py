@@ -184,12 +184,13 @@ def video_info(observations: Sequence[Observation]) -> VideoInfo | None:
     """Return the length of a recording, or else that in its event files; None without either.
 
     Raises:
-        UnreadableVideoError: If the video is unreadable and the event file has no duration.
+        DatasetError, UnreadableVideoError: If it is unreadable and the files have no duration.
     """
     name, seconds = observations[0].video, max(one.seconds for one in observations)
     candidates = [Path(one.video) for one in observations]
     longest = max(observations, key=lambda one: one.num_frames)
-    if longest.origin and longest.counts_frames and longest.video == recording_name(longest.file):
+    is_named = is_track_file(longest.file) and longest.video == recording_name(longest.file)
+    if longest.origin and longest.counts_frames and is_named:
         candidates.append(longest.file)  # Labels by frame have a length of their own.
     if video := next(filter(Path.is_file, candidates), None):
         try:
@@ -198,7 +199,7 @@ def video_info(observations: Sequence[Observation]) -> VideoInfo | None:
             return VideoInfo(video, *recording_length(video))
         except (DatasetError, UnreadableVideoError) as error:
             if not seconds:
-                raise UnreadableVideoError("unreadable", str(error)) from error
+                raise
             log.warning(f"The length of {name} is from the event file: {error}")
     return VideoInfo(Path(name), seconds, 0.0) if seconds else None
 
@@ -243,7 +244,7 @@ def read_observations(
             problem = (
                 f"it was not found{hint}. Correct it, or give its folder in {option('videos')}"
             )
-        except UnreadableVideoError as error:
+        except (DatasetError, UnreadableVideoError) as error:
             problem = f"it can't be used ({error})"
         unusable[name] = f"a time budget needs the length of the video, but {problem}"
     if not infos:

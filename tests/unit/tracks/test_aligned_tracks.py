@@ -111,12 +111,12 @@ def test_a_crop_that_only_unpickling_would_tell_is_asked_for(video):
 
 def test_other_settings_are_other_training_data(video):
     deeplabcut(video.with_name(f"{SCORER}.csv"))
-    before, _ = match_tracks(video.parent, {video.name: set()})
+    before, _ = match_tracks(video.parent, {video.name: set()}, {})
     settings(video, "video,scale\nday2.mp4,2")
-    assert match_tracks(video.parent, {video.name: set()})[0] == before
+    assert match_tracks(video.parent, {video.name: set()}, {})[0] == before
     settings(video, "video,scale\nday1.mp4,2")
     # The suffix that release 0.3 gave the digest: finished projects have it in their hashes.
-    (after,) = match_tracks(video.parent, {video.name: set()})[0].values()
+    (after,) = match_tracks(video.parent, {video.name: set()}, {})[0].values()
     assert after.digest == before[video.name].digest + "(0.0, 0.0, 2.0, None)"
 
 

@@ -32,7 +32,7 @@ def combined(observations: Sequence[Observation]) -> tuple[list[Observation], li
     for one in reversed(observations):
         # A focal sample covers the subjects that it codes, and those coded with them elsewhere.
         focal = (together[subject] for subject in one.coded_subjects)
-        is_focal = one.events and not one.subjects
+        is_focal = one.coded_subjects and not one.subjects
         others = frozenset(together).difference(*focal) if is_focal else frozenset()
         is_blank = not (one.events or one.subjects or _is_explicit(one))
         if is_blank and shared(one.intervals, with_events):

@@ -260,6 +260,13 @@ def test_a_table_for_each_behaviour_covers_only_its_recordings(root):
     assert (read(root), read(root, 2)) == (GROOM | REAR, GROOM | {"rear": "????????"})
 
 
+def test_a_row_of_nothing_is_about_the_behaviours_of_its_table(root):
+    path = table(root / "a", GROOM)
+    path.write_text(f"{path.read_text()}day2,,,nothing,\n")
+    table(root / "b", REAR, ["day1", "day2"])
+    assert read(root, 2) == REAR | {"groom": "........"}
+
+
 def test_a_table_for_each_animal_covers_only_its_recordings(root):
     table(root / "a", GROOM, ["day1", "day2"], "male")
     table(root / "b", GROOM, subject="female")

@@ -47,6 +47,8 @@ DrawStarts = Callable[[np.random.Generator, int, int, int], IntArray]
 # Neither may be a closure: loader workers get a pickled dataset, except on Linux up to Python 3.13.
 LabelFunction = Callable[[str, int, int], int | tuple[int, ...]]
 
+_fixed_clip_frames = functools.lru_cache(maxsize=1024)(clip_frames)
+
 
 @dataclass(frozen=True)
 class SampleKey:
@@ -106,7 +108,10 @@ class ClipReader:
         """Return the frame offsets of one clip; `rng` is only used for random sampling."""
         config = self.config
         shape = config.sampling, config.num_frames, config.stride
-        return clip_frames(*shape, self.num_frames(video_id), self._stores[0].fps[video_id], rng)
+        video = self.num_frames(video_id), self._stores[0].fps[video_id]
+        if config.sampling == "segments":
+            return clip_frames(*shape, *video, rng)
+        return _fixed_clip_frames(*shape, *video)
 
     def read(
         self,
@@ -127,13 +132,16 @@ class ClipReader:
             parts = [frames[start : start + length] for start in range(0, len(frames), length)]
             item["rgb"] = torch.from_numpy(rgb_clips(parts, crops, config, raw))
         if self.flow is not None:
-            fields = np.split(self.flow.read_quantised(video_id, indices), len(crops))
+            fields = self.flow.read_quantised(video_id, indices)
+            fields = fields.reshape(len(crops), -1, *fields.shape[1:])
             standardise = config.standardise_flow
             scale = UNITS_PER_PX * (1 if standardise else config.flow_scale_px)
             item["flow"] = torch.from_numpy(flow_input(fields, crops, scale, standardise))
-        item["first_frame"], item["last_frame"] = torch.tensor(spans).unbind(1)
+        # `torch.tensor` takes several times as long as `from_numpy`.
+        item["first_frame"], item["last_frame"] = map(torch.from_numpy, np.array(spans).T.copy())
         if self.label is not None:
-            item["label"] = torch.tensor([self.label(video_id, *span) for span in spans])
+            labels = [self.label(video_id, *span) for span in spans]
+            item["label"] = torch.from_numpy(np.array(labels, np.int64))
         return item
 
 

@@ -115,17 +115,12 @@ def recoloured_per_frame(
     steps = np.where(np.take_along_axis(colours.is_applied, order, 1), order, kernel.NOTHING)
     greying = np.where(colours.is_grey, kernel.GREY, kernel.NOTHING)
     steps = np.insert(steps, 0 if grey_first else len(OPERATIONS), greying, axis=1)
-    # Run the kernel in two parts, so that torch computes the mean luma for contrast, as on GPUs.
-    is_late = np.cumsum(steps == kernel.CONTRAST, axis=1) > 0
-    early, late = np.where(is_late, kernel.NOTHING, steps), np.where(is_late, steps, kernel.NOTHING)
     result = torch.empty(frames.transpose(1, 2).shape)
-    luma = np.empty((len(steps), *frames.shape[-2:]), np.float32)
-    target, planes = _memory(result.transpose(1, 2)), luma.reshape(len(steps), -1)
+    source, target = _memory(frames), _memory(result.transpose(1, 2))
     white = np.float32(1 if frames.is_floating_point() else 255)
     weights, mean_std = np.array(LUMA, np.float32), np.array([mean, std], np.float32)
-    kernel.begin(_memory(frames), white, target, planes, early, colours.amounts, weights)
-    means = torch.from_numpy(luma).mean(dim=(-2, -1)).numpy()
-    kernel.finish(target, planes, late, colours.amounts, weights, means, mean_std)
+    size = math.prod(frames.shape[-2:])
+    kernel.recolour(source, white, target, size, steps, colours.amounts, weights, mean_std)
     return result
 
 

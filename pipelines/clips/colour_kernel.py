@@ -1,8 +1,7 @@
 """Numba kernels for colour jitter, applying all steps to a frame while it is in the L1 cache.
 
-Results are bit-identical to the tensor operations in `pipelines.clips.colour`, which GPUs use. Each
-channel is a flat array ``(P,)`` of values in 0..1 and is modified in place. The kernels save a
-sixth of the CPU time of the demo's rows `random` and `motionfit`.
+Results equal those of the tensor operations in `pipelines.clips.colour`, which GPUs use, up to
+rounding. Each channel is a flat array ``(P,)`` of values in 0..1 and is modified in place.
 """
 
 from typing import Any
@@ -22,6 +21,7 @@ BRIGHTNESS, CONTRAST, SATURATION, HUE, GREY, NOTHING = range(6)
 
 _FLOAT = np.float32
 _INDEX = np.uint64
+_FIXED_POINT = np.float32(2**30)
 _TINY = np.finfo(np.float32).tiny
 
 
@@ -32,9 +32,13 @@ def _blend(plane: Plane, factor: np.float32, rest: np.float32) -> None:
 
 
 @compiled_loops
-def _write_luma(red: Plane, green: Plane, blue: Plane, weights: Plane, target: Plane) -> None:
+def _mean_luma(red: Plane, green: Plane, blue: Plane, weights: Plane) -> np.float32:
+    # A sum of integers can be vectorised, because its result does not depend on the order.
+    total = 0
     for i in range(_INDEX(red.size)):
-        target[i] = weights[0] * red[i] + weights[1] * green[i] + weights[2] * blue[i]
+        luma = weights[0] * red[i] + weights[1] * green[i] + weights[2] * blue[i]
+        total += int(np.int32(luma * _FIXED_POINT))
+    return _FLOAT(total / (red.size * _FIXED_POINT))
 
 
 @compiled_loops
@@ -89,12 +93,13 @@ def _apply_steps(
     steps: IntArray,
     amounts: Plane,
     weights: Plane,
-    mean: np.float32,
 ) -> None:
     red, green, blue = planes
     for step in steps:
         if step in (BRIGHTNESS, CONTRAST):
-            rest = (_FLOAT(1) - amounts[step]) * mean if step == CONTRAST else _FLOAT(0)
+            rest = _FLOAT(0)
+            if step == CONTRAST:
+                rest = (_FLOAT(1) - amounts[step]) * _mean_luma(red, green, blue, weights)
             for plane in planes:
                 _blend(plane, amounts[step], rest)
         elif step in (SATURATION, GREY):
@@ -104,46 +109,26 @@ def _apply_steps(
             _rotate_hue(red, green, blue, amounts[step])
 
 
-# `steps` is ``(F, K)``: K operations per frame. `amounts` ``(F, 4)`` holds the jitter parameters
-# and `weights` ``(3,)`` the luma coefficients.
-
-
 @compiled_loops
-def begin(
+def recolour(
     source: Frames,
     white: np.float32,
     target: Frames,
-    luma: Plane,
+    size: int,
     steps: IntArray,
     amounts: Plane,
     weights: Plane,
+    mean_std: Plane,
 ) -> None:
-    """Scale the source from 0..`white` to 0..1, apply `steps`, and write the luma ``(F, P)``."""
-    size = luma.shape[1]
+    """Scale frames of `size` pixels from 0..`white` to 0..1, apply `steps`, and normalise.
+
+    `steps` ``(F, K)`` holds K operations per frame, `amounts` ``(F, 4)`` the jitter parameters,
+    `weights` ``(3,)`` the luma coefficients, and `mean_std` ``(2, 3)`` each channel's statistics.
+    """
     for f in range(len(steps)):
         planes = _channels(target, f, size)
         for values, plane in zip(_channels(source, f, size), planes):  # noqa: B905
             _load(values, white, plane)
-        _apply_steps(planes, steps[f], amounts[f], weights, _FLOAT(0))
-        _write_luma(planes[0], planes[1], planes[2], weights, luma[f])
-
-
-@compiled_loops
-def finish(
-    target: Frames,
-    luma: Plane,
-    steps: IntArray,
-    amounts: Plane,
-    weights: Plane,
-    means: Plane,
-    mean_std: Plane,
-) -> None:
-    """Apply the colour operations from contrast on, given each frame's mean luma, and normalise.
-
-    `mean_std` ``(2, 3)`` holds the mean and standard deviation of each channel.
-    """
-    for f in range(len(steps)):
-        planes = _channels(target, f, luma.shape[1])
-        _apply_steps(planes, steps[f], amounts[f], weights, means[f])
+        _apply_steps(planes, steps[f], amounts[f], weights)
         for channel in range(3):
             _normalise(planes[channel], mean_std[0, channel], mean_std[1, channel])

@@ -9,6 +9,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
+import cv2
 import numpy as np
 import torch
 from numpy.typing import NDArray
@@ -100,12 +101,28 @@ def rgb_clips(
 ) -> NDArray[Any]:
     """Crop, flip, resize and normalise RGB clips; `raw` clips stay uint8."""
     windows = [
-        resized_window(clip, crop, config.crop_px)[:, :, :: -1 if crop.is_flipped else 1]
+        _channels_first(resized_window(clip, crop, config.crop_px), crop.is_flipped)
         for clip, crop in zip(clips, crops, strict=True)
     ]
     if raw:
-        return np.array([window.transpose(3, 0, 1, 2) for window in windows])
-    return rgb_input(windows, config)
+        return np.array(windows)
+    return rgb_input([window.transpose(1, 2, 3, 0) for window in windows], config)
+
+
+def _channels_first(clip: NDArray[np.uint8], is_flipped: bool) -> NDArray[np.uint8]:
+    """(T, S, S, 3) -> (3, T, S, S). OpenCV splits and flips far faster than NumPy."""
+    planes = np.empty((3, *clip.shape[:3]), np.uint8)
+    side = clip.shape[2]
+    cv2.split(clip.reshape(-1, side, 3), list(planes.reshape(3, -1, side)))
+    if is_flipped:
+        _flip(planes)
+    return planes
+
+
+def _flip(values: NDArray[Any]) -> None:
+    """Reverse the last axis of a contiguous array, in place."""
+    rows = values.reshape(-1, values.shape[-1])
+    cv2.flip(rows, 1, rows)
 
 
 def rgb_input(clips: Iterable[NDArray[np.uint8]], config: ClipConfig) -> FloatArray:
@@ -126,16 +143,21 @@ def flow_input(
     px; each field is then centred, and each clip divided by three times its mean absolute value.
     """
     windows = [
-        clip[:, :, top : top + side, left : left + side][..., :: -1 if is_flipped else 1]
-        for clip, (top, left, side, is_flipped) in zip(clips, crops, strict=True)
+        clip[:, :, top : top + side, left : left + side].transpose(1, 0, 2, 3)
+        for clip, (top, left, side, _) in zip(clips, crops, strict=True)
     ]
-    values = np.array([window.transpose(1, 0, 2, 3) for window in windows], np.float32)
-    signs = np.array([[-1 if crop.is_flipped else 1, 1] for crop in crops], np.float32)
-    values *= signs[:, :, None, None, None] * np.float32(1 / scale)
-    if standardise:
-        values -= values.mean(axis=(3, 4), keepdims=True)
-        values /= 3 * np.abs(values).mean(axis=(1, 2, 3, 4), keepdims=True) + FLOW_NOISE_PX
-    return np.clip(values, -1, 1, out=values)
+    values = np.array(windows, np.float32)
+    for clip, crop in zip(values, crops, strict=True):
+        if crop.is_flipped:
+            _flip(clip)
+            clip[0] *= -1
+        divisor = scale
+        if standardise:
+            fields = clip.reshape(-1, crop.side**2)
+            fields -= np.einsum("ij->i", fields)[:, None] / crop.side**2
+            divisor = 3 * cv2.norm(fields, cv2.NORM_L1) / fields.size + FLOW_NOISE_PX * scale
+        clip *= np.float32(1 / divisor)
+    return values.clip(-1, 1, out=values)
 
 
 def _max_offsets(size: tuple[int, int], side: int) -> tuple[int, int]:

@@ -253,7 +253,8 @@ class EdgeStore(ShardReader):
         for key, location in self.index.items():
             self._first_values[key] = ends[location.shard]
             ends[location.shard] += location.num_rows * self._num_values(key)
-        self._fits_cache = ends.total() <= self._cache.limit_bytes
+        kind = MAP_KINDS[self.kind]
+        self.bytes_per_pixel = kind.num_channels * np.dtype(kind.dtype).itemsize
 
     def read(self, video_id: str, frame_indices: IntArray) -> MapArray:
         """Read the maps ``(T, C, H, W)`` of the given frames, in the units of `MAP_KINDS`."""

@@ -129,6 +129,7 @@ class FlowStore(ShardReader):
     artifact, version, rule = ARTIFACT, VERSION, RULE
     offsets = "field_offsets"
     cached_chunks: ClassVar = {"fields": 4}
+    bytes_per_pixel = 4
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         super().__init__(paths, cache_mb)

@@ -13,7 +13,7 @@ def exit_quickly() -> None:
 
     def freeze() -> None:
         # PyTorch's compiler would report every remaining object as a leak.
-        if "torch" not in sys.modules:
+        if "torch._dynamo" not in sys.modules:
             gc.freeze()
 
     atexit.register(freeze)

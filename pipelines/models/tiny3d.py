@@ -16,7 +16,17 @@ NUM_FEATURES = 128
 DIFFERENCE_FLOOR = 0.01
 
 
-class FrameDifferences(nn.Module):
+class ChannelsLast(nn.Module):
+    """Copy clips to the memory format on which a CPU's convolutions are fastest.
+
+    A convolution would do so itself, but again in the backward pass.
+    """
+
+    def forward(self, clips: torch.Tensor) -> torch.Tensor:
+        return clips.clone(memory_format=torch.channels_last_3d)
+
+
+class FrameDifferences(ChannelsLast):
     """Replace every second frame by its difference from the preceding one.
 
     Differences are scaled per clip, which makes them invariant to contrast and nearly so to speed.
@@ -24,10 +34,14 @@ class FrameDifferences(nn.Module):
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:
         """(N, C, T, H, W) -> the same shape, with T rounded down to an even number."""
-        frames = clips[:, :, :-1:2]
-        differences = clips[:, :, 1::2] - frames
-        scale = 2 * (differences.abs().mean(dim=(1, 2, 3, 4), keepdim=True) + DIFFERENCE_FLOOR)
-        return torch.stack([frames, (differences / scale).clamp(-2, 2)], dim=3).flatten(2, 3)
+        paired = super().forward(clips[:, :, : clips.shape[2] // 2 * 2])
+        # Memory traffic limits the speed, so work in place on this one copy.
+        differences = paired[:, :, 1::2].sub_(paired[:, :, ::2])
+        # Autograd would need the unscaled differences again.
+        unscaled = differences.clone() if clips.requires_grad else differences
+        scale = 2 * (unscaled.abs().mean(dim=(1, 2, 3, 4), keepdim=True) + DIFFERENCE_FLOOR)
+        differences.div_(scale).clamp_(-2, 2)
+        return paired
 
 
 def tiny3d(in_channels: int) -> Backbone:
@@ -43,7 +57,7 @@ def tiny3d(in_channels: int) -> Backbone:
 
 def patch_stages(in_channels: int, patch: Triple, second_stride: Triple) -> dict[str, nn.Module]:
     stem = nn.Sequential(
-        FrameDifferences() if in_channels == RGB_CHANNELS else nn.Identity(),
+        FrameDifferences() if in_channels == RGB_CHANNELS else ChannelsLast(),
         *_normalised(nn.Conv3d(in_channels, 32, patch, stride=patch, bias=False)),
     )
     stages: dict[str, nn.Module] = {"stem": stem}

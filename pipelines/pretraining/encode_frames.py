@@ -32,6 +32,8 @@ from pipelines.video.shards import VideoArguments, each_usable
 BATCH_SIZE = 16
 # A video of Kinetics takes 150 kB.
 MAX_CACHED_VIDEOS = 4096
+# A mean feature takes up to 8 kB.
+MAX_CACHED_CLIPS = 32_768
 
 
 class EncodeFrames(VideoArguments):
@@ -73,12 +75,16 @@ class ImageTeacher:
         store = FeatureStore(shards)
         self.classifier, self.video_ids = ImageNetwork(network).classifier, store.video_ids
         self._read = lru_cache(MAX_CACHED_VIDEOS)(store.read)
+        self.mean_features = lru_cache(MAX_CACHED_CLIPS)(self._mean_features)
 
     def features(self, video_id: str, first_frame: int, last_frame: int) -> FloatArray:
         """Return the features (N, D) of a clip's encoded frames, or else of the nearest one."""
         video = self._read(video_id)
         distances = np.abs(video.first_frame - video.first_frame.clip(first_frame, last_frame))
         return video.features[distances == distances.min()].astype(np.float32)
+
+    def _mean_features(self, video_id: str, first_frame: int, last_frame: int) -> FloatArray:
+        return self.features(video_id, first_frame, last_frame).mean(axis=0)
 
 
 if __name__ == "__main__":

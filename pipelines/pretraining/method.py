@@ -236,6 +236,7 @@ def pretrain(args: PretrainArguments, build: Callable[[Context, Any], Training])
     source = clip_sources.open_clip_source(args.index, args.frames, args.flow)
     videos = source.usable(read_source(args.source))
     train, held = clip_sources.hold_out_at_random(videos, recipe.validation.fraction, args.seed)
+    cache_mb = clip_sources.CACHE_MB / max(1, clip_sources.num_workers())
     context = Context(
         backbone=args.backbone,
         clips=recipe.clips,
@@ -248,7 +249,7 @@ def pretrain(args: PretrainArguments, build: Callable[[Context, Any], Training])
         init_from=load_classifier(args.init_from, RULE)[0] if args.init_from else None,
         assignments=args.assignments,
         vectors=args.vectors,
-        edges=EdgeStore(args.edges, clip_sources.MAP_CACHE_MB) if args.edges else None,
+        edges=EdgeStore(args.edges, cache_mb) if args.edges else None,
         image_network=args.image_network,
         image_features=args.image_features,
     )

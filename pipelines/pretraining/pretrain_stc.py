@@ -41,7 +41,7 @@ class Correspondence(Task):
                 nn.ReLU(),
                 nn.Linear(HIDDEN_SIZES[1], 1),
             )
-        self._teacher, self._num_negatives = teacher, num_negatives
+        self._mean_features, self._num_negatives = teacher.mean_features, num_negatives
         self._videos, self._num_frames = context.videos, context.source.num_frames
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
@@ -72,7 +72,7 @@ class Correspondence(Task):
             if video_id != clip.video_id:
                 start = int(rng.integers(max(1, self._num_frames[video_id] - length)))
                 clips.append(method.Clip(video_id, start, start + length))
-        return np.stack([self._teacher.features(*clip).mean(axis=0) for clip in clips])
+        return np.stack([self._mean_features(*clip) for clip in clips])
 
 
 def _balanced(values: Tensor) -> Tensor:

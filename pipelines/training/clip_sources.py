@@ -35,11 +35,9 @@ from pipelines.training.engine import Batches, in_groups, mean_score
 from pipelines.training.tasks import Batch, Task
 from pipelines.video.frame_store import FrameStore, read_frame_index
 
-# Cache size for decoded frames and flow, divided among the loader workers. For a small network,
-# decoding takes as long as the training step.
+# Cache size for decoded frames and flow, and again for motion maps, divided among the loader
+# workers. For a small network, decoding takes as long as the training step.
 CACHE_MB = 1024
-# Cache size for motion maps, which need one byte per pixel instead of three.
-MAP_CACHE_MB = 128
 
 # Clips per validation video.
 VALIDATION_CLIPS = 4

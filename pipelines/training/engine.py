@@ -306,8 +306,8 @@ def take_step(
     sum_gradients(task.parameters())
     optimised = (value for group in optimizer.param_groups for value in group["params"])
     gradients = [value.grad for value in optimised if value.grad is not None]
-    # The max norm is finite only if every entry is.
-    if not nn.utils.get_total_norm(gradients, math.inf).isfinite():
+    # A sum is finite only if every entry is.
+    if not math.isfinite(sum(gradient.sum() for gradient in gradients)):
         raise non_finite_error(values["loss"], task, videos, facts, folder)
     if recipe.clip_grad_norm is not None:
         nn.utils.clip_grad_norm_(task.parameters(), recipe.clip_grad_norm)

@@ -20,7 +20,7 @@ def build_optimizer(
 ) -> Optimizer:
     """Build SGD with momentum (MotionFit 4.2: no Nesterov), Adam or AdamW.
 
-    `foreach` is torch's default on GPUs; on CPUs it gives identical results faster.
+    On a CPU, `foreach` and `fused` are several times as fast as torch's default implementation.
 
     Frozen parameters are excluded. Weight decay applies either to all parameters, as in the papers
     and VCOP, or to all but normalisation layers and biases, as in MoSI's code
@@ -30,10 +30,10 @@ def build_optimizer(
     under `share` in the parameter groups.
     """
     groups = _groups(parameters, config, shares or {})
-    common: dict[str, Any] = {"lr": config.learning_rate, "foreach": True}
+    rate = config.learning_rate
     if config.name == "sgd":
-        return SGD(groups, momentum=config.momentum, dampening=config.dampening, **common)
-    return (Adam if config.name == "adam" else AdamW)(groups, **common)
+        return SGD(groups, rate, config.momentum, config.dampening, foreach=True)
+    return (Adam if config.name == "adam" else AdamW)(groups, rate, fused=True)
 
 
 def _groups(

@@ -124,6 +124,7 @@ class FrameStore(ShardReader):
     artifact, version, rule = "frames", VERSION, "decode_frames"
     offsets = "frame_offsets"
     cached_chunks: ClassVar = {"jpeg": 16}
+    bytes_per_pixel = 3
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         super().__init__(paths, cache_mb)

@@ -1,9 +1,11 @@
 """Shards of frames, flow and motion maps: ragged arrays indexed by video id."""
 
+import math
 import os
 from abc import ABC, abstractmethod
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from functools import cached_property
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, NamedTuple
 
@@ -62,6 +64,7 @@ class ShardReader(ABC):
     rule: ClassVar[str]  # producing rule, for error messages
     offsets: ClassVar[str]  # name of the offsets dataset
     cached_chunks: ClassVar[dict[str, int]]  # HDF5 chunk cache size per dataset, in chunks
+    bytes_per_pixel: int  # of a decoded row
     max_gap_rows: ClassVar[int] = 7  # Rows separated by at most this gap are read in one call.
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
@@ -95,6 +98,12 @@ class ShardReader(ABC):
     def rows(self, video_id: str, wanted: Sequence[int]) -> list[Row]:
         """Return a video's rows in the requested order. They must not be modified."""
         location = self.locate(video_id)
+        if wanted and self._fits_cache:
+            video = self._cache.get(video_id)
+            if video is None:
+                video = np.array([*self._read_run(video_id, np.arange(location.num_rows))])
+                self._cache.put(video_id, video)
+            return [video[row] for row in wanted]
         cached = {
             row: self._cache.get((location.shard, location.first_row + row)) for row in wanted
         }
@@ -105,6 +114,12 @@ class ShardReader(ABC):
                     by_row[row] = values
                     self._cache.put((location.shard, location.first_row + row), values)
         return [by_row[row] for row in wanted]
+
+    @cached_property
+    def _fits_cache(self) -> bool:
+        """Whether all rows can be cached; then it is faster to read each video at once."""
+        num_pixels = sum(at.num_rows * math.prod(self.sizes[key]) for key, at in self.index.items())
+        return num_pixels * self.bytes_per_pixel <= self._cache.limit_bytes
 
     @abstractmethod
     def _read_run(self, video_id: str, run: IntArray) -> Iterable[Row]:

@@ -19,3 +19,13 @@ def test_every_second_frame_becomes_a_scaled_difference(num_frames):
 
 def test_a_static_clip_has_no_differences():
     assert not FrameDifferences()(torch.ones(1, 3, 4, 6, 6))[:, :, 1::2].any()
+
+
+def test_the_clips_stay_unchanged_and_have_gradients_for_saliency_maps():
+    clips = torch.randn(1, 3, 2, 2, 2, generator=torch.Generator().manual_seed(0)).double()
+    given = clips.contiguous(memory_format=torch.channels_last_3d)
+
+    FrameDifferences()(given)
+
+    assert torch.equal(given, clips)
+    assert torch.autograd.gradcheck(FrameDifferences(), clips.requires_grad_())

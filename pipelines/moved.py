@@ -1,4 +1,4 @@
-"""Legacy (0.1 to 0.4): keep moved modules importable under their former names.
+"""Legacy (0.1 to 0.6): keep moved modules importable under their former names.
 
 >>> import pipelines.motion.edge_store  # is pipelines.flow.edge_store
 """
@@ -105,7 +105,9 @@ MODULES = {
     "settings.rows": "settings.methods",
     "settings.video_la": "settings.pretraining",
     "tables.build_plan": "costs.build_plan costs.estimates costs.work",
-    "tables.rows": "tables.build_leaderboard tables.build_table5 tables.publication",
+    "tables.build_leaderboard": "tables.build_table tables.headline",
+    "tables.build_table5": "tables.build_table tables.headline",
+    "tables.rows": "tables.headline tables.publication",
     "trajectories.encoder_store": "trajectories.fit_encoder",
     "trajectories.sample_store": "trajectories.sample_descriptors",
     "trajectories.track_source": "trajectories.track_trajectories",

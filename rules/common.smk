@@ -135,13 +135,6 @@ def figure(path, category, label):
     return {"png": png, "svg": f"results/figures/{path}.svg"}
 
 
-def table(name, caption):
-    """Return a table's outputs: CSV (in the report), Markdown, and its runs."""
-    path, label = f"results/{{target}}_{name}", f"{{target}}: {name}, as CSV"
-    csv = shown(f"{path}.csv", caption, "Tables", table=label)
-    return {"out": csv, "runs": f"{path}_runs.parquet", "markdown": f"{path}.md"}
-
-
 wildcard_constraints:
     **patterns,
 

@@ -106,6 +106,25 @@ rule draw_table_curves:
         " --png {output.png:q} --svg {output.svg:q}"
 
 
+rule draw_claims:
+    input:
+        settings=settings_of(figures.draw_claims),
+        table="results/{target}_{table}.csv",
+    output:
+        **figure("claims/{target}/{table}", "Claims", "{target}: {table}"),
+    log:
+        "logs/figures/draw_claims/{target}-{table}.log",
+    benchmark:
+        "benchmarks/figures/draw_claims/{target}-{table}.tsv"
+    conda:
+        ENVIRONMENT
+    resources:
+        **QUICK,
+    shell:
+        "python -m pipelines.figures.draw_claims {input.settings} --table {input.table}"
+        " --png {output.png:q} --svg {output.svg:q}"
+
+
 rule draw_attention:
     input:
         settings=settings_of(figures.draw_attention),

@@ -19,52 +19,17 @@ checkpoint compare_methods:
         " --out {output.out}"
 
 
-rule build_table5:
-    input:
-        settings=settings_of(tables.build_table5),
-        overlap="results/data/overlap/{target}.parquet",
-        # Predictions and networks of all rows.
-        runs=files("{runs}", tables.build_table5),
-    output:
-        **table("table5", "table5"),
-    log:
-        "logs/tables/build_table5/{target}_table5.log",
-    benchmark:
-        "benchmarks/tables/build_table5/{target}_table5.tsv"
-    localrule: True
-    conda:
-        ENVIRONMENT
-    shell:
-        "python -m pipelines.tables.build_table5 {input.settings} --overlap {input.overlap}"
-        " --out {output.out} --runs {output.runs} --markdown {output.markdown}"
-
-
-rule build_leaderboard:
-    input:
-        settings=settings_of(tables.build_leaderboard),
-        overlap="results/data/overlap/{target}.parquet",
-        runs=files("{runs}", tables.build_leaderboard),
-    output:
-        **table("leaderboard", "leaderboard"),
-    log:
-        "logs/tables/build_leaderboard/{target}_leaderboard.log",
-    benchmark:
-        "benchmarks/tables/build_leaderboard/{target}_leaderboard.tsv"
-    localrule: True
-    conda:
-        ENVIRONMENT
-    shell:
-        "python -m pipelines.tables.build_leaderboard {input.settings} --overlap {input.overlap}"
-        " --out {output.out} --runs {output.runs} --markdown {output.markdown}"
-
-
 rule build_table:
     input:
         settings=settings_of(tables.build_table),
         overlap=files("results/data/overlap/{tested}.parquet", tables.build_table),
         runs=files("{runs}", tables.build_table),
     output:
-        **table("{table}", "table"),
+        out=shown(
+            "results/{target}_{table}.csv", "table", "Tables", table="{target}: {table}, as CSV"
+        ),
+        runs="results/{target}_{table}_runs.parquet",
+        markdown="results/{target}_{table}.md",
     log:
         "logs/tables/build_table/{target}_{table}.log",
     benchmark:
@@ -75,6 +40,25 @@ rule build_table:
     shell:
         "python -m pipelines.tables.build_table {input.settings} --overlap {input.overlap}"
         " --out {output.out} --runs {output.runs} --markdown {output.markdown}"
+
+
+rule collect_tables:
+    input:
+        settings=settings_of(tables.collect_tables),
+        tables=files("results/{target}_{table}.csv", tables.collect_tables),
+        curves=files("results/figures/curves/{target}/{curve}.png", tables.collect_tables),
+    output:
+        out="results/{target}_all_tables.md",
+    log:
+        "logs/tables/collect_tables/{target}.log",
+    benchmark:
+        "benchmarks/tables/collect_tables/{target}.tsv"
+    localrule: True
+    conda:
+        ENVIRONMENT
+    shell:
+        "python -m pipelines.tables.collect_tables {input.settings} --tables {input.tables}"
+        " --out {output.out}"
 
 
 rule build_summary:
@@ -98,6 +82,7 @@ rule build_summary:
 rule render_page:
     input:
         markdown="results/{target}_{page}.md",
+        figure=computed(tables.page_figure),
     output:
         out=shown("results/{target}_{page}.html", "page", "Tables", table="{target}: {page}"),
     log:
@@ -111,7 +96,8 @@ rule render_page:
     params:
         version=results_version("render_page"),
     shell:
-        "python -m pipelines.tables.render_page --markdown {input.markdown} --out {output.out}"
+        "python -m pipelines.tables.render_page --markdown {input.markdown}"
+        " --figure {input.figure} --out {output.out}"
 
 
 rule build_sweep:

@@ -4,7 +4,7 @@ datasets:
   ucf101: {classes: 9, num_shards: 2} # one shard for each core
 targets:
   ucf101:
-    preset: laptop_few_labels
+    preset: laptop_tables
     source: [ucf101] # all training videos, without their labels
     teacher_labels: {dataset: ucf101, split: same}
     splits: [split1]

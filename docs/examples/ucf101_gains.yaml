@@ -1,10 +1,10 @@
-# MoDist, MoSI and Video LA + IDT against their baselines, with the videos and labels of ucf101_few_labels.yaml:
-#   snakemake --cores all results/ucf101_few_label_gains.csv --configfile docs/examples/ucf101_gains.yaml
+# The papers' claims, with the videos and labels of ucf101_few_labels.yaml:
+#   snakemake --cores all results/ucf101_verdicts.html --configfile docs/examples/ucf101_gains.yaml
 datasets:
   ucf101: {classes: 9, num_shards: 2}
 targets:
   ucf101:
-    preset: laptop_pretraining
+    preset: laptop_tables
     source: [ucf101]
     teacher_labels: {dataset: ucf101, split: same}
     splits: [split1]

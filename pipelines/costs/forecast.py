@@ -242,7 +242,7 @@ def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
 
 def dry_run_lines(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Iterator[str]:
     """Yield a dry run's summary: estimated cost, and the table rows that can't be measured."""
-    tables = [job for job in jobs if job.name.startswith(("build_table", "build_leaderboard"))]
+    tables = [job for job in jobs if job.name == "build_table"]
     if any(job.name in WORK or job.name in SECONDS_BY_VIDEO for job in jobs):
         estimate = forecast(plan, jobs, num_cores)
         yield str(estimate)

@@ -11,7 +11,7 @@ from pipelines.plan.classifiers import features_folder
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import check_target, runs
 from pipelines.plan.stage import Stage
-from pipelines.plan.tables import definition, headline_config
+from pipelines.plan.table_rows import definition
 from pipelines.settings.methods import ENCODER_ROWS
 from pipelines.settings.sections import Section
 
@@ -21,7 +21,7 @@ def build_plan(plan: Plan, target: str) -> Stage:
     behind, dataset = plan.rules.jobs_behind, plan.dataset(target)
     rows = {
         row: behind([run.predictions for run in runs(plan, target, [row])])
-        for row in headline_config(plan, target, "table5")["methods"]
+        for row in plan.settings.targets[target]["methods"]
     }
     wanted = [f"results/{target}_table5.csv"]
     if plan.settings.targets[target]["encoder"]:
@@ -49,7 +49,7 @@ def _tables_of_papers(plan: Plan, target: str) -> dict[str, list[str]]:
         # A table without published values works on any dataset.
         datasets = {name for row in about.rows for name in row.columns} or {plan.dataset(target)}
         fitting = [name for name in (target, *sorted(datasets)) if _is_about(plan, name, datasets)]
-        if about.paper and fitting:
+        if about.paper and fitting and table != "table5":
             papers.setdefault(about.paper, []).append(f"{fitting[0]}_{table}")
     return papers
 

@@ -6,7 +6,7 @@ from pipelines.plan.flow import clip_stores
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained
 from pipelines.plan.stage import Stage, addressed, label_version
-from pipelines.settings.methods import ROWS_WITHOUT_NETWORK, TABLE5, TEACHERS
+from pipelines.settings.methods import ROWS_WITHOUT_NETWORK, TEACHERS, transfer_method
 from pipelines.settings.sections import Section
 
 FOLDER = "results/evaluation"
@@ -29,7 +29,7 @@ def teacher_of(plan: Plan, target: str, split: str, seed: int, modality: str) ->
 def initial_model(plan: Plan, target: str, method: str, split: str, seed: int) -> str:
     """Return the path of a method's initial weights, or "" for random initialisation."""
     preset, source = plan.preset(target), plan.datasets.source(target, split)
-    row = TABLE5.row(method)
+    row = transfer_method(method)
     if row.teacher and row.stage:
         teacher = teacher_of(plan, target, split, seed, row.teacher)
         train = getattr(training, row.stage)
@@ -73,7 +73,7 @@ def finetune(plan: Plan, target: str, method: str, split: str, seed: int) -> Sta
         )
     _check_row(plan, target, method, split)
     made_from = _stores(plan, target, "rgb")
-    if TABLE5.row(method).distils_in_finetuning:
+    if transfer_method(method).distils_in_finetuning:
         teacher = teacher_of(plan, target, split, seed, "flow")
         made_from = _stores(plan, target, "rgb", "flow")
         made_from["teacher_model"] = training.teacher_model(plan, preset, teacher)
@@ -108,7 +108,7 @@ def _from_initial(plan: Plan, target: str, method: str, split: str, seed: int, *
 
 @addressed(FOLDER)
 def retrieve(plan: Plan, target: str, method: str, split: str, seed: int) -> Stage:
-    if TABLE5.row(method).distils_in_finetuning:
+    if transfer_method(method).distils_in_finetuning:
         raise ConfigError(
             f"{target}: {method} is trained on the target's labels alone; retrieval needs a row "
             "that is pretrained, or random"
@@ -122,7 +122,7 @@ def finetune_detector(plan: Plan, target: str, method: str, split: str, seed: in
     dataset, preset = plan.dataset(target), plan.preset(target)
     if not plan.datasets.adapter(dataset).list_boxes:
         raise ConfigError(f"targets.{target}: {dataset} has no action boxes to detect")
-    if TABLE5.row(method).distils_in_finetuning or method not in plan.settings.methods(preset):
+    if transfer_method(method).distils_in_finetuning or method not in plan.settings.methods(preset):
         raise ConfigError(
             f"targets.{target}: can't train a detector from {method!r}; expected a pretrained row"
         )

@@ -10,7 +10,7 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained, recipe_of
 from pipelines.plan.runs import check_target, declared, runs, unavailable
 from pipelines.plan.stage import Stage
-from pipelines.plan.tables import definition, pretrained_row
+from pipelines.plan.table_rows import definition, pretrained_row
 from pipelines.settings.methods import ROWS_WITHOUT_NETWORK
 
 
@@ -59,6 +59,13 @@ def draw_table_curves(plan: Plan, target: str, table: str) -> Stage:
         tables = [name for name in plan.tables if definition(plan, name).figure]
         raise ConfigError(f"{table}: this table defines no figure; choices: {', '.join(tables)}")
     return Stage({"title": f"{target}: {shown.title}", "curves": msgspec.to_builtins(shown.figure)})
+
+
+def draw_claims(plan: Plan, target: str, table: str) -> Stage:
+    shown = definition(plan, table)
+    if shown.layout != "claims":
+        raise ConfigError(f"{table}: expected a table of claims, such as verdicts")
+    return Stage({"title": f"{target}: {shown.title}"})
 
 
 def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str) -> Stage:

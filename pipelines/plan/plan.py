@@ -12,7 +12,6 @@ from pipelines.plan.job import Job
 from pipelines.plan.stage import Stages
 from pipelines.settings.checks import converted
 from pipelines.settings.load import Settings
-from pipelines.settings.methods import TABLE5_PATH
 from pipelines.settings.sections import Section, as_given, at_path, canonical
 from pipelines.settings.training import LabelsConfig, ScheduleConfig
 
@@ -41,12 +40,11 @@ class Plan:
     ) -> None:
         self.settings = settings
         self.tables = {path.stem: path for path in sorted(tables.glob("[!.]*.yaml"))}
-        self.tables.pop(TABLE5_PATH.stem, None)  # It has a rule of its own.
         paths = map(relative, config_files)
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
         self.stages = Stages()
-        self.missing_rows: dict[str, list[str]] = {}  # Unmeasurable rows, by "table: reason".
+        self.missing_rows: dict[str, dict[str, None]] = {}  # Unmeasurable, by "table: reason".
 
     @property
     def is_dry(self) -> bool:

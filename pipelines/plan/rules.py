@@ -20,12 +20,13 @@ from pipelines.plan.job import Job, PlanFunction, Snakemake, Wildcards
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import FOLDERS, SETTINGS, SETTINGS_FOLDER, Stage, new_input, scratch_file
 from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK, STUDENT
+from pipelines.tables.definition import BY_METHOD
 
 NAME = "[a-z][a-z0-9_]*"
 LABELS = rf"{NAME}\.[a-z0-9_]+"
 PART = rf"{LABELS}(\.unlabelled)?(\.\d\d?pc)?"
 TRIAL = rf"(-{NAME}-\d\d+)?"
-PAGES = ("table5", "leaderboard", "summary")
+PAGES = ("summary", "all_tables")
 ANY_ADDRESS = "0" * 12
 
 
@@ -47,7 +48,7 @@ def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str
     """Return the regular expression of every wildcard."""
     tables = [*tables]
     # Disambiguate file names: `x_idt_table1` is table idt_table1 of target x, not table1 of x_idt.
-    ends = [(name, f"_{last}") for name in tables for last in (*tables, "table5")]
+    ends = [(name, f"_{last}") for name in tables for last in tables]
     starts = {name.removesuffix(end) for name, end in ends if name.endswith(end)}
     endings = sorted({*tables, *PAGES, "plan", "sweep"} | starts)
     for target, ending in itertools.product(targets, endings):
@@ -172,6 +173,9 @@ class Rules:
     def _without_address(self, function: PlanFunction, *arguments: str | int) -> Stage:
         # One folder per settings file: Snakemake caches folder listings and would miss a new file.
         folder = SETTINGS_FOLDER.joinpath(function.__name__, *map(str, arguments))
+        if function.__name__ == "build_table" and arguments[1] in BY_METHOD:
+            # Legacy (0.6): these had rules of their own, and a new input would rebuild them.
+            folder = SETTINGS_FOLDER / f"build_{arguments[1]}" / str(arguments[0])
         if not self._workflow.is_main_process:
             return Stage.read(folder / SETTINGS)
         stage: Stage = self._call(function, *arguments)

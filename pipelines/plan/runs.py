@@ -19,11 +19,11 @@ from pipelines.settings.methods import (
     LOOKS_ROWS,
     ROWS_WITHOUT_NETWORK,
     STUDENT,
-    TABLE5,
     WITHOUT_PRETRAINING,
+    transfer_method,
 )
+from pipelines.settings.relative import absolute
 from pipelines.settings.sections import Section, at_path
-from pipelines.tables.definition import resolved
 from pipelines.tables.runs_store import RunConfig
 
 # One job trains all feature classifiers of a report if runs x videos is at most this number.
@@ -141,7 +141,7 @@ def _run(plan: Plan, target: str, method: str, split: str, seed: int, role: str)
         address = classifiers.classify_vectors(plan, target, split, seed, role)
     else:
         address, model = evaluation.test_model(*run, role), evaluation.tested_model(*run)
-    if TABLE5.row(method).teacher:
+    if transfer_method(method).teacher:
         labels = evaluation.teacher_of(plan, target, split, seed, "flow").rsplit(".", 2)[0]
     is_published = method in plan.setting(plan.preset(target), "weights")
     return RunConfig(
@@ -166,7 +166,7 @@ def _with_equal_compute(plan: Plan, target: str) -> str:
 
     factor = sum(map(num_clips, MOTIONFIT_RECIPES)) / num_clips(BASELINE_RECIPE)
     keys = [f"{BASELINE_RECIPE}.schedule.{key}" for key in ("length", "drops")]
-    longer = resolved(
+    longer = absolute(
         {key: {"times": factor} for key in keys}, plan.settings.presets[plan.preset(target)]
     )
     return plan.changed_target(target, longer)

@@ -69,6 +69,11 @@ def _shipped() -> Settings:
     return read_settings({}, project_folder() / "workflow")
 
 
+@cache
+def has_papers_settings(plan: Plan, preset: str) -> bool:
+    return not any(_preset_differences(plan, preset))
+
+
 def _preset_differences(plan: Plan, preset: str) -> Iterator[str]:
     chain = [preset, *plan.settings.bases_of(preset)]
     folder = project_folder() / "workflow/presets"

@@ -48,18 +48,16 @@ NEW_SETTINGS: Mapping[str, object] = {
     "entry.fully_marked": False,
     "entry.unused_videos": None,
     **{f"{labels}.groups_per_class": None for labels in _LABEL_SECTIONS},
+    "layout": "measures",
     "looks_precision": "float32",
     "motion_height": LEGACY_MOTION_HEIGHT,
     "moving_part": False,
     "recipe.zero_init_residual": False,
+    "rows.has_other_source": False,
     "runs.settings.motion_height": LEGACY_MOTION_HEIGHT,
 }
 # Settings that only add remarks to reports and tables, and are left out of the content hash.
-UNHASHED = {"without_looks", "scope"} | {
-    f"{table}.{key}"
-    for table in ("table", "table5", "leaderboard")
-    for key in ("scope", "needed_weights")
-}
+UNHASHED = {"without_looks", "scope", "table5.scope", "leaderboard.scope", "titles_and_captions"}
 UNHASHED.add("entry.prefer")  # The files that it selects are hashed instead.
 # Dataset roots are not hashed either, so that moving a dataset repeats nothing.
 _ROOT = re.compile(r'"root":"(?:[^"\\]|\\.)*"')
@@ -117,8 +115,15 @@ class Stage:
     def is_stored(self) -> bool:
         """Return whether the settings file on disk has the same hash."""
         with suppress(OSError, ValueError, KeyError):
-            return Stage.read(self.path).digest() == self.digest()
+            stored = Stage.read(self.path)
+            if stored.command in ("build_table5", "build_leaderboard"):
+                # Legacy (0.6): their settings had another form, so compare the runs.
+                return stored._table_inputs() == self._table_inputs()
+            return stored.digest() == self.digest()
         return False
+
+    def _table_inputs(self) -> tuple[set[str], str | None]:
+        return {*self.made_from["runs"]}, self.made_from.get("content")
 
 
 def hashed_settings(value: object, prefix: str = "") -> object:

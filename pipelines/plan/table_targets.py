@@ -13,8 +13,7 @@ def table_targets(plan: Plan) -> list[str]:
     names = [
         f"{target}_table5"
         for target in plan.settings.targets
-        # A rule is called build_table5.
-        if not plan.datasets.adapter(plan.dataset(target)).list_boxes and target != "build"
+        if not plan.datasets.adapter(plan.dataset(target)).list_boxes
     ]
     for table, path in plan.tables.items():
         reported = reported_datasets(path)

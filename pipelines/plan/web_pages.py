@@ -13,7 +13,8 @@ from pipelines.plan.flow import extract_flow
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import compared, learned, quick_runs
 from pipelines.plan.stage import Stage
-from pipelines.plan.tables import build_table5, compare_methods
+from pipelines.plan.table_rows import pretrained_row
+from pipelines.plan.tables import build_table, compare_methods
 from pipelines.plan.training import fit_clusters, teacher_model
 from pipelines.plan.video import decode_frames
 from pipelines.settings.datasets import CsvOptions
@@ -64,7 +65,7 @@ def build_page(plan: Plan, target: str) -> Stage:
 
 
 def build_table5_page(plan: Plan, target: str) -> Stage:
-    preset, names = plan.preset(target), [plan.dataset(target), *plan.datasets.in_target(target)]
+    names = [plan.dataset(target), *plan.datasets.in_target(target)]
     datasets = [
         {
             "name": name,
@@ -74,10 +75,11 @@ def build_table5_page(plan: Plan, target: str) -> Stage:
         }
         for name in dict.fromkeys(names)
     ]
-    planned = build_table5(plan, target).settings["table"]["runs"]
-    first_runs = {run["method"]: run for run in reversed(planned)}
+    rows = build_table(plan, target, "table5").settings["rows"]
+    first_runs = {row["method"]: row["runs"][0] for row in rows if row["runs"]}
     clustering, models = None, {}
     if run := first_runs.get("motionfit"):
+        preset, _ = pretrained_row(plan, f"{target}_table5", "motionfit")
         teacher = teacher_of(plan, target, run["split"], run["seed"], "flow")
         clusters = plan.stages[fit_clusters(plan, preset, teacher, run["source"])].folder
         source = plan.datasets.in_source(run["source"])[0]
@@ -99,6 +101,7 @@ def build_table5_page(plan: Plan, target: str) -> Stage:
     }
     return Stage(
         {"target": target, "datasets": datasets, "clustering": clustering}
+        | {"titles_and_captions": {row["method"]: (row["title"], row["caption"]) for row in rows}}
         | {"histories": [*histories.items()]}
         | {"is_synthetic": plan.datasets.adapter(plan.dataset(target)).is_generated},
         files=[

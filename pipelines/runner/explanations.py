@@ -19,14 +19,19 @@ from pipelines.costs.durations import duration
 from pipelines.io.csv_rows import CsvRow, read_table
 from pipelines.io.csv_rows import Table as CsvTable
 from pipelines.io.errors import ConfigError, did_you_mean, listed
+from pipelines.io.provenance import project_folder
 from pipelines.plan.stage import Stages
+from pipelines.tables.definition import read_definition
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 
 # When a table is printed, minor columns with a cell of more characters than this are omitted.
 LONGEST_CELL = 16
 MAX_FILES = 5
 MAX_NAMED_ROWS = 8
-MAIN_COLUMNS = ("measure", "mean", "top1_mean", "published", "published_top1", "status")
+MAIN_COLUMNS = (
+    *("measure", "mean", "top1_mean", "published", "published_top1", "status"),
+    *("effect", "verdict"),
+)
 # A report's <meta> description is within this many characters of its start.
 HEAD_CHARACTERS = 2000
 
@@ -89,8 +94,11 @@ def _without_rows_not_run(path: Path) -> tuple[CsvTable, str]:
     table = read_table(path)
     if not {"status", "reason"} <= {*table.columns}:
         return table, ""
-    is_table5 = path.stem.endswith("_table5") and table.columns[0] == "method"
-    rows, not_run = for_display([row.values for row in table.rows], is_table5)
+    titles = {}
+    if path.stem.endswith("_table5") and table.columns[0] == "method":
+        defined = read_definition(project_folder() / "workflow/tables/table5.yaml").rows_by_key()
+        titles = {method: row.name for method, row in defined.items()}
+    rows, not_run = for_display([row.values for row in table.rows], titles)
     return table._replace(rows=[CsvRow(*row) for row in enumerate(rows)]), not_run
 
 

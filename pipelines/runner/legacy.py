@@ -32,6 +32,7 @@ from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable, hashed_se
 from pipelines.settings.config_file import is_own_config
 from pipelines.settings.sections import Section, canonical
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
+from pipelines.tables.definition import BY_METHOD
 
 log = logging.getLogger(__name__)
 
@@ -184,6 +185,9 @@ class Adoption:
         return None
 
     def _has_same_arguments(self, job: Job, record: Section, names: dict[str, str]) -> bool:
+        if job.name == "build_table" and job.wildcards["table"] in BY_METHOD:
+            # Their arguments had another form, so compare the runs.
+            return {*map(self._former, job.inputs.runs), job.inputs.overlap} == {*record["input"]}
         given = set(re.findall(r"{input\.(\w+)", job.rule.shellcmd)) - {"settings"}
         arguments = {name: files for name, files in job.inputs.items() if files and name in given}
         arguments |= job.stage.settings | dict(job.outputs.items())

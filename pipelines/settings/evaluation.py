@@ -1,6 +1,6 @@
 """Sections `evaluation` and `figures` of a preset."""
 
-from typing import Annotated, Literal, get_args
+from typing import Annotated, Any, Literal, get_args
 
 from msgspec import Meta
 
@@ -109,6 +109,17 @@ class EvaluationConfig(Config):
     test: ViewsConfig = ViewsConfig()
     retrieval: RetrievalConfig = RetrievalConfig()
     detection: DetectionConfig = DetectionConfig()
+
+
+class TablesConfig(Config):
+    """How tables adapt the papers' protocols to a smaller preset."""
+
+    # Dotted paths in `evaluation` that no protocol changes, such as `clips.stride`.
+    fixed: tuple[str, ...] = ()
+    # Overrides to apply after a protocol, by its name. They are written like a row's `changes`.
+    protocols: dict[str, dict[str, Any]] = {}
+    # Setups of workflow/tables/setups/ to leave out, each with a remark for its rows or "".
+    skipped_setups: dict[str, str] = {}
 
 
 RowName = Literal["frames", "difference", "flow", "raft", "edges", "trajectories", "people"]

@@ -2,52 +2,38 @@
 
 from typing import Literal, NamedTuple
 
-import msgspec
-
-from pipelines.io.provenance import project_folder
-from pipelines.settings.values import Config, Modality, Name
+from pipelines.settings.values import Modality
 
 
-class Table5Row(Config):
-    """A method of Table 5. Its jobs, and so its cost, follow from `teacher` and `stage`."""
+class TransferMethod(NamedTuple):
+    """MotionFit or one of its baselines. Its jobs follow from `teacher` and `stage`."""
 
-    method: Name  # Its key in settings, paths and the CSV.
-    name: str  # Its name in the table.
-    label: str = ""  # Its name in reports on users' clips.
-    caption: str = ""  # What it is trained on; shown below its name.
-    printed: str = ""  # Its row in published_results.yaml: name|backbone|extra labels.
-    note: str = ""  # A caveat on the published value.
-    additional_labels: str = ""  # Labels beyond the target's.
+    label: str = ""  # Display name in reports on users' clips.
     teacher: Modality | None = None  # Input of the teacher that is trained on the labels.
-    # The rule that trains on the source before fine-tuning; `pretrain` runs the preset's recipe
-    # of this method's name. Without a stage, fine-tuning itself distils from the teacher.
-    stage: Literal["self_train", "distill_motion", "train_supervised", "pretrain"] | None = None
+    # The rule that trains on the source. Without one, fine-tuning itself distils from the teacher.
+    stage: Literal["self_train", "distill_motion", "train_supervised"] | None = None
 
     @property
     def distils_in_finetuning(self) -> bool:
         return self.teacher is not None and self.stage is None
 
 
-class Table5(Config):
-    """The content of workflow/tables/table5.yaml."""
-
-    title: str
-    columns: dict[str, str]  # Column in published_results.yaml, by dataset.
-    rows: tuple[Table5Row, ...]
-    references: tuple[Table5Row, ...]
-
-    def row(self, method: str) -> Table5Row:
-        """Return a method's record, or a plain one if the file has none."""
-        records = (row for row in (*self.rows, *self.references) if row.method == method)
-        return next(records, Table5Row(method, method_name(method)))
-
-
-TABLE5_PATH = project_folder() / "workflow/tables/table5.yaml"
-TABLE5 = msgspec.yaml.decode(TABLE5_PATH.read_bytes(), type=Table5)
+TRANSFER_METHODS = {
+    "random": TransferMethod("Trained from scratch"),
+    "appearance": TransferMethod("Pretrained on appearance", "rgb", "self_train"),
+    "mers": TransferMethod("Pretrained to imitate flow (MERS)", "flow", "distill_motion"),
+    "mars": TransferMethod("Trained beside a flow network (MARS)", "flow"),
+    "supervised": TransferMethod("Pretrained on the source's labels", stage="train_supervised"),
+    "motionfit": TransferMethod("Pretrained on motion (MotionFit)", "flow", "self_train"),
+}
 # Every preset has these methods, and can add more under its keys `pretraining` and `weights`.
-METHODS = tuple(row.method for row in TABLE5.rows if row.stage != "pretrain")
-WITHOUT_PRETRAINING = tuple(row.method for row in TABLE5.rows if row.stage is None)
-REFERENCE_ROWS = tuple(row.method for row in TABLE5.references)
+METHODS = tuple(TRANSFER_METHODS)
+WITHOUT_PRETRAINING = tuple(name for name in METHODS if TRANSFER_METHODS[name].stage is None)
+
+
+def transfer_method(method: str) -> TransferMethod:
+    """Return a method's record; one without a teacher or stage for any other kind of method."""
+    return TRANSFER_METHODS.get(method, TransferMethod())
 
 
 class FeatureMethod(NamedTuple):
@@ -83,10 +69,24 @@ TEACHERS = ("motion_teacher", "appearance_teacher")
 EQUAL_COMPUTE = "random_equal_compute"
 # The fast student of the default model; also the name of its section in a preset.
 STUDENT = "rgb_student"
+# Methods that tables can have in addition to those of a preset.
+REFERENCE_ROWS = (EQUAL_COMPUTE, *TEACHERS, *LOOKS_ROWS, STUDENT)
+# Methods that train only on the target's labelled videos.
+WITHOUT_SOURCE = (
+    *WITHOUT_PRETRAINING,
+    EQUAL_COMPUTE,
+    *TEACHERS,
+    *(name for name in FEATURE_ROWS if name not in LEARN_UNLABELLED),
+)
 
 # Names of the methods in reports and tables.
 METHOD_NAMES = {
-    **{row.method: row.label or row.name for row in (*TABLE5.rows, *TABLE5.references)},
+    **{name: method.label for name, method in TRANSFER_METHODS.items()},
+    EQUAL_COMPUTE: "Random initialisation, equal compute",
+    "motion_teacher": "Flow teacher",
+    STUDENT: "Student of the default model",
+    "stc": "Pretrained to match an image network (STC)",
+    "distinit": "Pretrained to imitate an image network (DistInit)",
     "idt_svm": "Trajectories and an SVM",
     "vcop": "Pretrained on the order of clips (VCOP)",
     "mosi": "Pretrained on pseudo motion (MoSI)",

@@ -7,7 +7,7 @@ from msgspec import Meta
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.clustering import ClusteringConfig
-from pipelines.settings.evaluation import EvaluationConfig, FiguresConfig
+from pipelines.settings.evaluation import EvaluationConfig, FiguresConfig, TablesConfig
 from pipelines.settings.methods import METHODS, ROWS_WITHOUT_NETWORK
 from pipelines.settings.motion import EncodingConfig, MotionConfig, TrajectoriesConfig
 from pipelines.settings.pretraining import AnyRecipe, ImageTeacherConfig, MosiRecipe
@@ -130,6 +130,7 @@ class Preset(Config):
     weights: dict[Name, WeightsConfig] = {}  # Published weights by name.
     evaluation: EvaluationConfig = EvaluationConfig()
     rgb_student: RgbStudentRecipe = RgbStudentRecipe()
+    tables: TablesConfig = TablesConfig()
     figures: FiguresConfig = FiguresConfig()
 
 
@@ -139,10 +140,7 @@ def check_whole(preset: Preset, key_path: str) -> None:
     trained = (*METHODS, *added)
     for name in added:
         if name in (*METHODS, *ROWS_WITHOUT_NETWORK) or added.count(name) > 1:
-            raise ConfigError(
-                f"{key_path}: duplicate method name {name!r}; rename one. If you added its row to "
-                "table5.yaml, set `stage: pretrain` there"
-            )
+            raise ConfigError(f"{key_path}: duplicate method name {name!r}; rename one")
     for row in preset.evaluation.methods:
         check_one_of(f"{key_path}.evaluation.methods", row, trained)
     for row in preset.compare:

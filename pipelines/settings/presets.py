@@ -20,6 +20,7 @@ from pipelines.io.errors import ConfigError, check_one_of, did_you_mean
 from pipelines.settings.checks import as_plain, converted
 from pipelines.settings.methods import METHODS
 from pipelines.settings.preset import RECIPES, Preset, check_whole
+from pipelines.settings.relative import absolute
 from pipelines.settings.sections import (
     KnownNames,
     Section,
@@ -30,6 +31,7 @@ from pipelines.settings.sections import (
     nested,
     paths,
     replaced,
+    without,
 )
 
 # The sections that inherit the values of each section; `*` in a path matches every entry.
@@ -141,9 +143,13 @@ def check_keys(preset: Section, changes: Iterable[str], key_path: str) -> None:
     """Raise a ConfigError for a dotted path that a preset lacks. `preset` is from `resolved`."""
     complete = as_plain(_typed(preset, key_path))
     for path in changes:
-        if not is_known(complete, path):
-            hint = did_you_mean(path, paths(complete))
-            raise UnknownKeyError(f"{key_path}: unknown preset key {path}{hint}")
+        _check_key(complete, path, key_path)
+
+
+def _check_key(section: Section, path: str, key_path: str) -> None:
+    if not is_known(section, path):
+        hint = did_you_mean(path, paths(section))
+        raise UnknownKeyError(f"{key_path}: unknown preset key {path}{hint}")
 
 
 def _apply_layers(
@@ -214,7 +220,14 @@ class Presets(KnownNames[Section]):
         self._build_cached = functools.lru_cache(MAX_CACHED_VARIANTS)(self._build)
 
     def add(self, name: str, preset: Section) -> None:
-        self[name], self._unvalidated[name] = checked(preset, f"presets.{name}"), preset
+        complete, key_path = checked(preset, f"presets.{name}"), f"presets.{name}.tables"
+        for path in complete["tables"]["fixed"]:
+            _check_key(complete["evaluation"], path, f"{key_path}.fixed")
+        for protocol, changes in complete["tables"]["protocols"].items():
+            check_one_of(f"{key_path}.protocols", protocol, self._protocols)
+            for path in changes:
+                _check_key(complete, path, f"{key_path}.protocols.{protocol}")
+        self[name], self._unvalidated[name] = complete, preset
 
     def _merged(self, name: str) -> Section:
         # Looking up an invalid or unknown preset raises its error.
@@ -242,6 +255,10 @@ class Presets(KnownNames[Section]):
         differing = {
             path: value for path, value in sorted(changes.items()) if at_path(plain, path) != value
         }
+        # A value that a section has already can still change those that inherit from it: for
+        # example, `evaluation.finetuning.trainable` that of `evaluation.methods.random`.
+        if changed(plain, nested(differing)) != changed(plain, nested(dict(changes))):
+            differing = dict(changes)
         if not differing and not protocol:
             return root
         identity = [differing, protocol and self._protocols[protocol]["evaluation"]]
@@ -265,6 +282,11 @@ class Presets(KnownNames[Section]):
         """Build a variant. `changes` is canonical JSON so that it can be a cache key."""
         preset = self._merged(root)
         if protocol:
-            preset = changed(preset, {"evaluation": self._protocols[protocol]["evaluation"]})
+            tables = self[root]["tables"]
+            evaluation = self._protocols[protocol]["evaluation"]
+            evaluation = functools.reduce(without, tables["fixed"], evaluation)
+            preset = changed(preset, {"evaluation": evaluation})
+            tuned = absolute(tables["protocols"].get(protocol, {}), self[root])
+            preset = changed(preset, nested(tuned))
         preset = changed(preset, nested(msgspec.json.decode(changes)))
         return checked(preset, f"presets.{root}")

@@ -61,6 +61,16 @@ def replaced(section: Section, path: str, value: Any) -> Section:  # noqa: ANN40
     return {**section, key: replaced(section.get(key, {}), rest, value) if rest else value}
 
 
+def without(section: Section, path: str) -> Section:
+    """Return a copy of the section without a dotted path, which need not exist."""
+    key, _, rest = path.partition(".")
+    if not is_known(section, path):
+        return section
+    if rest:
+        return {**section, key: without(section[key], rest)}
+    return {name: value for name, value in section.items() if name != key}
+
+
 def at_path(section: Section, path: str) -> Any:  # noqa: ANN401 - any config value
     for key in path.split("."):
         section = section[key]

@@ -1,20 +1,19 @@
 """Command: summarise a target's Table 5 and leaderboard from the runs finished so far."""
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-import msgspec
 import pandas as pd
+from msgspec.structs import replace
 
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
-from pipelines.tables.build_leaderboard import leaderboard_rows
-from pipelines.tables.build_table5 import table5_rows
-from pipelines.tables.publication import MakeRows, Row, grid, scope_lines, spread
-from pipelines.tables.runs_store import TableConfig, measure
+from pipelines.tables.headline import method_lines
+from pipelines.tables.measures import measure_runs
+from pipelines.tables.publication import Row, grid, scope_lines, spread
 from pipelines.tables.scope import shared_remarks
+from pipelines.tables.table_config import RowConfig, TableConfig
 
 NUMERIC = ("top-1 (%)", "published (%)", "runs")
 NOTE = (
@@ -39,28 +38,26 @@ class Summary(NamedTuple):
 
 
 def main(args: BuildSummary) -> None:
-    leaderboard = summarise(args.leaderboard, "leaderboard", leaderboard_rows)
-    table5 = summarise(args.table5, "table5", table5_rows)
     tables = {
-        "Every method on one backbone, one protocol": leaderboard,
-        "Knowledge transfer from motion (MotionFit, Table 5)": table5,
+        "Every method on one backbone, one protocol": summarise(args.leaderboard),
+        "Knowledge transfer from motion (MotionFit, Table 5)": summarise(args.table5),
     }
     page = summary_page(args.table5.target, tables)
     write_text(args.out, page)
     log.info("%s\n%s", args.out, page)
 
 
-def summarise(config: TableConfig, name: str, make_rows: MakeRows) -> Summary:
-    """Summarise the finished runs of one table; `name` is "table5" or "leaderboard"."""
+def _with_finished_runs(row: RowConfig) -> RowConfig:
     # Skip the model files, which may have been deleted.
-    finished = [
-        msgspec.structs.replace(item, model="", initial="")
-        for item in config.runs
-        if Path(item.predictions).is_file()
-    ]
-    planned = Counter(item.method for item in config.runs)
-    counts = Counter(item.method for item in finished)
-    rows = make_rows(config, [measure(item) for item in finished])
+    runs = [replace(r, model="", initial="") for r in row.runs if Path(r.predictions).is_file()]
+    return replace(row, runs=tuple(runs), retrievals=row.retrievals[: len(runs)])
+
+
+def summarise(config: TableConfig) -> Summary:
+    finished = replace(config, rows=tuple(map(_with_finished_runs, config.rows)))
+    planned = {row.method: len(row.runs) for row in config.rows}
+    counts = {row.method: len(row.runs) for row in finished.rows}
+    rows = method_lines(finished, measure_runs(finished))
     for row in rows:
         if planned[row["method"]] and not counts[row["method"]]:
             row["status"] = "not measured"
@@ -70,7 +67,7 @@ def summarise(config: TableConfig, name: str, make_rows: MakeRows) -> Summary:
         if counts[method] < count
     ]
     remarks = shared_remarks([row["reason"] for row in rows if row["status"] == "measured"])
-    return Summary(headline(rows), missing, f"{config.target}_{name}.csv", remarks)
+    return Summary(headline(rows), missing, f"{config.target}_{config.layout}.csv", remarks)
 
 
 def headline(rows: Sequence[Row]) -> pd.DataFrame:

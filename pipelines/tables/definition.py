@@ -5,11 +5,8 @@ Each table is a file `workflow/tables/<table>.yaml` with the keys of `TableDefin
 `{16: {changes: ...}, 32: {changes: ...}}` turns a row `random` into `random_16` and `random_32`.
 `base` names a table to inherit missing keys from.
 
-`changes` overrides the target's preset. Relative values let one definition serve every preset:
-
-- ``{times: 2}`` multiplies the preset's value; ``{times: 0.128, at_least: 2}`` adds a lower bound.
-- ``{from: r2plus1d-18, to: r2d3d-18}`` applies only if the preset has the value `from`. For a
-  section, the keys in `to` are set if all keys in `from` match.
+`changes` overrides the target's preset, with plain or relative values
+(`pipelines.settings.relative`).
 
 A setup, `workflow/tables/setups/<setup>.yaml`, holds overrides that several tables share.
 """
@@ -24,7 +21,7 @@ import msgspec
 
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.settings.evaluation import CurveDefinition
-from pipelines.settings.sections import Section, at_path, is_known, merged
+from pipelines.settings.sections import Section
 
 
 @cache
@@ -45,12 +42,17 @@ Name = Annotated[str, msgspec.Meta(pattern="^[a-z][a-z0-9_]*$")]
 # recall_5 is R@5, map is frame-mAP, and gain is the difference to a baseline row.
 _MEASURES = "top1|top5|pretext_top1|percent_of_supervised|gain|map|recall_[0-9]+"
 Measure = Annotated[str, msgspec.Meta(pattern=f"^({_MEASURES})$")]
+Percent = Annotated[int, msgspec.Meta(ge=1, le=100)]
 # Location in published_results.yaml: a column name, or (row, column) to read from another row.
 Column = str | tuple[str, str]
 # Preset overrides by dotted path: a value, `{times: ...}` or `{from: ..., to: ...}`.
 Changes = dict[str, Any]
 # In a row's `source`, this name stands for the target's own dataset.
 TARGET = "target"
+# What a line of the CSV file is. `measures`: one measure of a row. `table5` and `leaderboard`: one
+# of the methods that the target selects. `claims`: the gain of one row over another.
+Layout = Literal["measures", "table5", "leaderboard", "claims"]
+BY_METHOD = ("table5", "leaderboard")
 
 
 class Cell(NamedTuple):
@@ -71,8 +73,13 @@ class Printed(NamedTuple):
     value: float
 
 
+class Setups(NamedTuple):
+    folder: Path
+    skipped: Mapping[str, str]  # The note that replaces a setup, by its name.
+
+
 class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    name: Name  # Unique within the table.
+    name: str  # Unique within the table.
     method: Name  # A row of Table 5, a baseline or a recipe of the preset.
     changes: Changes = {}
     # Overrides by target dataset; they take precedence over `changes`.
@@ -83,7 +90,10 @@ class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     # Pretraining datasets (``target`` is the target's dataset); None keeps the target's `source`.
     source: tuple[str, ...] | None = None
     # Percentage of the source's videos, selected by id.
-    source_percent: Annotated[int, msgspec.Meta(ge=1, le=100)] = 100
+    source_percent: Percent = 100
+    # If `source` is missing and the target has a source other than the papers', the row takes this
+    # percentage of that one instead. With None, the row is then unavailable.
+    substitute_percent: Percent | None = None
     # Number of random label subsets in few-label rows (`evaluation.labels`), one run each.
     draws: Annotated[int, msgspec.Meta(ge=1)] = 1
     measures: tuple[Measure, ...] = ("top1",)  # Metrics to report, one table line each.
@@ -94,16 +104,34 @@ class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     # Target's dataset -> measure -> the paper's column.
     columns: dict[str, dict[Measure, Column]] = {}
     unavailable: str = ""  # Why the row can never be measured, or "".
-    note: str = ""  # Shown in the column `reason`.
+    note: str = ""  # Shown in the column `reason`; in Table 5, only with a published value.
+    caption: str = ""  # What it is trained on, for Table 5's report.
+    additional_labels: str = ""  # Labels beyond the target's, for Table 5 and the leaderboard.
 
     def judged_by(self, dataset: str) -> str:
         """Return the evaluation protocol for a target on `dataset`."""
         return self.protocols.get(dataset, self.protocol)
 
 
+class ClaimDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A paper's claim that one row of a table scores higher than another, in its first measure."""
+
+    text: str
+    table: str
+    row: str  # A row's name; in Table 5, its method.
+    gain_over: str
+    # The two published values, if they are not those of the rows on UCF101.
+    published: tuple[Cell, Cell] | None = None
+    note: str = ""
+
+
 class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     title: str
     rows: tuple[RowDefinition, ...]
+    layout: Layout = "measures"
+    # Rows that Table 5 and the leaderboard show only if the target selects their method.
+    references: tuple[RowDefinition, ...] = ()
+    claims: tuple[ClaimDefinition, ...] = ()  # For the layout `claims`, instead of rows.
     paper: str = ""  # Key in published_results.yaml; "" if no paper has this table.
     printed: str = ""  # The table's name in the paper; "" without published values.
     # The target's splits to use; most ablations in the papers use the first.
@@ -114,6 +142,13 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     targets: dict[str, str] = {}
     columns: dict[str, dict[Measure, Column]] = {}  # Default of `RowDefinition.columns`.
     figure: CurveDefinition | None = None  # How to plot the rows as curves, if at all.
+
+    def key(self, row: RowDefinition) -> str:
+        """Return the first cell of a row in the CSV file."""
+        return row.method if self.layout in BY_METHOD else row.name
+
+    def rows_by_key(self) -> dict[str, RowDefinition]:
+        return {self.key(row): row for row in (*self.rows, *self.references)}
 
     def cells(self, row: RowDefinition, dataset: str) -> dict[str, Cell]:
         """Return the keys of a row's published values, by measure."""
@@ -151,7 +186,9 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         ]
 
 
-def read_definition(path: Path) -> TableDefinition:
+def read_definition(path: Path, skipped_setups: Mapping[str, str] | None = None) -> TableDefinition:
+    """Read and check a definition; `skipped_setups` is the setting of that name in a preset."""
+    setups = Setups(path.parent / "setups", skipped_setups or {})
     try:
         content = _read_with_base(path)
         variants, table_keys = (
@@ -159,15 +196,14 @@ def read_definition(path: Path) -> TableDefinition:
             {*TableDefinition.__struct_fields__} - {"columns"},
         )
         defaults = {key: content.pop(key) for key in {*content} - table_keys}
-        content["rows"] = [
-            *_rows(content.get("rows", ()), variants, defaults, path.parent / "setups")
-        ]
+        for key in ("rows", "references"):
+            content[key] = [*_rows(content.get(key, ()), variants, defaults, setups)]
         definition = msgspec.convert(
             content | {"columns": defaults.get("columns", {})}, TableDefinition
         )
-    except (msgspec.ValidationError, ConfigError) as error:
+    except (msgspec.DecodeError, ConfigError) as error:
         raise ConfigError(f"{path}: {error}") from error
-    names = [row.name for row in definition.rows]
+    names = [*map(definition.key, (*definition.rows, *definition.references))]
     twice = sorted({name for name in names if names.count(name) > 1})
     if twice:
         raise ConfigError(f"{path}: rows {', '.join(twice)} are defined twice; use unique names")
@@ -201,7 +237,7 @@ def _read_with_base(path: Path) -> Section:
 
 
 def _rows(
-    rows: Iterable[Section], variants: Mapping[str, Section], defaults: Section, setups: Path
+    rows: Iterable[Section], variants: Mapping[str, Section], defaults: Section, setups: Setups
 ) -> Iterator[Section]:
     """Yield each row once per variant, with the table's defaults filled in."""
     defaults = _over({"measures": ["top1"], "columns": {}}, defaults, setups)
@@ -218,16 +254,20 @@ def _rows(
         yield complete
 
 
-def _over(defaults: Section, specific: Section, setups: Path) -> Section:
+def _over(defaults: Section, specific: Section, setups: Setups) -> Section:
     """Merge a row over its defaults; `changes` and `note` accumulate."""
-    changes = with_setups(setups, specific.get("setups", ()), specific.get("changes", {}))
-    note = "; ".join(filter(None, (specific.get("note"), defaults.get("note"))))
+    names = specific.get("setups", ())
+    applied = [name for name in names if name not in setups.skipped]
+    changes = with_setups(setups.folder, applied, specific.get("changes", {}))
+    notes = specific.get("note"), defaults.get("note"), *map(setups.skipped.get, names)
+    note = "; ".join(filter(None, notes))
     combined = (
         defaults | specific | {"changes": defaults.get("changes", {}) | changes, "note": note}
     )
     if "protocol" in specific and "protocols" not in specific:
         combined["protocols"] = {}
-    return {key: value for key, value in combined.items() if key != "setups"}
+    # Legacy (0.6): a recipe's row in Table 5 had a `stage` and a `label`.
+    return {key: combined[key] for key in combined if key not in ("setups", "stage", "label")}
 
 
 def _check_figure(place: str, figure: CurveDefinition, rows: tuple[RowDefinition, ...]) -> None:
@@ -239,6 +279,8 @@ def _check_figure(place: str, figure: CurveDefinition, rows: tuple[RowDefinition
 
 
 def _check_row(place: str, table: TableDefinition, row: RowDefinition, names: list[str]) -> None:
+    if table.layout in BY_METHOD and row.measures != ("top1",):
+        raise ConfigError(f"{place}: this layout has only top1; remove `measures`")
     if "gain" in row.measures:
         check_one_of(f"{place}: gain_over", row.gain_over, names)
     for dataset in row.columns:
@@ -262,37 +304,3 @@ def with_setups(folder: Path, setups: Iterable[str], changes: Changes) -> Change
         except msgspec.ValidationError as error:
             raise ConfigError(f"{path}: {error}") from error
     return from_setups | changes
-
-
-def resolved(changes: Mapping[str, Any], preset: Section) -> Section:
-    """Resolve relative overrides against a preset; integers stay integers."""
-    result: Section = {}
-    for path, value in changes.items():
-        if not is_known(preset, path):
-            raise ConfigError(f"{path}: the preset has no such key")
-        current = at_path(preset, path)
-        if isinstance(value, dict) and "times" in value and value.keys() <= {"times", "at_least"}:
-            result[path] = _times(path, current, value["times"], value.get("at_least", 1))
-        elif isinstance(value, dict) and value.keys() == {"from", "to"}:
-            result |= _exchanged(path, current, value["from"], value["to"])
-        else:
-            result[path] = value
-    return result
-
-
-def _exchanged(path: str, current: Any, old: Any, new: Any) -> Section:  # noqa: ANN401 - any value
-    """Return the overrides for `new` if the preset's value matches `old`, else {}."""
-    # Merging compares only the keys that `old` has.
-    if merged({path: current}, {path: old}) != {path: current}:
-        return {}
-    if isinstance(old, dict):
-        return {f"{path}.{key}": value for key, value in new.items()}
-    return {path: new}
-
-
-def _times(path: str, current: Any, factor: float, least: float) -> Any:  # noqa: ANN401 - any value
-    if isinstance(current, list):
-        return [_times(path, item, factor, least) for item in current]
-    if isinstance(current, bool) or not isinstance(current, int | float):
-        raise ConfigError(f"{path}: times needs a number, the preset has {current!r}")
-    return max(least, round(current * factor)) if isinstance(current, int) else current * factor

@@ -1,5 +1,6 @@
 """Command: render Markdown as a self-contained HTML file."""
 
+import base64
 import html
 from pathlib import Path
 
@@ -15,6 +16,7 @@ table { border-collapse: collapse; font-size: 90%; }
 th, td { border-bottom: 1px solid #ddd; padding: 0.3em 0.8em; text-align: left; }
 th { border-bottom: 2px solid #888; }
 tr:hover td { background: #f4f4f4; }
+img { width: 60em; max-width: 100%; }
 pre { background: #f4f4f4; padding: 1em; overflow-x: auto; }
 """
 
@@ -22,10 +24,16 @@ pre { background: #f4f4f4; padding: 1em; overflow-x: auto; }
 class RenderPage(Arguments):
     markdown: Path
     out: Output
+    figure: Path | None = None  # PNG file to show below the title
 
 
 def main(args: RenderPage) -> None:
-    write_text(args.out, html_page(args.markdown.read_text("utf-8")))
+    markdown = args.markdown.read_text("utf-8")
+    if args.figure:
+        title, _, body = markdown.partition("\n")
+        image = base64.b64encode(args.figure.read_bytes()).decode()
+        markdown = f"{title}\n\n![A plot of the table](data:image/png;base64,{image})\n{body}"
+    write_text(args.out, html_page(markdown))
     log.info("%s", args.out)
 
 

@@ -12,7 +12,6 @@ from pipelines.evaluation.metrics import Repeat
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
 from pipelines.io.atomic import digest_of
 from pipelines.io.parquet import Int64, read_stamp, schema_of
-from pipelines.tables.scope import Scope
 
 DETECTIONS = "detections.parquet"
 
@@ -36,27 +35,6 @@ class RunConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def repeat(self) -> Repeat:
         return Repeat(self.split, self.seed, self.draw)
-
-
-class TableConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A table's target, settings and runs.
-
-    `published` maps each method that starts from published weights to their checkpoint format.
-    """
-
-    target: str
-    dataset: str
-    source: str
-    backbone: str
-    num_frames: int
-    resolution: int
-    is_smoke: bool
-    methods: tuple[str, ...]
-    unavailable: dict[str, str]
-    runs: tuple[RunConfig, ...]
-    published: dict[str, str] = {}
-    needed_weights: dict[str, str] = {}  # The download of each method that has one.
-    scope: Scope = Scope()
 
 
 def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pipelines.data.manifest import Video, read_manifest
-from pipelines.settings.methods import TABLE5
+from pipelines.settings.methods import method_name
 from pipelines.settings.values import Config
 
 ONE_SEED = "one seed: differences between rows may be chance"
@@ -56,23 +56,27 @@ class Scope(Config):
         return [counted, *self.differences]
 
 
-def qualify(rows: Iterable[dict[str, Any]], scope: Scope, column: str) -> list[dict[str, Any]]:
+def qualify(rows: Iterable[dict[str, Any]], scope: Scope) -> list[dict[str, Any]]:
     """Add the caveats to each row's `reason`, and move incomparable published values there.
 
-    `column` holds the published values. Rows that are only quoted from a paper keep theirs.
+    Rows that are only quoted from a paper keep theirs.
     """
     common, qualified = scope.caveats(), []
     for row in rows:
         caveats = [*common, *(scope.source_differences if row["source"] else ())]
-        remarks, published = [row["reason"]], row[column]
+        remarks, published = [row["reason"]], row["published"]
         if row["status"] == "measured":
-            remarks = [*caveats, *[ONE_SEED] * (row["num_seeds"] == 1), *remarks]
-        if published != "" and row["status"] == "published":
-            remarks += ["not comparable with the measured rows"] * bool(common)
-        elif published != "" and (caveats or row["status"] == "smoke"):
+            seeds = [ONE_SEED] if row["num_seeds"] == 1 else []
+            remarks = [*caveats, *seeds, *remarks]
+        if row["status"] == "published":
+            if common:
+                remarks.append("not comparable with the measured rows")
+        elif published != "" and (
+            caveats or row.get("has_other_source") or row["status"] == "smoke"
+        ):
             remarks.append(f"the published {published} is not comparable")
             published = ""
-        qualified.append(row | {column: published, "reason": "; ".join(filter(None, remarks))})
+        qualified.append(row | {"published": published, "reason": "; ".join(filter(None, remarks))})
     return qualified
 
 
@@ -92,21 +96,21 @@ def without_remarks(reason: str, remarks: Sequence[str]) -> str:
 
 
 def for_display(
-    rows: Sequence[Mapping[str, Any]], is_table5: bool = False
+    rows: Sequence[Mapping[str, Any]], titles: Mapping[str, str] | None = None
 ) -> tuple[list[dict[str, Any]], str]:
     """Return the rows of a table to show, and one line about those that were not run, or "".
 
-    A row's first cell names it. Table 5 gets the paper's names, and its published rows count as
+    A row's first cell names it. Table 5 has `titles` by method, and its published rows count as
     not run.
     """
     shown, names_by_reason = [], defaultdict[str, dict[str, None]](dict)
     for row in rows:
         key, name = next(iter(row.items()))
-        name = TABLE5.row(name).name if is_table5 else name
+        name = titles.get(name, method_name(name)) if titles else name
         reason = row["reason"].split("; ")[0]
         if row["status"] == "unavailable":
             names_by_reason[reason][name] = None
-        elif row["status"] == "published" and is_table5:
+        elif row["status"] == "published" and titles:
             quoted = f"{name} (published: {row['published_top1']})"
             names_by_reason[reason][quoted] = None
         else:

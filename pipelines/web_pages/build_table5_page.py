@@ -17,7 +17,7 @@ from pipelines.io import csv_rows
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.parquet import read_table
-from pipelines.settings.methods import REFERENCE_ROWS, TABLE5
+from pipelines.settings.methods import REFERENCE_ROWS
 from pipelines.tables.publication import Measured, count_tested, leak_notes, top1_of
 from pipelines.tables.runs_store import RUNS_SCHEMA
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
@@ -42,6 +42,7 @@ class BuildTable5Page(Arguments, kw_only=True):
     is_synthetic: bool
     clustering: Clustering | None  # None if MotionFit is not among the rows
     histories: tuple[tuple[str, str], ...]  # title and file of each training curve
+    titles_and_captions: dict[str, tuple[str, str]]  # by method
     table: Path
     runs: Path
     overlap: Path
@@ -61,8 +62,10 @@ class Bar(NamedTuple):
 
 def main(args: BuildTable5Page) -> None:
     table = [row.values for row in csv_rows.read_table(args.table).rows]
-    rows, not_run = for_display([row | {"key": row["method"]} for row in table], is_table5=True)
-    measured: Any = read_table(args.runs, RUNS_SCHEMA, "build_table5").to_dict("records")
+    texts = args.titles_and_captions
+    table = [row | {"key": row["method"], "caption": texts[row["method"]][1]} for row in table]
+    rows, not_run = for_display(table, {method: title for method, (title, _) in texts.items()})
+    measured: Any = read_table(args.runs, RUNS_SCHEMA, "build_table").to_dict("records")
     clips, remarks = Clips(args.datasets), shared_remarks([row["reason"] for row in rows])
     bars = [bar(row, remarks, measured, clips) for row in rows]
     # The others transfer nothing, or have more labels or another architecture.
@@ -98,7 +101,7 @@ def bar(row: Mapping[str, str], remarks: Sequence[str], measured: Measured, clip
         is_correct = (predictions["label"] == predictions["predicted"]).astype(float).tolist()
         groups = [clips.videos[key].group or key for key in predictions["video_id"]]
         _, low, high, _ = score_tests(is_correct, groups)
-    description = [TABLE5.row(method).caption, without_remarks(row["reason"], remarks)]
+    description = [row["caption"], without_remarks(row["reason"], remarks)]
     return Bar(
         method,
         row["method"],

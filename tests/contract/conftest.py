@@ -22,6 +22,8 @@ TEACHER = "smoke/demo_smoke.split1.flow.seed0/demo_smoke.split1"
 FILES = (
     *(f"results/smoke{end}" for end in (".html", "_label_next.html", "_plan.csv", "_table3.html")),
     *(f"results/smoke_{end}" for end in ("table5.html", "leaderboard.csv", "summary.md")),
+    "results/smoke_verdicts.html",
+    "results/smoke_all_tables.md",
     "results/rates_sweep.csv",
     "results/days.html",
     "results/events/days/days.html",
@@ -51,6 +53,11 @@ TABLE = {
     "figure": {"x": "clips", "measures": ["top1"], "curves": {"random": {"random": 1}}},
     "rows": [{"name": "random", "method": "random"}],
 }
+CLAIMS = {
+    "title": "one claim",
+    "layout": "claims",
+    "claims": [{"text": "no effect", "table": "table5", "row": "random", "gain_over": "random"}],
+}
 BASE = {
     "datasets": {
         "demo_smoke": {"num_shards": 1, "demo_videos": {"num_unlabelled": 4, "num_frames": 16}},
@@ -77,7 +84,11 @@ def produced(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def produce(folder: Path) -> None:
     code = copied_code(folder / "code")
-    (code / "workflow/tables/table3.yaml").write_text(yaml.safe_dump(TABLE))
+    for path in code.glob("workflow/tables/*.yaml"):
+        if path.stem not in ("table5", "leaderboard"):
+            path.unlink()
+    for name, table in (("table3", TABLE), ("verdicts", CLAIMS)):
+        (code / f"workflow/tables/{name}.yaml").write_text(yaml.safe_dump(table))
     work = Workspace.create(folder / "work", BASE, code)
     work.make(f"{DEMO}/annotations.csv")
     annotate_recordings(work.folder / DEMO / "videos", work.folder / "days")

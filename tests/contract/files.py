@@ -6,11 +6,11 @@ from pathlib import Path
 
 from pipelines.plan.rules import wildcard_patterns
 from pipelines.plan.stage import ADDRESS
-from tests.contract.write_artifacts import PAGE, ROOT, File
+from tests.contract.write_artifacts import OWN_LAYOUTS, PAGE, ROOT, File
 
 ROW = r"^\| `(results/\S+)` \| (\S+) \| \[?([^]|]+)\S* \|$"
 FILES = [File(*row) for row in re.findall(ROW, PAGE.read_text(), re.MULTILINE)]
-TABLES = {path.stem for path in ROOT.glob("workflow/tables/*.yaml")} - {"table5"}
+TABLES = {path.stem for path in ROOT.glob("workflow/tables/*.yaml")}
 WILDCARDS = wildcard_patterns(sorted(TABLES), [])
 # Listed explicitly so that `smoke_label_next` does not match as a target.
 WILDCARDS["target"] = "action_smoke|days|smoke|rates-random-00"
@@ -20,6 +20,8 @@ WILDCARDS["hash"] = WILDCARDS["stage"]
 
 def matches(file: File, path: str) -> bool:
     pattern = re.sub(r"{(\w+)}", lambda wildcard: f"({WILDCARDS[wildcard[1]]})", file.path)
+    if file.rule == "build_table" and "{table}" in file.path:
+        pattern = f"(?!.*_({'|'.join(OWN_LAYOUTS)})){pattern}"
     return re.fullmatch(pattern, path) is not None
 
 

@@ -86,11 +86,12 @@ ARTIFACTS = {
     "results": ("predict_videos.out", "inference.predict_videos:ResultRow"),
     "classes": ("join_predictions.out", "inference.predict_videos:ClassRow"),
     "clips to label": ("choose_clips.table", "data.own.manual_labels:ClipToLabel"),
-    "table": ("build_table5.out", "tables.publication:HeadlineRow"),
-    "leaderboard": ("build_leaderboard.out", "tables.build_leaderboard:LeaderboardRow"),
-    "defined table": ("build_table.out", "tables.build_table:TableLine"),
+    "table": ("*_table5.csv", "tables.headline:HeadlineRow"),
+    "leaderboard": ("*_leaderboard.csv", "tables.headline:LeaderboardRow"),
+    "claims": ("*_verdicts.csv", "tables.claims:ClaimLine"),
+    "defined table": ("build_table.out", "tables.measures:TableLine"),
+    "runs": ("*_table5_runs.* *_leaderboard_runs.*", "tables.runs_store:MeasuredRun"),
     "row runs": ("build_table.runs", "tables.runs_store:RowRun"),
-    "runs": ("*.runs", "tables.runs_store:MeasuredRun"),
     "sweep": ("build_sweep.out", "tables.build_sweep:TrialRow"),
     "plan": ("build_plan.out", "costs.estimates:PlanRow"),
     # These have no section.
@@ -101,6 +102,8 @@ ARTIFACTS = {
     "weights": ("*.safetensors *.onnx", ""),
     "report": ("*.md *.html", ""),
 }
+# The tables whose files have other columns than the rest.
+OWN_LAYOUTS = ("table5", "leaderboard", "verdicts")
 # Planning writes this file, and no rule does.
 RECORDINGS = "results/{dataset}_recordings.csv"
 
@@ -176,7 +179,9 @@ def files_of_rules() -> Iterator[File]:
         names = {output: f"{rule.name}.{name}" for name, output in rule.output.items()}
         for output in rule.output:
             path = documented_pattern(output)
-            yield File(path, rule.name, artifact_of(path, names.get(output, "")))
+            tables = ("{table}", *OWN_LAYOUTS) if rule.name == "build_table" else ("{table}",)
+            for one in (path.replace("{table}", table) for table in tables):
+                yield File(one, rule.name, artifact_of(one, names.get(output, "")))
 
 
 def artifact_of(path: str, output: str = "") -> str:

@@ -21,8 +21,8 @@ def test_a_former_name_is_the_same_module(former):
 def test_a_former_module_may_lie_in_several():
     module = importlib.import_module("pipelines.tables.rows")
 
-    assert module.table5_rows.__module__ == "pipelines.tables.build_table5"
-    assert module.leaderboard_rows.__module__ == "pipelines.tables.build_leaderboard"
+    assert module.HeadlineRow.__module__ == "pipelines.tables.headline"
+    assert module.leak_notes.__module__ == "pipelines.tables.publication"
 
 
 def test_every_module_that_has_another_name_is_there():

@@ -13,9 +13,9 @@ TABLE = "results/smoke_table5.csv"
 
 # The rows are random, appearance, mers, mars and motionfit; two shards; one seed. Pseudo-labels
 # by motion feed motionfit, by RGB appearance; the motion teacher teaches mers and mars.
-ROWS = {"finetune": 5, "test_model": 5, "build_table5": 1}
-ONE_ROW = {"finetune": 1, "test_model": 1, "build_table5": 1}
-SELF_TRAINED = {"self_train": 2, "finetune": 2, "test_model": 2, "build_table5": 1}
+ROWS = {"finetune": 5, "test_model": 5, "build_table": 1}
+ONE_ROW = {"finetune": 1, "test_model": 1, "build_table": 1}
+SELF_TRAINED = {"self_train": 2, "finetune": 2, "test_model": 2, "build_table": 1}
 CLUSTERED = {"fit_clusters": 2, "assign_pseudolabels": 2} | SELF_TRAINED
 CLIPS = {"train_teacher": 2, "extract_features": 4, "distill_motion": 1} | CLUSTERED | ROWS
 FLOW = {
@@ -28,7 +28,7 @@ FLOW = {
     "distill_motion": 1,
     "finetune": 3,
     "test_model": 3,
-    "build_table5": 1,
+    "build_table": 1,
 }
 FRAMES = {"decode_frames": 2, "index_frames": 1, "extract_flow": 2} | CLIPS
 ANOTHER_SEED = {rule: n for rule, n in CLIPS.items() if rule != "extract_flow"}
@@ -82,12 +82,12 @@ def in_preset(path, value):
         pytest.param(
             # The row random has a rate of its own.
             in_preset("evaluation.finetuning.optimizer.learning_rate", 0.00123),
-            {"finetune": 4, "test_model": 4, "build_table5": 1},
+            {"finetune": 4, "test_model": 4, "build_table": 1},
             id="fine-tuning rate",
         ),
         pytest.param(
             in_preset("evaluation.test.num_clips", 3),
-            {"test_model": 5, "build_table5": 1},
+            {"test_model": 5, "build_table": 1},
             id="test",
         ),
         pytest.param({"targets": {"smoke": {"seeds": [0, 1]}}}, ANOTHER_SEED, id="seed"),
@@ -102,7 +102,7 @@ def test_edit_of_one_row_spares_the_other_rows(smoke):
 
     row = "results/evaluation/*/mers/split1/seed0"
     assert sorted(plan) == [
-        ("build_table5", TABLE),
+        ("build_table", TABLE),
         ("finetune", f"{row}/model.pt"),
         ("test_model", f"{row}/test.parquet"),
     ]
@@ -118,7 +118,7 @@ def test_changing_a_rate_back_trains_nothing_and_the_other_results_can_be_cleane
     assert second != first
     assert "0.0123" in (second.parents[3] / "settings.json").read_text()
 
-    assert work.counts(TABLE) == {"build_table5": 1}
+    assert work.counts(TABLE) == {"build_table": 1}
     work.make(TABLE)
     assert model.resolve() == first
 

@@ -245,4 +245,4 @@ def test_a_job_that_failed_is_not_forgotten(smoke, tmp_path):
         assert answer.returncode != 0, answer.stdout
         assert "non_finite.json" in answer.stdout
     assert "self_train" in work.counts(TABLE, overlay=overlay)
-    assert work.counts(TABLE).keys() <= {"build_table5"}
+    assert work.counts(TABLE).keys() <= {"build_table"}

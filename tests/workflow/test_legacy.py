@@ -35,7 +35,7 @@ def test_a_training_with_other_settings_is_named_and_kept_until_they_come_back(f
     assert work.counts(TABLE, overlay=OTHER_RATE) == {
         "finetune": 1,
         "test_model": 1,
-        "build_table5": 1,
+        "build_table": 1,
     }
     assert work.plan(TABLE) == []
     assert (work.folder / MODEL).is_symlink()

@@ -35,7 +35,7 @@ def test_snakemake_commands_can_be_given(workspace):
     answer = workspace().snakemake(*demo, "-n")
 
     assert answer.returncode == 0, answer.stdout
-    assert "build_table5" in answer.stdout
+    assert "build_table" in answer.stdout
 
 
 def test_the_demo_measures_every_implemented_row(workspace):
@@ -43,7 +43,8 @@ def test_the_demo_measures_every_implemented_row(workspace):
 
     jobs = dict(workspace(**example).arguments_of_jobs("results/demo_table5.csv"))
 
-    reasons = jobs["pipelines.tables.build_table5"]["table"]["unavailable"]
+    rows = jobs["pipelines.tables.build_table"]["rows"]
+    reasons = {row["method"]: row["unavailable"] for row in rows}
     assert reasons == dict.fromkeys(example["targets"]["demo"]["methods"], "")
     assert {"random", "appearance", "mers", "mars", "supervised", "motionfit"} <= {*reasons}
 

@@ -5,10 +5,8 @@ paper: MoDist
 printed: Table 4
 presets: {paper: modist}
 protocol: modist_ssv2_full
+setups: [modist_clips]
 changes: # without the warm-up of 0.19 epochs; decay as in SlowFast
-  # Supervised pretraining uses 8 x 8 clips like the other recipes; the protocol has clips of its own.
-  clips.num_frames: {from: 16, to: 8}
-  clips.stride: {from: 1, to: 8}
   evaluation.finetuning: {from: {clips_per_video: 3, batch_size: 8}, to: {clips_per_video: 1, batch_size: 16}}
   evaluation.finetuning.optimizer:
     from: {name: sgd, learning_rate: 0.001, momentum: 0.9, weight_decay: 0.0005}

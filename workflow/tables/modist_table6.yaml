@@ -3,11 +3,7 @@ paper: MoDist
 printed: Table 6
 presets: {paper: modist}
 protocol: modist_low_shot
-setups: [modist_training, modist_finetuning]
-changes:
-  # Supervised pretraining uses 8 x 8 clips like the other recipes; the protocol's clips are 32 x 8.
-  clips.num_frames: {from: 16, to: 8}
-  clips.stride: {from: 1, to: 8}
+setups: [modist_training, modist_finetuning, modist_clips]
 figure:
   x: share of the labels (%)
   measures: [top1]

@@ -1,4 +1,5 @@
-# Images are stored at the 320 px to which section 3.3 resizes them.
+# Images are stored at the 320 px to which section 3.3 resizes them. Without ImageNet, the rows vary the amount of the
+# target's source in the same proportions.
 title: pretraining on single images (MoSI, Table 4)
 base: mosi_table2a
 printed: Table 4
@@ -12,6 +13,7 @@ rows:
   - name: imagenet_s5
     method: mosi
     source: [imagenet_s5]
+    substitute_percent: 17
     changes: &pictures {pretraining.mosi.clips.frame_size: {from: 240, to: 320}}
     columns:
       ucf101: {pretext_top1: [PT=ImageNet-S5|FT=UCF101, Acc-PT], top1: [PT=ImageNet-S5|FT=UCF101, Acc-FT]}
@@ -19,6 +21,7 @@ rows:
   - name: imagenet_s10
     method: mosi
     source: [imagenet_s10]
+    substitute_percent: 33
     changes: *pictures
     columns:
       ucf101: {pretext_top1: [PT=ImageNet-S10|FT=UCF101, Acc-PT], top1: [PT=ImageNet-S10|FT=UCF101, Acc-FT]}
@@ -26,6 +29,7 @@ rows:
   - name: imagenet_s20
     method: mosi
     source: [imagenet_s20]
+    substitute_percent: 67
     changes: *pictures
     columns:
       ucf101: {pretext_top1: [PT=ImageNet-S20|FT=UCF101, Acc-PT], top1: [PT=ImageNet-S20|FT=UCF101, Acc-FT]}
@@ -33,6 +37,7 @@ rows:
   - name: imagenet_s30
     method: mosi
     source: [imagenet_s30]
+    substitute_percent: 100
     changes: *pictures
     columns:
       ucf101: {pretext_top1: [PT=ImageNet-S30|FT=UCF101, Acc-PT], top1: [PT=ImageNet-S30|FT=UCF101, Acc-FT]}

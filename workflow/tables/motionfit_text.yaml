@@ -21,10 +21,11 @@ rows:
     changes: &k128 {clustering.kmeans.num_clusters: {times: 0.128, at_least: 2}}
   - {name: appearance_labels, method: appearance, printed: pseudo-labels from appearance MPLG (same setting), columns: *top1, changes: *k128}
   - {name: all_classes, method: motionfit, printed: "K400 all classes, K=1000", table: Text 4.4, columns: *top1}
-  - {name: validation_videos, method: motionfit, source: [kinetics400_val], note: "what neighbour_labels is counted from: the paper's ablation of them"}
+  - {name: validation_videos, method: motionfit, source: [kinetics400_val], substitute_percent: 100, note: "what neighbour_labels is counted from: the paper's ablation of them"}
   - name: neighbour_labels
     method: motionfit
     source: [kinetics400_val]
+    substitute_percent: 100
     printed: +next/previous-clip pseudo-label prediction
     table: Text 4.4
     measures: [top1, gain]

@@ -3,6 +3,7 @@ paper: MotionFit
 printed: Table 2
 columns: {ucf101: {top1: UCF101 split1 top1 (source=Kinetics-val)}}
 source: [kinetics400_val]
+substitute_percent: 100
 note: the official validation part has some 20,000 videos, the paper's 50,000
 rows:
   - {name: video, method: motionfit, printed: Video, changes: {clustering.units.granularity: video}}

@@ -2,6 +2,7 @@
 title: number of pseudo-labels (MotionFit, Table 3)
 paper: MotionFit
 printed: Table 3
+substitute_percent: 21 # the paper's validation part, as a share of its training videos
 figure:
   x: pseudo-labels K of the paper (other presets, as a share of their own)
   scale: log

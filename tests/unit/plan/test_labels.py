@@ -10,8 +10,9 @@ from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.plan.runs import runs, validated_roles
 from pipelines.plan.stage import ADDRESS
-from pipelines.plan.tables import _row_targets, build_table, build_table5, definition
-from pipelines.settings.methods import METHODS, ROWS_WITHOUT_NETWORK, TABLE5, TEACHERS
+from pipelines.plan.table_rows import _row_targets, definition
+from pipelines.plan.tables import build_table
+from pipelines.settings.methods import METHODS, ROWS_WITHOUT_NETWORK, TEACHERS, transfer_method
 from pipelines.settings.training import LabelsConfig
 from tests.unit.plan.conftest import ROOT
 from tests.workflow.workspace import write_ucf101
@@ -52,7 +53,12 @@ def distinct_rows(plan):
         for row in definition(plan, table).rows:
             keys = [key for key in row.changes if "labels" in key or key.startswith("validation")]
             is_special = row.method in (*TEACHERS, *ROWS_WITHOUT_NETWORK)
-            kind = is_special and row.method, TABLE5.row(row.method).teacher, row.protocol, *keys
+            kind = (
+                is_special and row.method,
+                transfer_method(row.method).teacher,
+                row.protocol,
+                *keys,
+            )
             if kind not in seen and not row.on_encoder and "weights" not in row.changes:
                 seen.add(kind)
                 local_row = msgspec.structs.replace(row, source=None, draws=1)
@@ -113,7 +119,7 @@ def test_only_jobs_whose_labels_differ_from_release_0_5_are_repeated(make_plan):
 
 def test_table_5_says_so_if_only_fine_tuning_has_a_budget(make_plan):
     def remarks(preset):
-        table = build_table5(make_plan(presets={"demo": preset}), "demo").settings["table"]
+        table = build_table(make_plan(presets={"demo": preset}), "demo", "table5").settings
         return " ".join(table["scope"]["differences"])
 
     assert "different labels" in remarks({"evaluation": BUDGET})

@@ -63,7 +63,8 @@ def jobs_of(plan, table):
 def rows_of(plan, table):
     if table != "table5":
         return tables.build_table(plan, TARGETS.get(table, "ucf101"), table).settings["rows"]
-    runs = tables.build_table5(plan, "ucf101").settings["table"]["runs"]
+    rows = tables.build_table(plan, "ucf101", "table5").settings["rows"]
+    runs = [run for row in rows for run in row["runs"]]
     same = {"measures": ["top1"], "retrievals": [""]}
     return [same | {"name": run["method"], "method": run["method"], "runs": [run]} for run in runs]
 

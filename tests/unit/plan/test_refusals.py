@@ -101,8 +101,8 @@ def test_a_target_has_videos_to_train_and_to_test_on(make_plan, tmp_path, target
     gone = {"adapter": "csv", "root": "gone", "splits": ["split1"]}
     plan = make_plan(datasets={"few": few, "gone": gone}, targets={"mine": mine | target})
     if message is None:
-        assert tables.build_table5(plan, "mine").made_from["runs"]
+        assert tables.build_table(plan, "mine", "table5").made_from["runs"]
         return
 
     with pytest.raises(PipelineError, match=message):
-        tables.build_table5(plan, "mine")
+        tables.build_table(plan, "mine", "table5")

@@ -55,7 +55,7 @@ def test_other_settings_than_the_papers_are_named(scope_of, target, config, word
 def test_a_published_value_stays_only_beside_a_comparable_one():
     scope = Scope(complete=WHOLE, listed=WHOLE, source_differences=("another source",))
 
-    same, single, other = qualify([row(), row(num_seeds=1), row(source="a")], scope, "published")
+    same, single, other = qualify([row(), row(num_seeds=1), row(source="a")], scope)
 
     assert same == row()
     assert (single["published"], single["reason"]) == (58.9, ONE_SEED)
@@ -71,7 +71,7 @@ def test_unreadable_videos_count_as_missing(tmp_path):
     write_manifest(tmp_path / "manifest.parquet", videos, {})
     scope = Scope(("s",), WHOLE, WHOLE, str(tmp_path / "manifest.parquet"))
 
-    (qualified,) = qualify([row()], scope, "published")
+    (qualified,) = qualify([row()], scope)
 
     assert qualified["published"] == ""
     assert "1 of 2 test" in qualified["reason"]

@@ -1,12 +1,13 @@
 """Tables that are defined as data: rows share runs, and an edit moves what it is about."""
 
+import json
 import shutil
 
 import pytest
 
 from pipelines.io.errors import ConfigError
 from pipelines.plan.figures import draw_clusters, draw_pretext
-from pipelines.plan.tables import build_leaderboard, build_table, build_table5
+from pipelines.plan.tables import build_table, collect_tables
 
 
 @pytest.fixture
@@ -81,7 +82,9 @@ def test_a_rows_change_of_detection_is_made_and_of_labels_is_not(rows_of):
 
 def table5(make_plan, preset=None, **target):
     plan = make_plan(targets={"demo": target}, presets={"demo": preset or {}})
-    return plan, build_table5(plan, "demo").settings["table"]
+    rows = build_table(plan, "demo", "table5").settings["rows"]
+    columns = {key: {row["name"]: row[key] for row in rows} for key in ("unavailable", "note")}
+    return plan, columns | {"runs": [run for row in rows for run in row["runs"]]}
 
 
 def stages_of(plan, *commands):
@@ -94,7 +97,7 @@ def test_one_setting_limits_the_labels_of_teachers_and_fine_tuning(make_plan):
     teachers = [stage["recipe"]["labels"] for stage in stages_of(plan, "train_teacher")]
     finetuned = [stage["labels"] for stage in stages_of(plan, "finetune")]
     assert [labels["groups_per_class"] for labels in teachers + finetuned] == [2] * (2 + 6)
-    assert any("2 recordings" in remark for remark in table["scope"]["differences"])
+    assert all("2 recordings" in note for note in table["note"].values())
 
 
 def test_the_baseline_with_equal_compute_trains_on_as_many_clips_as_motionfit(make_plan):
@@ -150,7 +153,7 @@ def test_the_upper_bound_is_run_where_the_source_has_further_labels(make_plan, p
 
 def test_the_image_teacher_is_shared_and_only_fetched_for_rows_that_are_named(make_plan):
     plan, _ = table5(make_plan)
-    build_leaderboard(plan, "demo")
+    build_table(plan, "demo", "leaderboard")
     assert not stages_of(plan, "fetch_image_network")
 
     plan, _ = table5(make_plan, methods=["stc", "distinit"], seeds=[0, 1])
@@ -167,3 +170,49 @@ def test_only_tables_with_seeds_and_draws_differ_from_release_0_5(
     stage = build_table(make_plan(targets={"demo": {"seeds": seeds}}), "demo", table)
 
     assert ("interval_version" in stage.made_from) == is_rebuilt
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("name: MERS", "name: Feature regression"),
+        ("caption: the labelled videos alone", "caption: labels"),
+        ("name: MERS", "name: MERS\n    changes: {clips.num_frames: 2}"),
+        ("rows:\n", "rows:\n  - {method: mosi, name: MoSI, stage: pretrain}\n"),
+    ],
+)
+def test_an_edit_of_table_5_changes_its_settings(rows_of, old, new):
+    edited = rows_of("smoke", "table5", lambda text: text.replace(old, new))
+
+    assert edited != rows_of("smoke", "table5")
+
+
+def test_any_recipe_follows_the_papers_rows_of_table_5(make_plan):
+    _, table = table5(make_plan, methods=["mosi", "distinit", "motion_teacher"])
+
+    reasons = table["unavailable"]
+    assert [*reasons][-3:] == ["motionfit", "motion_teacher", "mosi"]
+    assert [name for name in reasons if not reasons[name]] == ["distinit", "motion_teacher", "mosi"]
+    assert "timm/" in reasons["stc"]
+
+
+def test_a_table_5_of_release_0_6_is_current_until_its_runs_change(make_plan, tmp_path):
+    def stage(**target):
+        planned = build_table(make_plan(targets={"demo": target}), "demo", "table5")
+        planned.folder = str(tmp_path)
+        return planned
+
+    stored = {"version": "build_table5 1", "settings": {"table": {}}}
+    stored["made_from"] = {"runs": stage().made_from["runs"][::-1]}
+    (tmp_path / "settings.json").write_text(json.dumps(stored))
+
+    assert stage().is_stored()
+    assert not stage(seeds=[1]).is_stored()
+
+
+def test_all_tables_are_those_that_need_no_other_kind_of_dataset(make_plan):
+    plan = make_plan()
+
+    left_out = {*plan.tables} - {*collect_tables(plan, "demo").made_from["table"]}
+
+    assert left_out == {"modist_table4", "modist_table5", "encoders", "leaderboard", "verdicts"}

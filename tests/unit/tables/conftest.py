@@ -48,21 +48,35 @@ def runs(tmp_path):
     return Runs(tmp_path / "runs")
 
 
-def table_config(methods, records=(), **changes):
-    """What a table with a row for each method is told."""
+def row(name, runs, **changes):
     return {
-        "target": "mine",
-        "dataset": "demo",
-        "source": "many",
+        "name": name,
+        "method": "mosi",
         "backbone": "r2plus1d-tiny",
         "num_frames": 8,
         "resolution": 56,
-        "is_smoke": False,
-        "methods": methods,
-        "unavailable": dict.fromkeys(methods, ""),
-        "runs": records,
+        "source": "many",
+        "measures": ["top1"],
+        "gain_over": "",
+        "supervised": "supervised",
+        "published": {},
+        "unavailable": "",
+        "note": "",
+        "runs": runs,
+        "histories": ["" for _ in runs],
+        "retrievals": ["" for _ in runs],
         **changes,
     }
+
+
+def table_config(layout, methods, records=(), **changes):
+    """The settings of a table with a row for each method; `changes` are by method."""
+    rows = []
+    for method in methods:
+        runs = [record for record in records if record["method"] == method]
+        rows.append(row(method, runs, method=method, title=method, **changes.get(method, {})))
+    told = {"title": "a title", "target": "mine", "is_smoke": False, "others": []}
+    return told | {"layout": layout, "rows": rows}
 
 
 @pytest.fixture

@@ -11,10 +11,13 @@ def test_what_has_been_measured_stands_beside_what_is_missing(runs, tmp_path):
     (tmp_path / "runs/mers/split1/0-0/model.pt").unlink()
     records.append(records[1] | {"seed": 1, "predictions": "results/later.parquet"})
     records.append(records[0] | {"method": "mars", "predictions": "results/last.parquet"})
-    config = table_config(["random", "mers", "mars"], records, dataset="ucf101")
+    methods, mars = ["random", "mers", "mars"], {"published": {"top1": 82.2}}
+    tables = {
+        name: table_config(name, methods, records, mars=mars) for name in ("table5", "leaderboard")
+    }
     out = tmp_path / "summary.md"
 
-    run_command(build_summary, table5=config, leaderboard=config, out=out)
+    run_command(build_summary, **tables, out=out)
 
     leaderboard, table5, _ = out.read_text().split("\n## ")[1:]
     rows = [" ".join(line.replace("|", " ").split()) for line in leaderboard.splitlines()]

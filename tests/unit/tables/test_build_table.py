@@ -7,30 +7,10 @@ from pipelines.evaluation.metrics import Repeat
 from pipelines.evaluation.prediction_store import Retrieved, write_retrieved
 from pipelines.io.parquet import read_stamp, read_table
 from pipelines.tables import build_table
-from pipelines.tables.build_table import gain_of, percent_of
+from pipelines.tables.measures import gain_of, percent_of
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA
 from pipelines.training.history_store import write_history
-
-
-def row(name, runs, **changes):
-    return {
-        "name": name,
-        "method": "mosi",
-        "backbone": "r2plus1d-tiny",
-        "num_frames": 8,
-        "resolution": 56,
-        "source": "many",
-        "measures": ["top1"],
-        "gain_over": "",
-        "supervised": "supervised",
-        "published": {},
-        "unavailable": "",
-        "note": "",
-        "runs": runs,
-        "histories": ["" for _ in runs],
-        "retrievals": ["" for _ in runs],
-        **changes,
-    }
+from tests.unit.tables.conftest import row
 
 
 @pytest.fixture

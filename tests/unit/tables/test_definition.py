@@ -1,7 +1,8 @@
 import pytest
 
 from pipelines.io.errors import ConfigError
-from pipelines.tables.definition import read_definition, resolved
+from pipelines.settings.relative import absolute
+from pipelines.tables.definition import read_definition
 
 TABLE = """
 title: a table
@@ -130,7 +131,7 @@ PRESET = {"k": 1000, "rate": 0.5, "size": [128, 171], "net": "r2plus1d-18", "fla
     ],
 )
 def test_changes_are_worked_out_against_the_preset(path, value, expected):
-    assert resolved({path: value}, PRESET) == {path: expected}
+    assert absolute({path: value}, PRESET) == {path: expected}
 
 
 SCHEDULE = {"length": 120, "drops": [40, 60]}
@@ -155,4 +156,4 @@ SCHEDULE = {"length": 120, "drops": [40, 60]}
 def test_an_exchange_wants_all_that_it_names(path, old, new, expected):
     preset = PRESET | {"tuning": {"batch": 8, "sum": 1, "schedule": SCHEDULE}}
 
-    assert resolved({path: {"from": old, "to": new}}, preset) == expected
+    assert absolute({path: {"from": old, "to": new}}, preset) == expected

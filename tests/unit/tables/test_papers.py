@@ -6,7 +6,8 @@ import pytest
 import yaml
 
 from pipelines.settings.load import read_settings
-from pipelines.tables.definition import read_definition, resolved
+from pipelines.settings.relative import absolute
+from pipelines.tables.definition import read_definition
 
 ROOT = Path(__file__).resolve().parents[3]
 TABLES = ROOT / "workflow/tables"
@@ -25,7 +26,7 @@ def rows(settings):
         found = []
         for path in sorted(TABLES.glob(f"{pattern}.yaml")):
             for row in read_definition(path).rows:
-                changes = resolved(row.changes, settings.presets[root])
+                changes = absolute(row.changes, settings.presets[root])
                 name = settings.presets.name(root, changes, row.judged_by("ucf101"))
                 found.append((row, settings.presets[name]))
         assert found

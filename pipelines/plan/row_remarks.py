@@ -1,0 +1,49 @@
+"""Remarks on what a row of a table really gets. Rewording one rebuilds finished tables."""
+
+from collections.abc import Iterable, Iterator
+
+from pipelines.plan.plan import Plan
+from pipelines.settings.relative import absolute
+from pipelines.settings.sections import Section, at_path
+from pipelines.tables.definition import RowDefinition, TableDefinition
+from pipelines.tables.runs_store import RunConfig
+
+
+def teacher_labels(dataset: str, runs: Iterable[RunConfig]) -> Iterator[str]:
+    """Name the labels of teachers that are trained on another split than the tested one."""
+    labels = {run.teacher_labels for run in runs if run.teacher_labels != f"{dataset}.{run.split}"}
+    if names := sorted(labels - {""}):
+        yield f"teacher labels {', '.join(names)} for all splits"
+
+
+def label_budget(plan: Plan, target: str, method: str) -> Iterator[str]:
+    labels = plan.labels(plan.preset(target))
+    if count := labels.groups_per_class:
+        recordings = "1 recording" if count == 1 else f"{count} recordings"
+        share = f"{100 * labels.fraction:g} % of the " if labels.fraction < 1 else ""
+        yield f"{share}labels of at most {recordings} per class"
+    is_own_source = plan.dataset(target) in plan.datasets.in_target(target)
+    if method == "supervised" and is_own_source and (labels.per_class or labels.fraction < 1):
+        yield "pretrained on the labels of all training videos"
+
+
+def unapplied_changes(preset: Section, table: TableDefinition, row: RowDefinition) -> Iterator[str]:
+    """Name the values that set a row apart in the paper, but that a preset does not get."""
+    for path, change in row.changes.items():
+        is_shared = all(other.changes.get(path) == change for other in table.rows)
+        if is_shared or absolute({path: change}, preset):
+            continue
+        current = at_path(preset, path)
+        if isinstance(current, str | int) and current != change["to"]:
+            yield f"{path} stays {current} instead of becoming {change['to']}"
+
+
+def unscaled_stride(base: Section, changed: Section, row: RowDefinition) -> Iterator[str]:
+    """Warn if a protocol's stride, which is for 30 fps, applies to subsampled frames."""
+    path, fps = "evaluation.clips.stride", changed["frames"]["target_fps"]
+    stride, usual = at_path(changed, path), at_path(base, path)
+    if fps and stride != usual and row.protocol and path not in row.changes:
+        yield (
+            f"the protocol's frames are {stride / fps:.2g} s apart and the preset's "
+            f"{usual / fps:.2g} s: see the setting tables.fixed"
+        )

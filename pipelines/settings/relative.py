@@ -1,0 +1,46 @@
+"""Overrides that are relative to a preset, so that one definition serves every preset.
+
+- ``{times: 2}`` multiplies the preset's value; ``{times: 0.128, at_least: 2}`` adds a lower bound.
+- ``{from: r2plus1d-18, to: r2d3d-18}`` applies only if the preset has the value `from`. For a
+  section, the keys in `to` are set if all keys in `from` match.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+from pipelines.io.errors import ConfigError
+from pipelines.settings.sections import Section, at_path, is_known, merged
+
+
+def absolute(changes: Mapping[str, Any], preset: Section) -> Section:
+    """Resolve relative overrides against a preset; integers stay integers."""
+    result: Section = {}
+    for path, value in changes.items():
+        if not is_known(preset, path):
+            raise ConfigError(f"{path}: the preset has no such key")
+        current = at_path(preset, path)
+        if isinstance(value, dict) and "times" in value and value.keys() <= {"times", "at_least"}:
+            result[path] = _times(path, current, value["times"], value.get("at_least", 1))
+        elif isinstance(value, dict) and value.keys() == {"from", "to"}:
+            result |= _exchanged(path, current, value["from"], value["to"])
+        else:
+            result[path] = value
+    return result
+
+
+def _exchanged(path: str, current: Any, old: Any, new: Any) -> Section:  # noqa: ANN401 - any value
+    """Return the overrides for `new` if the preset's value matches `old`, else {}."""
+    # Merging compares only the keys that `old` has.
+    if merged({path: current}, {path: old}) != {path: current}:
+        return {}
+    if isinstance(old, dict):
+        return {f"{path}.{key}": value for key, value in new.items()}
+    return {path: new}
+
+
+def _times(path: str, current: Any, factor: float, least: float) -> Any:  # noqa: ANN401 - any value
+    if isinstance(current, list):
+        return [_times(path, item, factor, least) for item in current]
+    if isinstance(current, bool) or not isinstance(current, int | float):
+        raise ConfigError(f"{path}: times needs a number, the preset has {current!r}")
+    return max(least, round(current * factor)) if isinstance(current, int) else current * factor

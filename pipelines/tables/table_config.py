@@ -1,0 +1,45 @@
+"""What planning tells the commands about a table: its rows and their runs."""
+
+import msgspec
+
+from pipelines.action_boxes.detection_store import MAX_LABELS_PER_FRAME
+from pipelines.io.command import Arguments
+from pipelines.tables.definition import Layout, Printed
+from pipelines.tables.runs_store import RunConfig
+from pipelines.tables.scope import Scope
+
+
+class RowConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    name: str
+    method: str
+    backbone: str  # Architecture of the tested network.
+    num_frames: int  # Frames per clip.
+    resolution: int  # Crop size in px.
+    source: str  # Datasets used without labels.
+    measures: tuple[str, ...]  # Metrics to report, one table line each.
+    gain_over: str  # Baseline row of the measure `gain`.
+    supervised: str  # Reference row of the measure `percent_of_supervised`.
+    published: dict[str, float]  # The paper's value for each metric.
+    unavailable: str  # Why the row has no score, or "".
+    note: str
+    runs: tuple[RunConfig, ...]  # One per split, seed and label subset.
+    # Training curves of the runs' initial weights, or "", in the order of `runs`.
+    histories: tuple[str, ...]
+    retrievals: tuple[str, ...]  # Retrieval or detection files, or "", in the order of `runs`.
+    # Maximum (box, class) pairs per frame that frame-mAP scores; None means no limit.
+    max_labels_per_frame: int | None = MAX_LABELS_PER_FRAME
+    has_other_source: bool = False  # Whether the target's source replaces a missing one.
+    title: str = ""  # Name to display.
+    caption: str = ""
+    additional_labels: str = ""
+    is_quoted: bool = False  # Whether the row shows the published value instead of a score.
+
+
+class TableConfig(Arguments, kw_only=True):
+    title: str
+    target: str
+    is_smoke: bool
+    rows: tuple[RowConfig, ...]
+    others: tuple[Printed, ...]  # Published values of methods that are not implemented.
+    scope: Scope = Scope()
+    layout: Layout = "measures"

@@ -1,0 +1,69 @@
+import pandas as pd
+import pytest
+from scipy.stats import ttest_rel
+
+from pipelines.figures.draw_claims import forest_plot
+from pipelines.tables import build_table, collect_tables
+from tests.commands import run_command
+from tests.unit.tables.conftest import row, table_config
+
+BASELINE = (20, 50, 80)
+
+
+@pytest.fixture
+def claim(build, runs):
+    def built(scores, repeated="seed"):
+        def records(method, values):
+            return [
+                runs.record(method, [1] * score + [0] * (100 - score), **{repeated: index})
+                for index, score in enumerate(values)
+            ]
+
+        gain = {"measures": ["top1", "gain"], "gain_over": "1/t/a", "published": {"gain": 7.3}}
+        rows = [
+            row("1/t/a", records("a", BASELINE)),
+            row("1/t/b", records("b", scores), title="b wins", **gain),
+        ]
+        scope = {"differences": ["another preset"]}
+        _, out = build(build_table, **table_config("claims", []) | {"rows": rows, "scope": scope})
+        return pd.read_csv(out / "t.csv")
+
+    return built
+
+
+@pytest.mark.parametrize(
+    ("scores", "verdict"),
+    [((24, 55, 86), "confirmed"), ((16, 45, 74), "contradicted"), ((30, 49, 86), "inconclusive")],
+)
+def test_the_verdict_follows_from_the_paired_interval(claim, scores, verdict):
+    table = claim(scores)
+
+    (line,) = table.itertuples()
+    expected = pytest.approx([*ttest_rel(scores, BASELINE).confidence_interval()], abs=0.01)
+    assert [line.low, line.high] == expected
+    assert (line.row, line.baseline, line.verdict, line.published_effect) == (
+        "b",
+        "a",
+        verdict,
+        7.3,
+    )
+    (axes,) = forest_plot(table, "").axes
+    assert axes.collections[0].get_segments()[0][:, 0].tolist() == expected
+    assert [text.get_text() for text in axes.texts] == [verdict]
+
+
+def test_draws_on_one_pretrained_network_decide_nothing(claim):
+    assert claim((24, 55, 86), repeated="draw")["verdict"].tolist() == ["inconclusive"]
+
+
+@pytest.mark.parametrize("layout", ["table5", "measures"])
+def test_collected_tables_keep_their_scores_and_warn_of_one_seed(build, runs, layout):
+    _, out = build(build_table, **table_config(layout, ["mosi"], [runs.record("mosi", [1, 0])]))
+
+    run_command(
+        collect_tables, target="x", titles=["t"], tables=[out / "t.csv"], out=out / "all.md"
+    )
+
+    page = (out / "all.md").read_text()
+    assert "| mosi | top1 | 50.0 |" in " ".join(page.split())
+    assert collect_tables.ONE_SEED in page

@@ -118,11 +118,11 @@ class Stage:
             stored = Stage.read(self.path)
             if stored.command in ("build_table5", "build_leaderboard"):
                 # Legacy (0.6): their settings had another form, so compare the runs.
-                return stored._table_inputs() == self._table_inputs()
+                return stored.table_inputs() == self.table_inputs()
             return stored.digest() == self.digest()
         return False
 
-    def _table_inputs(self) -> tuple[set[str], str | None]:
+    def table_inputs(self) -> tuple[set[str], str | None]:
         return {*self.made_from["runs"]}, self.made_from.get("content")
 
 

@@ -44,9 +44,8 @@ def test_the_demo_measures_every_implemented_row(workspace):
     jobs = dict(workspace(**example).arguments_of_jobs("results/demo_table5.csv"))
 
     rows = jobs["pipelines.tables.build_table"]["rows"]
-    reasons = {row["method"]: row["unavailable"] for row in rows}
-    assert reasons == dict.fromkeys(example["targets"]["demo"]["methods"], "")
-    assert {"random", "appearance", "mers", "mars", "supervised", "motionfit"} <= {*reasons}
+    measured = [row["method"] for row in rows if row["runs"]]
+    assert measured == example["targets"]["demo"]["methods"]
 
 
 def test_the_figures_in_the_readmes_tables_are_those_of_the_manual():

@@ -68,7 +68,7 @@ def test_a_dry_run_ends_with_its_price_and_the_rows_that_it_lacks(workspace):
     work = workspace(targets={"ucf101": {"source": ["ucf101"]}})
     write_ucf101(work.folder / "data/ucf101")
 
-    answer = work.snakemake("results/ucf101_mosi_table4.csv", "-n")
+    answer = work.snakemake("results/ucf101_mosi_table5.csv", "-n")
 
     last_lines = answer.stdout.partition("This was a dry-run")[2]
     for word in (
@@ -76,7 +76,7 @@ def test_a_dry_run_ends_with_its_price_and_the_rows_that_it_lacks(workspace):
         "H200",
         "disk space",
         "results/ucf101_plan.csv",
-        "source imagenet",
+        "source kinetics400",
     ):
         assert word in last_lines
 

@@ -29,7 +29,7 @@ from torch.nn import functional
 
 from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, ContractError
-from pipelines.models.weights import read_checkpoint
+from pipelines.models.weights import read_state_of
 from pipelines.settings.motion import RaftParameters
 from pipelines.settings.values import short_side_size
 from pipelines.video.decoding import FlowArray, FrameArray, resized
@@ -132,9 +132,7 @@ def load_weights(module: nn.Module, variant: str, path: str | None) -> str:
     # Checkpoints may omit BatchNorm's step counters, which inference does not use.
     state = {k: v for k, v in module.state_dict().items() if k.endswith("num_batches_tracked")}
     try:
-        # DataParallel prefixes every key with "module.".
-        state |= {k.removeprefix("module."): v for k, v in read_checkpoint(file).items()}
-        module.load_state_dict(state)
+        module.load_state_dict(state | read_state_of(module, file))
     except (ContractError, RuntimeError) as error:
         raise ConfigError(
             f"motion.raft.weights: {file} does not match RAFT {variant}: {error}; choose the "

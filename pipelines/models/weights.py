@@ -6,7 +6,8 @@ Equal weights, metadata and provenance give identical bytes.
 import hashlib
 import io
 import json
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypedDict
@@ -162,3 +163,43 @@ def read_checkpoint(path: Path) -> dict[str, torch.Tensor]:
             f"{listed([*map(str, non_tensors)])}"
         )
     return content
+
+
+# Modules that DataParallel, torch.compile, FSDP and activation checkpointing insert at any depth.
+WRAPPERS = ("module", "_orig_mod", "_fsdp_wrapped_module", "_checkpoint_wrapped_module")
+
+
+def unprefixed_keys(keys: Iterable[str], is_expected: Callable[[str], bool]) -> dict[str, str]:
+    """Find a network in a checkpoint; map its keys there to the keys without their prefix.
+
+    The prefix is the one that leaves the most expected keys. Keys outside it are omitted.
+
+    >>> unprefixed_keys(["net._orig_mod.conv.bias", "head.bias"], lambda key: key == "conv.bias")
+    {'net._orig_mod.conv.bias': 'conv.bias'}
+    """
+    paths = {key: tuple(name for name in key.split(".") if name not in WRAPPERS) for key in keys}
+    counts = Counter(
+        path[:depth]
+        for path in paths.values()
+        for depth in range(len(path))
+        if is_expected(".".join(path[depth:]))
+    )
+    if not counts:
+        raise ContractError(f"expected this network's keys, found others: {listed([*paths], 3)}")
+    most = max(counts.values())
+    prefix, *others = sorted(prefix for prefix, count in counts.items() if count == most)
+    if prefix and others:
+        names = listed([f"`{'.'.join(one)}.`" for one in (prefix, *others)])
+        raise ContractError(
+            f"expected one network, found its keys under {names}; save a state dict with only "
+            "the network that you want"
+        )
+    depth = len(prefix)
+    return {key: ".".join(path[depth:]) for key, path in paths.items() if path[:depth] == prefix}
+
+
+def read_state_of(module: torch.nn.Module, path: Path) -> dict[str, torch.Tensor]:
+    """Read a module's state dict from a third-party checkpoint, whatever prefix its keys have."""
+    state, expected = read_checkpoint(path), module.state_dict()
+    names = unprefixed_keys(state, lambda key: key in expected)
+    return {name: state[key] for key, name in names.items()}

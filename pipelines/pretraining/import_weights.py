@@ -13,14 +13,14 @@ import torch
 from torch.nn import functional
 
 from pipelines.io.command import Arguments, Output, log, run
-from pipelines.io.errors import ConfigError, ContractError
+from pipelines.io.errors import ConfigError, ContractError, listed
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.encoder_files import licence
 from pipelines.models.factorised import S3D_STAGES
 from pipelines.models.heads import build_classifier
 from pipelines.models.published_encoder import encoder_backbone, load_encoder
 from pipelines.models.transformers import MVIT_DEPTHS
-from pipelines.models.weights import ModelMeta, read_checkpoint, save_model
+from pipelines.models.weights import ModelMeta, read_checkpoint, save_model, unprefixed_keys
 
 # A key map translates module names of a published checkpoint to ours; tensor names (`weight`,
 # `running_mean`, ...) are the same everywhere. Missing or unexpected backbone keys are an error.
@@ -53,7 +53,8 @@ class KeyMap:
 
     # Module name in the checkpoint -> module name in our backbone; the longest prefix wins.
     modules: Mapping[str, str]
-    # Prefixes that the published keys may have, outermost first.
+    # Prefixes of the published keys, outermost first. Other prefixes are found too, but only these
+    # select among several networks in one file, such as MoCo's query and key encoders.
     wrappers: tuple[str, ...] = ("module.",)
     # Function that reshapes a checkpoint tensor to match the backbone's, as in kernel inflation.
     fit: Callable[[torch.Tensor, torch.Tensor], torch.Tensor] = lambda published, _: published
@@ -92,18 +93,21 @@ def load_weights(
         raise ConfigError(
             f"unknown layout {layout!r} of weights for {name}; choose one of {', '.join(maps)}"
         )
-    expected_state = backbone.state_dict()
-    filled, skipped, problems = _mapped(maps[layout], state, expected_state)
-    problems += [
-        f"{key} {tuple(value.shape)} is missing"
-        for key, value in expected_state.items()
-        if key not in filled and not key.endswith(OPTIONAL)
-    ]
+    key_map, expected_state = maps[layout], backbone.state_dict()
+    bare_keys = {key: key_map.bare(key) for key in state}
+    filled, skipped, problems = _mapped(key_map, state, bare_keys, expected_state)
+    if problems:
+        try:
+            bare_keys = unprefixed_keys(state, lambda key: key_map.target(key) in expected_state)
+        except ContractError as error:
+            raise ContractError(f"architecture {name} (layout {layout}): {error}") from error
+        filled, skipped, problems = _mapped(key_map, state, bare_keys, expected_state)
     if problems:
         more = len(problems) - PROBLEMS_SHOWN
         shown = problems[:PROBLEMS_SHOWN] + ([f"and {more} more"] if more > 0 else [])
         raise ContractError(
-            f"weights do not match the architecture {name} (layout {layout}): {'; '.join(shown)}"
+            f"weights do not match the architecture {name} (layout {layout}): {'; '.join(shown)}. "
+            f"The file's keys are {listed([*state], 3)}"
         )
     backbone.load_state_dict(filled, strict=False)
     log.info("%s: %d tensors loaded, skipped: %s", name, len(filled), skipped)
@@ -111,13 +115,16 @@ def load_weights(
 
 
 def _mapped(
-    key_map: KeyMap, state: Mapping[str, torch.Tensor], expected_state: Mapping[str, torch.Tensor]
+    key_map: KeyMap,
+    state: Mapping[str, torch.Tensor],
+    bare_keys: Mapping[str, str],
+    expected_state: Mapping[str, torch.Tensor],
 ) -> tuple[dict[str, torch.Tensor], list[str], list[str]]:
     """Rename checkpoint tensors to the backbone's keys; also list skipped keys and mismatches."""
     filled: dict[str, torch.Tensor] = {}
     skipped, problems = [], []
     for key, published in state.items():
-        bare = key_map.bare(key)
+        bare = bare_keys.get(key, "")
         if bare.split(".")[0] not in key_map.roots:
             skipped.append(key)
             continue
@@ -131,6 +138,11 @@ def _mapped(
             problems.append(f"{key} {tuple(published.shape)} does not match {target} {expected}")
             continue
         filled[target] = value
+    problems += [
+        f"{key} {tuple(value.shape)} is missing"
+        for key, value in expected_state.items()
+        if key not in filled and not key.endswith(OPTIONAL)
+    ]
     return filled, skipped, problems
 
 

@@ -260,15 +260,15 @@ def _build_torchvision(parameters: PeopleParameters) -> Detector:
     import torch
     from torchvision.models import detection
 
-    from pipelines.models.weights import read_checkpoint
+    from pipelines.models.weights import read_state_of
 
     path = _existing(parameters)
     if not hasattr(detection, parameters.model):
         raise ConfigError(f"people.model: torchvision has no detector {parameters.model!r}")
     network: Any = getattr(detection, parameters.model)(weights=None, weights_backbone=None)
     try:
-        network.load_state_dict(read_checkpoint(path))
-    except RuntimeError as error:
+        network.load_state_dict(read_state_of(network, path))
+    except (ContractError, RuntimeError) as error:
         raise ConfigError(
             f"people.path: {path} does not match {parameters.model}: {error}"
         ) from error

@@ -170,6 +170,15 @@ def test_weights_are_loaded_and_recorded(small, saved):
     assert "BSD-3-Clause" in record["licence"]
 
 
+def test_weights_may_have_any_prefix(small, saved):
+    state = torch.load(saved, weights_only=True)
+    torch.save({f"flow._orig_mod.{key}": 2 * value for key, value in state.items()}, saved)
+
+    load_weights(small, "small", str(saved))
+
+    assert all((weight == 1).all() for weight in small.parameters())
+
+
 def test_every_key_that_does_not_fit_is_named(small, saved):
     state = torch.load(saved, weights_only=True)
     lost = "update_block.flow_head.conv1"

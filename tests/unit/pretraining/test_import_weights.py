@@ -3,6 +3,7 @@ import hashlib
 import pytest
 import torch
 
+from pipelines.io.errors import ContractError
 from pipelines.models.backbones import build_backbone
 from pipelines.models.heads import build_classifier, take_backbone
 from pipelines.models.weights import load_classifier, load_stored_model
@@ -49,3 +50,28 @@ def test_what_was_skipped_and_the_file_are_on_record(published, take, caplog):
     checksum = hashlib.sha256(path.read_bytes()).hexdigest()
     assert notes == {"layout": "ours", "file_sha256": checksum, "skipped": "fc.weight"}
     assert "skipped: ['fc.weight']" in caplog.text
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    ["_orig_mod.{}.{}", "model.backbone.{}.{}", "module.0.net.{}.{}", "a.stem.{}._orig_mod.{}"],
+)
+def test_any_prefix_is_found(pattern):
+    source, target = build_backbone("tiny3d", 3).state_dict(), build_backbone("tiny3d", 3)
+    state = {pattern.format(*key.split(".", 1)): value + 1 for key, value in source.items()}
+
+    skipped = import_weights.load_weights(target, "tiny3d", state | {"head.bias": 0}, "ours")
+
+    assert skipped == ("head.bias",)
+    assert all(torch.equal(value, source[key] + 1) for key, value in target.state_dict().items())
+
+
+@pytest.mark.parametrize(
+    ("prefixes", "shown"), [(["online.", "ema."], "`ema.`.*`online.`"), (["my_"], "my_stem")]
+)
+def test_two_networks_or_unknown_names_are_shown(prefixes, shown):
+    backbone = build_backbone("r2plus1d-tiny", 3)
+    state = {one + key: value for one in prefixes for key, value in backbone.state_dict().items()}
+
+    with pytest.raises(ContractError, match=shown):
+        import_weights.load_weights(backbone, "r2plus1d-tiny", state, "ours")

@@ -27,7 +27,8 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         "make", help="build any result of the workflow", prefix_chars="\0", add_help=False
     )
     parser.set_defaults(command=_make)
-    parser.add_argument("options", nargs="*")
+    # Unlike "*", REMAINDER keeps a `--`, which ends a list such as that of --configfile.
+    parser.add_argument("options", nargs=argparse.REMAINDER)
     clean = commands.add_parser("clean", help="list or remove unused results")
     clean.set_defaults(command=_clean)
     clean.add_argument("--remove", action="store_true", help="delete the listed folders")

@@ -80,3 +80,13 @@ def test_a_wrong_override_ends_with_one_line(workspace, words):
     assert answer.returncode == 1
     assert words[-1][-3:] in answer.stdout.splitlines()[-1]
     assert 'File "' not in answer.stdout
+
+
+def test_two_dashes_end_the_list_of_configuration_files(workspace):
+    work = workspace()
+    (work.folder / "mine.yaml").write_text("set: clips.stride=3")
+
+    answer = work.execute([*MOTION, "-n", "--configfile", "mine.yaml", "--", MODEL])
+
+    assert answer.returncode == 0, answer.stdout
+    assert "finetune" in answer.stdout

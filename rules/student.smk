@@ -20,17 +20,20 @@ rule extract_student_inputs:
     params:
         settings=settings_of(student.extract_student_inputs),
         root=root,
+        ids=computed(student.clip_list),
     shell:
         "python -m pipelines.student.extract_student_inputs {params.settings}"
         " --videos {input.videos} --root={params.root:q} --network {input.network}"
         " --out {output.out} --appearance {output.appearance} --skipped {output.skipped}"
+        " --ids {params.ids}"
 
 
 rule label_with_teacher:
     input:
         **CLASSIFIER_INPUTS,
-        source_looks=files("{source_looks}"),
-        manifests=files("results/data/{manifests}/manifest.parquet"),
+        source_looks=computed(student.source_looks),
+        source_motion=computed(student.source_motion),
+        comparison=files("{comparison}"),
     output:
         out=f"{TEACHER_RUN}/test.parquet",
         model=f"{TEACHER_RUN}/test.safetensors",
@@ -50,8 +53,8 @@ rule label_with_teacher:
         " --manifest {input.manifest} --features {input.features} --looks {input.looks}"
         " --looks-encoder {input.looks_encoder} --source-features {input.source_features}"
         " --source {input.source} --matches {input.matches} --source-looks {input.source_looks}"
-        " --manifests {input.manifests} --out {output.out} --model {output.model}"
-        " --targets {output.targets}"
+        " --source-motion {input.source_motion} --comparison {input.comparison}"
+        " --out {output.out} --model {output.model} --targets {output.targets}"
 
 
 rule train_student:
@@ -92,6 +95,7 @@ rule export_student:
         network=files(IMAGE_NETWORK, student.export_student),
         manifest=files("results/data/{dataset}/manifest.parquet", student.export_student),
         default_model="results/{target}_model/config.json",
+        methods="results/{target}.csv",
     output:
         "results/{target}_student/config.json",
         "results/{target}_student/model.safetensors",
@@ -111,4 +115,4 @@ rule export_student:
         " --student-tests {input.student_tests} --teacher-tests {input.teacher_tests}"
         " --weights {input.weights} --teacher {input.teacher} --network {input.network}"
         " --manifest {input.manifest} --default-model {input.default_model}"
-        " --comparison {output.comparison}"
+        " --methods {input.methods} --comparison {output.comparison}"

@@ -1,7 +1,8 @@
 """Command: train a classifier of cached features and predict test or validation videos."""
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 import numpy as np
@@ -10,14 +11,15 @@ from numpy.typing import NDArray
 from pipelines.classifiers.feature_classifier import FeaturePair, TrainedClassifier, TrainingVideos
 from pipelines.classifiers.methods import fit
 from pipelines.classifiers.motion_match import COMPARISONS
+from pipelines.classifiers.unlabelled_clips import ClipFolder, UnlabelledUse, screen
 from pipelines.data.labelled_videos import LabelledVideos, read_labelled_videos, scored_videos
-from pipelines.data.manifest import read_manifest
+from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
 from pipelines.features.motion_grid import SHAPE
 from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
-from pipelines.io.features_store import VideoFeatures, packed, read_features
+from pipelines.io.features_store import FeatureStore, VideoFeatures, packed, read_features
 from pipelines.io.scores import score_text
 from pipelines.settings.evaluation import ScoredRole
 from pipelines.settings.training import LabelsConfig, ValidationConfig
@@ -38,6 +40,7 @@ class ClassifyVideos(Arguments):
     model: Output
     source: Path | None = None  # Unlabelled videos for self-training.
     source_features: Files = ()
+    clip_folders: tuple[ClipFolder, ...] = ()  # The labelled dataset, then the other sources.
     # The encoder's input size, which the exported model must reproduce.
     encoder_frames: int | None = None
     encoder_px: int | None = None
@@ -47,22 +50,46 @@ class ClassifyVideos(Arguments):
     matches: Path | None = None  # Output of `compare_motion`.
 
 
+class UnlabelledPool(NamedTuple):
+    """The source's clips that a run may use without their labels."""
+
+    args: ClassifyVideos
+    manifest: Sequence[ProbedVideo]
+    video_ids: set[str]
+    held_out: set[str]  # ids of the test and validation clips
+    labelled_digests: set[str]  # of the labelled clips' motion features
+
+    def screened(self, sample: set[str]) -> tuple[set[str], UnlabelledUse]:
+        """Remove the clips of held-out recordings from a sample of the pool, and count them."""
+        excluded, unverified = screen(
+            sample, self.manifest, self.args.split, self.held_out, self.args.clip_folders
+        )
+        use = UnlabelledUse(len(self.video_ids), len(sample), len(excluded), len(unverified))
+        return sample - excluded, use
+
+    def volumes(
+        self, videos: Iterable[VideoFeatures], wanted: set[str]
+    ) -> Iterator[tuple[str, NDArray[np.float32]]]:
+        """Yield the id and motion volume of each wanted clip that is no copy of a labelled one."""
+        for video in videos:
+            if video.video_id not in wanted:
+                continue
+            if digest_of(video.features.tobytes()) not in self.labelled_digests:
+                yield video.video_id, video.features.reshape(-1, *SHAPE)
+
+
 def main(args: ClassifyVideos) -> None:
     classify(args)
 
 
 def classify(
-    args: ClassifyVideos,
-    read: Callable[..., Iterable[VideoFeatures]] = read_features,
-    excluded: Collection[str] = (),
-) -> tuple[TrainedClassifier, LabelledVideos, dict[str, NDArray[np.float32]]]:
-    """Train and predict; return the classifier, its labels and its unlabelled motion volumes.
-
-    Callers with many runs can pass a caching `read`. Source videos in `excluded` are not used.
-    """
+    args: ClassifyVideos, read: Callable[..., Iterable[VideoFeatures]] = read_features
+) -> tuple[TrainedClassifier, LabelledVideos, UnlabelledPool]:
+    """Train and predict. Callers with many runs can pass a caching `read`."""
+    manifest = read_manifest(args.manifest, "select_split")
     groups = {
         video.video_id: video.group or video.video_id
-        for video in read_manifest(args.manifest, "select_split")
+        for video in manifest
         if video.roles.get(args.split) in ("train", "test")
     }
     volumes = {
@@ -77,17 +104,16 @@ def classify(
     videos = read_labelled_videos(
         args.manifest, args.split, volumes, held_out, args.seed, args.labels
     )
-    unlabelled: dict[str, NDArray[np.float32]] = {}
-    withheld = {*volumes} - {*videos.train, *videos.validation, *videos.test}
-    reserved = ({*groups} - withheld) | {*excluded}
-    if args.source and (pool := set(read_source(args.source)) - reserved):
-        # Exclude unlabelled videos that are duplicates of labelled ones.
-        labelled = {digest_of(volumes[key].tobytes()) for key in {*volumes} - withheld}
-        unlabelled = {
-            video.video_id: video.features.reshape(-1, *SHAPE)
-            for video in read(*args.source_features)
-            if video.video_id in pool and digest_of(video.features.tobytes()) not in labelled
-        }
+    labelled = {*videos.train, *videos.validation, *videos.test}
+    pool_ids, digests = set[str](), set[str]()
+    if args.source:
+        unreadable = groups.keys() - volumes.keys()
+        pool_ids = {*read_source(args.source)} - labelled - unreadable
+    if pool_ids:
+        digests = {digest_of(volumes[key].tobytes()) for key in labelled}
+    pool = UnlabelledPool(args, manifest, pool_ids, labelled - {*videos.train}, digests)
+    usable, use = pool.screened(pool_ids & FeatureStore(args.source_features).video_ids)
+    unlabelled = dict(pool.volumes(read(*args.source_features), usable)) if usable else {}
     training = TrainingVideos(
         np.stack([volumes[key] for key in videos.train]),
         np.array([videos.label[key] for key in videos.train]),
@@ -117,11 +143,13 @@ def classify(
         log.info(
             "top-1 %s %% on %d %s videos", score_text(accuracy, 2), len(predictions), args.role
         )
-    stamp = args.stamp()
+    arrays = classifier.arrays()
+    self_trained = arrays.get("motion.unlabelled_scores" if looks else "unlabelled_scores", ())
+    stamp = args.stamp() | msgspec.structs.replace(use, num_used=len(self_trained)).as_stamp()
     metadata = {"method": args.method, "classes": msgspec.json.encode(videos.classes).decode()}
-    write_bytes(args.model, packed(classifier.arrays(), stamp | metadata))
+    write_bytes(args.model, packed(arrays, stamp | metadata))
     write_predictions(args.out, predictions, stamp, videos.classes)
-    return classifier, videos, unlabelled
+    return classifier, videos, pool
 
 
 def _read_matches(path: Path, wanted: Sequence[str]) -> NDArray[np.float32]:

@@ -28,6 +28,7 @@ from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.costs.work import OTHER_VIDEO, TYPICAL_VIDEOS, TypicalVideo
 from pipelines.io.errors import PipelineError, listed
 from pipelines.io.gpu_slots import visible_gpus
+from pipelines.plan.datasets import STUDENT_SUBSETS
 from pipelines.plan.events import source_of
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
@@ -207,6 +208,9 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
     if job.name == "train_student":
         recipe = job.stage.settings["recipe"]
         num_samples = recipe["schedule"]["length"] * recipe["batch_size"]
+        datasets = job.stage.made_from["clip_dataset"]
+        num_clips = sum(plan.datasets.num_described(name, STUDENT_SUBSETS) for name in datasets)
+        num_samples = max(num_samples, recipe["min_epochs"] * num_clips)
         return num_samples * STUDENT_SECONDS_PER_SAMPLE * slowness()
     if job.name not in SECONDS_BY_VIDEO:
         return 0.0
@@ -218,6 +222,7 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
     dataset = job.wildcards.get("dataset") or job.stage.settings["dataset"]
     num_videos = len(job.stage.settings.get("ids", plan.datasets.videos(dataset).videos))
     if job.name == "extract_student_inputs":
+        num_videos = plan.datasets.num_described(dataset, STUDENT_SUBSETS)
         num_videos //= len(plan.datasets.shards(dataset))
     if job.name == "learn_events":
         num_videos = sum(one.has_annotations for one in plan.datasets.recordings(dataset))

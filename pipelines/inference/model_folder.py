@@ -66,6 +66,12 @@ def student_of(model: Model, path: Path) -> tuple[Path, StudentMember]:
     digest = model.config.weights_sha256
     if isinstance(member, StudentMember) and member.config.teacher_sha256 == digest:
         return folder, member
+    if isinstance(member, StudentMember) and not member.config.teacher_sha256:
+        raise ConfigError(
+            f"{path}: expected a network or a model with a student for ONNX, found that {folder} "
+            f"is the student of another method. To use that one, run: motion export {folder} "
+            "--format onnx"
+        )
     raise ConfigError(
         f"{path}: ONNX needs a neural network, which this model is not, and {folder} "
         f"{'is the student of an earlier model' if member else 'does not exist'}. To train a "

@@ -30,7 +30,7 @@ GRID = (384, 512)
 class StudentConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="student"):
     """An RGB student, whose preprocessing is part of its graph."""
 
-    teacher_sha256: str  # `weights_sha256` of the model that it was exported with
+    teacher_sha256: str  # `weights_sha256` of its target's model; empty if that is not its teacher
     weight: float = 1.0  # this member's weight in the ensemble average
 
 

@@ -129,9 +129,9 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         if "least_familiarity" in weights:
             least_familiarity = weights["least_familiarity"].item()
         looks = next((file for file in inputs if file.name == ENCODER_FILE), None)
-        members, published = _of_features(
-            folder.parts[-3], weights, test_stamp["config"], project, looks
-        )
+        # A student's teacher is in the default method's folder, whichever method was selected.
+        method = json.loads(test_stamp["config"]).get("method", folder.parts[-3])
+        members, published = _of_features(method, weights, test_stamp["config"], project, looks)
     else:
         raise ConfigError(
             f"{path}: this method stores no model that can be applied to other videos"

@@ -1,6 +1,6 @@
 """Settings for `rules/classifiers.smk`: cached features, and small classifiers on them."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -13,12 +13,14 @@ from pipelines.models.encoder_files import (
     local_digests,
     transformer,
 )
+from pipelines.plan.datasets import MODEL_SUBSETS
 from pipelines.plan.evaluation import FOLDER
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage, addressed, label_version
 from pipelines.plan.trajectories import vectors_of
 from pipelines.plan.video import decode_frames
-from pipelines.settings.methods import ENCODER_ROWS, LEARN_UNLABELLED, LOOKS_ROWS
+from pipelines.settings.methods import ENCODER_ROWS, LEARN_UNLABELLED, LOOKS_ROWS, STUDENT
+from pipelines.settings.sections import Section
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT, MOTION_HEIGHT, LooksPrecision
 
 MOTION = "descriptors"  # Folder of the motion features in results/.
@@ -108,7 +110,35 @@ def classify_videos(
     settings |= {"method": feature_row, "encoder": encoder, "motion_height": height}
     if feature_row in ENCODER_ROWS:
         settings |= EncoderInput.of(plan.settings.targets[target]).settings()
+    if feature_row in LEARN_UNLABELLED and (folders := _clip_folders(plan, target, split)):
+        settings["clip_folders"] = folders
+        # Legacy (0.6): runs kept the unlabelled clips of test recordings. They are repeated if a
+        # student is compared with them; otherwise they stay, and a new report says so.
+        values = plan.settings.targets[target]
+        if values["student"] or STUDENT in (values["methods"] or ()):
+            made_from["protocol"] = "without test recordings"
     return Stage(settings | {"split": split, "role": role, "seed": seed}, **made_from)
+
+
+def _clip_folders(plan: Plan, target: str, split: str) -> list[Section]:
+    """Return the `ClipFolder` of a target's datasets; [] unless it has real unlabelled clips."""
+    dataset, datasets = plan.dataset(target), plan.datasets
+    names = dict.fromkeys([dataset, *datasets.in_target(target)])
+    if datasets.adapter(dataset).is_generated:
+        return []
+    if len(names) == 1 and not datasets.lists(dataset).roles[split, "unlabelled"]:
+        return []
+    return [
+        {
+            "root": plan.root(name),
+            "probed": [
+                f"results/data/{name}/probed/shard-{shard}.parquet"
+                for shard in datasets.shards(name)
+            ],
+            "recording": plan.settings.datasets[name].get("recording", ""),
+        }
+        for name in names
+    ]
 
 
 def source_features(plan: Plan, stage: str) -> list[str]:
@@ -162,14 +192,16 @@ def encoder_path(encoder: str) -> str:
     return f"results/looks/{folder_name(encoder)}/encoder.safetensors"
 
 
-def described(plan: Plan, *datasets: str, folder: str = MOTION) -> list[str]:
+def described(
+    plan: Plan, *datasets: str, folder: str = MOTION, subsets: Sequence[str] = MODEL_SUBSETS
+) -> list[str]:
     """Return the non-empty shards of motion or appearance features of some datasets."""
     return [
-        f"results/{folder}/{labelled}/{dataset}/shard-{shard}.h5"
+        f"results/{folder}/{subset}/{dataset}/shard-{shard}.h5"
         for dataset in datasets
-        for labelled, videos in plan.datasets.described_videos(dataset).items()
-        for shard, ids in zip(plan.datasets.shards(dataset), videos, strict=True)
-        if ids
+        for subset in subsets
+        for index, shard in enumerate(plan.datasets.shards(dataset))
+        if plan.datasets.described_videos(dataset)[subset][index]
     ]
 
 

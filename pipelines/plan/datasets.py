@@ -30,6 +30,7 @@ from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed
 from pipelines.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part
 from pipelines.settings.load import Settings
+from pipelines.settings.methods import MAX_STUDENT_CLIPS
 from pipelines.settings.sections import Section
 from pipelines.settings.training import LabelsConfig
 from pipelines.video.probed_files import check_skipped_share, read_probed
@@ -58,16 +59,38 @@ def choose_shard_count(dataset: str, num_videos: int, results: Path) -> int:
 
     The number of shards already on disk is preferred, since changing it reruns all jobs.
     """
-    few = min(NUM_CORES, math.ceil(num_videos / VIDEOS_PER_SMALL_SHARD))
-    wanted = max(1, few, math.ceil(num_videos / VIDEOS_PER_SHARD))
+    wanted = _shards_for(num_videos)
     present = max(_present_counts(dataset, results), default=0)
     return present if present and wanted <= MAX_GROWTH * present else wanted
 
 
-def _present_counts(dataset: str, results: Path) -> set[int]:
-    """Return the shard counts of a dataset's probed files on disk."""
+def _shards_for(num_videos: int) -> int:
+    few = min(NUM_CORES, math.ceil(num_videos / VIDEOS_PER_SMALL_SHARD))
+    return max(1, few, math.ceil(num_videos / VIDEOS_PER_SHARD))
+
+
+def fit_shard_count(
+    dataset: str, built_in: int, num_videos: int, results: Path, are_long: bool = False
+) -> int:
+    """Return a public dataset's built-in number of shards, or fewer for a small copy of it.
+
+    Long videos, such as AVA's movies, are worth a job each. As in `choose_shard_count`, a finished
+    set of shards on disk is preferred.
+    """
+    wanted = max(1, num_videos) if are_long else _shards_for(num_videos)
+    if built_in <= min(num_videos, MAX_GROWTH * wanted):
+        wanted = built_in
+    on_disk = _present_counts(dataset, results)
+    finished = max((count for count, num_files in on_disk.items() if num_files == count), default=0)
+    if on_disk[built_in] == built_in:
+        return built_in
+    return finished if wanted <= MAX_GROWTH * finished else wanted
+
+
+def _present_counts(dataset: str, results: Path) -> Counter[int]:
+    """Count a dataset's probed files on disk, by the number of shards in their names."""
     paths = (results / "data" / dataset / "probed").glob("shard-????-of-????.parquet")
-    return {int(path.stem[-4:]) for path in paths}
+    return Counter(int(path.stem[-4:]) for path in paths)
 
 
 def check_shard_count(dataset: str, num_shards: int, results: Path, num_videos: int = 0) -> None:
@@ -94,8 +117,11 @@ def check_shard_count(dataset: str, num_shards: int, results: Path, num_videos: 
 RESULTS = Path("results")
 # A dry run writes annotation tables here instead of changing the user's.
 PLANNED_TABLES = Path("scratch/annotations")
-# At most this many unlabelled videos have their motion compared with the other videos.
-MAX_UNLABELLED = 200
+# The default method compares its videos pairwise, and so takes only this many unlabelled ones.
+MAX_SELF_TRAINED = 200
+# The subsets of `described_videos` that it reads, and those that its student reads.
+MODEL_SUBSETS = ("labelled", "unlabelled")
+STUDENT_SUBSETS = (*MODEL_SUBSETS, "student")
 # File systems allow names of 255 characters, and prefixes and suffixes need some of them.
 MAX_SOURCE_NAME = 200
 
@@ -209,11 +235,22 @@ class Datasets:
     @cache
     def shards(self, dataset: str) -> list[str]:
         """Return a dataset's shard names, such as ``0000-of-0002``."""
-        total: int | None = self._settings.datasets[dataset].get("num_shards")
-        if total is None:
-            total = choose_shard_count(dataset, len(self.videos(dataset).videos), RESULTS)
+        entry, num_videos = self._settings.datasets[dataset], len(self.videos(dataset).videos)
+        configured: int | None = entry.get("num_shards")
+        if configured is None:
+            total = choose_shard_count(dataset, num_videos, RESULTS)
+        elif dataset in self._settings.user_sharded or self.adapter(dataset).is_generated:
+            total = configured
+            if total > num_videos and self.is_main_process:
+                log.info(
+                    f"Dataset {dataset}: num_shards is {total}, but it has only {num_videos} "
+                    "videos. A lower number saves empty jobs"
+                )
         else:
-            check_shard_count(dataset, total, RESULTS, len(self.videos(dataset).videos))
+            are_long = entry["adapter"] == "ava"
+            total = fit_shard_count(dataset, configured, num_videos, RESULTS, are_long)
+        if total == configured:
+            check_shard_count(dataset, total, RESULTS, num_videos)
         return [f"{number:04d}-of-{total:04d}" for number in range(total)]
 
     def check_shard(self, dataset: str, shard: str) -> None:
@@ -245,23 +282,25 @@ class Datasets:
     def described_videos(self, dataset: str) -> Mapping[str, list[list[str]]]:
         """Return the ids of the videos that get motion features, by shard.
 
-        "labelled" has all training and test videos of any split, "unlabelled" a sample of the rest.
+        "labelled" has all training and test videos of any split, "unlabelled" a sample of the rest,
+        and "student" the further videos of the student's larger sample.
         """
         videos, num_shards = self.videos(dataset).videos, len(self.shards(dataset))
         labelled = [
             video.video_id for video in videos if {"train", "test"} & {*video.roles.values()}
         ]
         rest = {video.video_id for video in videos} - {*labelled}
-        unlabelled = sorted(sorted(rest, key=percent_of)[:MAX_UNLABELLED])
+        sample = sorted(rest, key=percent_of)[:MAX_STUDENT_CLIPS]
+        subsets = labelled, sorted(sample[:MAX_SELF_TRAINED]), sorted(sample[MAX_SELF_TRAINED:])
         shard_ids: dict[str, list[list[str]]] = {}
-        for kind, keys in (("labelled", labelled), ("unlabelled", unlabelled)):
+        for kind, keys in zip(STUDENT_SUBSETS, subsets, strict=True):
             shard_ids[kind] = [[] for _ in range(num_shards)]
             for key in keys:
                 shard_ids[kind][shard_of(key, num_shards)].append(key)
         return shard_ids
 
-    def num_described(self, dataset: str) -> int:
-        return sum(len(ids) for kind in self.described_videos(dataset).values() for ids in kind)
+    def num_described(self, dataset: str, subsets: Sequence[str] = MODEL_SUBSETS) -> int:
+        return sum(len(ids) for name in subsets for ids in self.described_videos(dataset)[name])
 
     @cache
     def box_digest(self, dataset: str) -> str:

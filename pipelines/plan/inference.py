@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import MOTION, described, features_folder, looks_folder
+from pipelines.plan.datasets import MODEL_SUBSETS, STUDENT_SUBSETS
 from pipelines.plan.events import has_recordings
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import compared, declared, final_run, runs
@@ -81,8 +82,9 @@ def predict_videos(plan: Plan, target: str, dataset: str, shard: str) -> Stage:
         folders = {"features": MOTION}
         if methods & {*LOOKS_ROWS}:
             folders["looks"] = looks_folder(plan, plan.preset(target))
+        subsets = STUDENT_SUBSETS if plan.settings.targets[target]["student"] else MODEL_SUBSETS
         for name, folder in folders.items():
-            paths = described(plan, dataset, folder=folder)
+            paths = described(plan, dataset, folder=folder, subsets=subsets)
             stored[name] = [path for path in paths if f"/shard-{shard}." in path]
     root = plan.root(dataset)  # Predictions contain file paths.
     return Stage({"model": f"results/{target}_model", "root": root}, content=root, **stored)

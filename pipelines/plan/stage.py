@@ -59,6 +59,7 @@ NEW_SETTINGS: Mapping[str, object] = {
 # Settings that only add remarks to reports and tables, and are left out of the content hash.
 UNHASHED = {"without_looks", "scope", "table5.scope", "leaderboard.scope", "titles_and_captions"}
 UNHASHED.add("entry.prefer")  # The files that it selects are hashed instead.
+UNHASHED |= {"clip_folders", "runs.settings.clip_folders"}  # They only locate the source's files.
 # Dataset roots are not hashed either, so that moving a dataset repeats nothing.
 _ROOT = re.compile(r'"root":"(?:[^"\\]|\\.)*"')
 

@@ -1,9 +1,12 @@
 """Settings for `rules/student.smk`."""
 
+import json
+
 from pipelines.plan import classifiers, evaluation
+from pipelines.plan.datasets import STUDENT_SUBSETS
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import fetch_image_network
-from pipelines.plan.stage import Stage, addressed
+from pipelines.plan.stage import Stage, addressed, scratch_file
 from pipelines.settings.methods import STUDENT
 
 
@@ -18,12 +21,32 @@ def label_with_teacher(plan: Plan, target: str, feature_row: str, split: str, se
     teacher = plan.stages[
         classifiers.classify_videos(plan, target, feature_row, split, seed, "test")
     ]
-    datasets, looks = _datasets(plan, target), []
-    if "looks" in teacher.made_from:
-        folder = classifiers.looks_folder(plan, plan.preset(target))
-        looks = classifiers.described(plan, *datasets, folder=folder)
-    settings = teacher.settings | {"datasets": [{"root": plan.root(name)} for name in datasets]}
-    return Stage(settings, **teacher.made_from, manifests=datasets, source_looks=looks)
+    comparison = ""
+    if plan.settings.targets[target]["student"]:
+        # Variants, such as the final run on all labels, follow their target's selection.
+        comparison = f"results/{target.partition('-')[0]}.csv"
+    return Stage(teacher.settings, **teacher.made_from, comparison=comparison)
+
+
+def source_motion(plan: Plan, stage: str) -> list[str]:
+    """Return the motion feature files of the clips that a teacher labels."""
+    return _source_features(plan, stage, classifiers.MOTION)
+
+
+def source_looks(plan: Plan, stage: str) -> list[str]:
+    encoder = plan.stages[stage].made_from.get("looks")
+    return _source_features(plan, stage, f"looks/{encoder}") if encoder else []
+
+
+def _source_features(plan: Plan, stage: str, folder: str) -> list[str]:
+    datasets = plan.datasets.in_source(plan.stages[stage].made_from["source"])
+    return classifiers.described(plan, *datasets, folder=folder, subsets=STUDENT_SUBSETS)
+
+
+def clip_list(plan: Plan, dataset: str, shard: str) -> str:
+    """Return a file with the ids of a shard's clips that the student may be trained on."""
+    subsets = plan.datasets.described_videos(dataset).values()
+    return scratch_file(json.dumps(sorted(key for ids in subsets for key in ids[int(shard[:4])])))
 
 
 @addressed(evaluation.FOLDER)

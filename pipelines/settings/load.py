@@ -59,6 +59,7 @@ class Settings:
     compute: Section
     legacy_motion: bool
     looks_precision: LooksPrecision | None
+    user_sharded: frozenset[str]  # Datasets whose `num_shards` the user has set.
 
     def methods(self, preset: str) -> tuple[str, ...]:
         """Return all methods of a preset: built-in ones, baselines, recipes and weights."""
@@ -121,6 +122,9 @@ def read_settings(config: Section, folder: Path) -> Settings:
         compute=file["compute"],
         legacy_motion=file["legacy_motion"],
         looks_precision=file["looks_precision"],
+        user_sharded=frozenset(
+            name for name in file["datasets"] if is_known(config, f"datasets.{name}.num_shards")
+        ),
     )
     changes = {present_path(path, Preset, "set", objectives): changes[path] for path in changes}
     _resolve_presets(settings, files, protocols, changes, edited=file["presets"])

@@ -78,6 +78,8 @@ WITHOUT_SOURCE = (
     *TEACHERS,
     *(name for name in FEATURE_ROWS if name not in LEARN_UNLABELLED),
 )
+# The student gets at most this many unlabelled clips of a dataset; each takes 0.4 MB of memory.
+MAX_STUDENT_CLIPS = 4000
 
 # Names of the methods in reports and tables.
 METHOD_NAMES = {

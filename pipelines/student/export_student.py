@@ -12,6 +12,7 @@ import pandas as pd
 import safetensors.torch
 
 from pipelines.classifiers.calibration import best_factor
+from pipelines.classifiers.unlabelled_clips import UnlabelledUse
 from pipelines.data.manifest import read_manifest
 from pipelines.evaluation.metrics import paired_difference, score_tests
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
@@ -23,13 +24,14 @@ from pipelines.inference.model_folder import ONNX, joined, packed, write_model
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, run
+from pipelines.io.parquet import read_stamp
 from pipelines.models.image_network import ImageNetwork
 from pipelines.models.onnx_export import onnx_bytes
 from pipelines.models.onnx_runtime import REQUIREMENT
 from pipelines.settings.methods import STUDENT
 from pipelines.student.comparison import Measurement, StudentComparison
 from pipelines.student.network import Branches, Student
-from pipelines.tables.compare_methods import clip_scores
+from pipelines.tables.compare_methods import clip_scores, read_comparison
 
 # Centre of the calibration's prior. Label smoothing makes the motion branch underconfident.
 DEFAULT_INVERSE_TEMPERATURE = 1.3
@@ -45,6 +47,7 @@ class ExportStudent(Arguments, kw_only=True):
     teacher: Path  # The run of its teacher.
     is_refitted: bool  # Whether these two were also trained on the test clips.
     default_model: Path  # config.json of the target's model.
+    methods: Path  # Output of `compare_methods`.
     network: Path
     side_px: int
     manifest: Path
@@ -56,12 +59,19 @@ class ExportStudent(Arguments, kw_only=True):
 def main(args: ExportStudent) -> None:
     teacher, network = trained_run.read_run(args.teacher), ImageNetwork(args.network)
     state = safetensors.torch.load_file(args.weights)
+    with safetensors.safe_open(args.weights, "pt") as file:
+        use = UnlabelledUse.of_stamp(file.metadata())
     branches = Branches(state["appearance_mean"].shape[1], len(teacher.classes), 0.0, seed=0)
     branches.load_state_dict(state)
     module = Student(network, args.side_px, branches, inverse_temperature(args.student_tests))
     graph = onnx_graph(module, teacher.classes, teacher.clip_seconds)
+    method = json.loads(read_stamp(args.teacher_tests[0])["config"])["method"]
+    (selected,) = (row.method for row in read_comparison(args.methods) if row.chosen)
+    teacher_sha256 = ""
+    if method == selected:
+        teacher_sha256 = json.loads(args.default_model.read_bytes())["weights_sha256"]
     member = trained_run.TrainedMember(
-        student_member.StudentConfig(json.loads(args.default_model.read_bytes())["weights_sha256"]),
+        student_member.StudentConfig(teacher_sha256),
         {student_member.GRAPH: np.frombuffer(graph, np.uint8)},
     )
     student = dataclasses.replace(
@@ -86,8 +96,13 @@ def main(args: ExportStudent) -> None:
         len(right),
         len(args.student_tests),
         args.num_folds,
+        method,
+        selected,
+        use,
+        tuple(UnlabelledUse.of_stamp(read_stamp(path)) for path in args.student_tests),
     )
     notes = {"Comparison": comparison.summary, "Warning": comparison.warning}
+    notes["Unlabelled clips"] = comparison.protocol
     notes["ONNX"] = (
         f"`{ONNX}` is the whole model, including the pretrained weights below. Its metadata say "
         f"how to sample the frames. It needs {REQUIREMENT}; OpenCV's `dnn` module can't run it."

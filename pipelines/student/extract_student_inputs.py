@@ -1,5 +1,6 @@
 """Command: store the outputs of the student's fixed layers for a shard's videos."""
 
+import json
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -23,6 +24,7 @@ TESTED_PAIRS = slice(1, None, 3)
 class ExtractStudentInputs(VideoArguments, kw_only=True):
     network: Path  # Output of `fetch_image_network`.
     side_px: int
+    ids: Path | None = None  # JSON list of the videos to process; by default, all.
     appearance: Output  # Pooled features of the image network; `out` has the motion maps.
 
 
@@ -40,6 +42,9 @@ def main(args: ExtractStudentInputs) -> None:
         return appearance_features(network, args.side_px, from_numpy(read_pairs(path))).numpy()
 
     videos, stamp = read_probed(args.videos), args.stamp()
+    if args.ids:
+        wanted = set(json.loads(args.ids.read_bytes()))
+        videos = [video for video in videos if video.video_id in wanted]
     for out, read, name in (
         (args.out, motion, "motion"),
         (args.appearance, appearance, f"{sampled_digest(args.network)}-{args.side_px}"),

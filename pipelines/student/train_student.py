@@ -18,6 +18,7 @@ from torch.nn.functional import cross_entropy
 
 from pipelines.classifiers.feature_classifier import held_out_folds
 from pipelines.classifiers.motion_similarity import NUM_FOLDS
+from pipelines.classifiers.unlabelled_clips import UnlabelledUse
 from pipelines.data.manifest import read_manifest
 from pipelines.evaluation import prediction_store
 from pipelines.inference.student_member import NUM_PAIRS
@@ -69,9 +70,9 @@ class Targets(NamedTuple):
     probabilities: FloatArray  # (V, K)
 
     def sample_weights(self) -> DoubleArray:
-        weights = UNLABELLED_WEIGHT * self.probabilities.max(axis=1) * ~self.is_labelled
+        weights = np.where(self.is_labelled, 0, UNLABELLED_WEIGHT * self.probabilities.max(axis=1))
         excess = max(1, weights.sum() / (MAX_UNLABELLED_RATIO * self.is_labelled.sum()))
-        return np.asarray(weights / excess + self.is_labelled, np.float64)
+        return np.where(self.is_labelled, 1, weights / excess).astype(np.float64)
 
 
 def main(args: TrainStudent) -> None:
@@ -105,8 +106,10 @@ def main(args: TrainStudent) -> None:
         row = key, tested[key], classes[scores.argmax()], scores.tolist()
         predictions.append(prediction_store.PredictionRow(*row))
     state = {name: value.contiguous().numpy() for name, value in branches.state_dict().items()}
-    write_bytes(args.model, packed(state, args.stamp()))
-    prediction_store.write_predictions(args.out, predictions, args.stamp(), classes)
+    use = UnlabelledUse.of_stamp(read_stamp(args.targets))
+    stamp = args.stamp() | replace(use, num_used=is_labelled.count(False)).as_stamp()
+    write_bytes(args.model, packed(state, stamp))
+    prediction_store.write_predictions(args.out, predictions, stamp, classes)
     checkpoints.clear()
 
 

@@ -12,7 +12,7 @@ A missed match inflates an accuracy, whereas a false one only makes folds coarse
 favour recall. No pretrained network is used: DINOv2 also matches clips for showing the same action.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from itertools import takewhile
 from pathlib import Path
@@ -38,6 +38,9 @@ MIN_COLOUR = 0.9
 # Colours don't identify a scene that has few of them, as in infrared video. Entropy of a and b.
 MIN_CHROMA_NATS = 1.2
 MIN_LAYOUT = 0.6
+LAYOUT_WEIGHT = 0.5  # in the similarity of two clips, where colour has a weight of 1
+# `nearest_scenes` is more lenient than a match, since its errors don't chain scenes together.
+MIN_SIMILARITY = 0.8
 NUM_KEYPOINTS = 400
 # Aligned keypoints must lie in this many grid cells, which a logo alone does not.
 MIN_CELLS, CELL_PX = 5, 24
@@ -149,16 +152,20 @@ def find_scenes(
     return sorted(map(sorted, scenes.subsets())), neighbours
 
 
-def nearest_in_scene(clips: Sequence[SceneDescriptor], num_known: int) -> dict[int, int]:
-    """Map each later clip to the most similar of the first `num_known` clips in its scene."""
-    candidates: dict[int, list[int]] = {}
-    for scene in find_scenes(clips, num_known)[0]:
-        candidates |= dict.fromkeys(scene, [index for index in scene if index < num_known])  # noqa: RUF024 - read only
-    return {
-        index: candidates[index][similarities[candidates[index]].argmax()]
-        for index, similarities, _ in _compare(clips, num_known)
-        if candidates[index]
-    }
+def nearest_scenes(
+    queries: Mapping[str, SceneDescriptor], references: Mapping[str, SceneDescriptor]
+) -> dict[str, str]:
+    """Map each query to the most similar reference by colour and layout, if one is similar."""
+    if not references:
+        return {}
+    names, nearest = [*references], {}
+    colours = np.stack([scene.colour for scene in references.values()])
+    layouts = np.stack([scene.layout for scene in references.values()])
+    for name, query in queries.items():
+        similarities = colours @ query.colour + LAYOUT_WEIGHT * (layouts @ query.layout)
+        if similarities.max() > MIN_SIMILARITY:
+            nearest[name] = names[similarities.argmax()]
+    return nearest
 
 
 def _compare(
@@ -173,7 +180,8 @@ def _compare(
         colour, layout = colours[rows] @ colours.T, layouts[rows] @ layouts.T
         is_match = (colour > MIN_COLOUR) & is_colourful[rows, None] & is_colourful
         is_match |= layout > MIN_LAYOUT
-        yield from zip(range(start, len(clips)), colour + layout / 2, is_match, strict=False)
+        similarities = colour + LAYOUT_WEIGHT * layout
+        yield from zip(range(start, len(clips)), similarities, is_match, strict=False)
 
 
 def _can_align(first: SceneDescriptor, second: SceneDescriptor) -> bool:

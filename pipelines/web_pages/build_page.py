@@ -10,14 +10,16 @@ import msgspec
 import pandas as pd
 
 from pipelines.classifiers.calibration import stated_percent
+from pipelines.classifiers.unlabelled_clips import STAMP_KEY, UnlabelledUse, protocol_text
 from pipelines.data.build_manifest import warning_lines
 from pipelines.data.manifest import ProbedVideo, with_real_paths
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import listed
+from pipelines.io.parquet import read_stamp
 from pipelines.io.system import command_line
-from pipelines.settings.methods import FEATURE_ROWS, LEARN_UNLABELLED
+from pipelines.settings.methods import FEATURE_ROWS, LEARN_UNLABELLED, method_name
 from pipelines.student.comparison import StudentComparison
 from pipelines.tables.compare_methods import Compared, MethodConfig, read_comparison
 from pipelines.tables.publication import leak_notes
@@ -217,12 +219,34 @@ def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, objec
         "unlabelled": max(counts["unlabelled"] for counts in roles)
         + sum(map(len, sources))
         - len(clips.repeated),
+        "protocols": [] if args.is_drawn else unlabelled_protocols(args.methods),
         "num_repeated": len(clips.repeated),
         "warnings": [with_real_paths(line.removeprefix(WARNING), labelled) for line in lines],
         "unlisted": listed([row.video_id for row in problems if row.kind == "unlisted"]),
         "num_skipped": len(skipped),
         "skipped": skipped[:NUM_SKIPPED],
     }
+
+
+def unlabelled_protocols(methods: Sequence[MethodConfig]) -> list[str]:
+    """Say which unlabelled clips are behind each score, and what could not be excluded."""
+    lines = []
+    for row in methods:
+        if row.method not in LEARN_UNLABELLED:
+            continue
+        stamps = [read_stamp(Path(path)) for path in row.test]
+        if all(STAMP_KEY in stamp for stamp in stamps):
+            text = protocol_text([*map(UnlabelledUse.of_stamp, stamps)])
+        else:  # Legacy (0.6)
+            text = (
+                "An earlier version computed this score, and did not leave out unlabelled clips "
+                "of test recordings. To leave them out, run `motion train` with --force."
+            )
+        if text:
+            lines.append(f"{method_name(row.method)}: {text}")
+    if any(row.method not in FEATURE_ROWS for row in methods):
+        lines.append("Pretraining uses all unlabelled clips, including any of test recordings.")
+    return lines
 
 
 def few_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]:

@@ -8,6 +8,7 @@ import sys
 
 import msgspec
 import numpy as np
+import onnx
 import pandas as pd
 import pytest
 
@@ -67,6 +68,32 @@ def test_the_example_gives_the_same_answers_without_this_package(produced, tmp_p
         assert (first["predicted"], first["probability"]) == example(seconds)
 
 
+def test_the_example_prints_any_class_name_in_any_code_page(produced, tmp_path, make_video):
+    graph, path = onnx.load(produced / STUDENT / "model.onnx"), tmp_path / "model.onnx"
+    (classes,) = (entry for entry in graph.metadata_props if entry.key == "classes")
+    classes.value = json.dumps(["é歩" for _ in json.loads(classes.value)])
+    onnx.save(graph, path)
+    script, clip = REPOSITORY / "docs/examples/classify_stream.py", make_video(tmp_path / "a.avi")
+    variables = {"PYTHONIOENCODING": "cp1252", "ORT_DISABLE_TELEMETRY": "1"}
+
+    output = subprocess.check_output([sys.executable, script, path, clip], env=variables)
+
+    assert r"é\u6b69" in output.decode("cp1252")
+
+
+def test_the_card_names_the_oldest_runtime_that_reads_the_file(produced):
+    assert onnx.load(produced / STUDENT / "model.onnx").ir_version == 8
+    assert "onnxruntime 1.14" in (produced / STUDENT / "README.md").read_text()
+
+
+def test_the_student_of_another_method_is_not_tied_to_the_selected_model(produced):
+    text = (produced / STUDENT / "comparison.json").read_bytes()
+    comparison = msgspec.json.decode(text, type=StudentComparison)
+
+    assert comparison.teacher_method != comparison.selected_method
+    assert not load_model(produced / STUDENT).config.members[0].teacher_sha256
+
+
 def test_a_default_model_exports_only_its_own_student(produced, tmp_path):
     run = produced / "results/evaluation/smoke/motion_and_looks/split1/seed0"
     motion("export", run, "-o", tmp_path / "a_model")
@@ -75,10 +102,13 @@ def test_a_default_model_exports_only_its_own_student(produced, tmp_path):
         motion(*export)
 
     path = shutil.copytree(produced / STUDENT, tmp_path / "a_student") / "config.json"
-    with pytest.raises(ConfigError, match=r"earlier model.*--student"):
-        motion(*export)
-
     config = json.loads(path.read_text())
+    for digest, cause in (("0" * 64, "earlier model.*--student"), ("", "another method")):
+        config["members"][0]["teacher_sha256"] = digest
+        path.write_text(json.dumps(config))
+        with pytest.raises(ConfigError, match=cause):
+            motion(*export)
+
     config["members"][0]["teacher_sha256"] = load_model(run).config.weights_sha256
     path.write_text(json.dumps(config))
     motion(*export)

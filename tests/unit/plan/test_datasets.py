@@ -1,7 +1,12 @@
+import json
+from pathlib import Path
+
 import pytest
 
 from pipelines.io.errors import ConfigError
-from pipelines.plan.datasets import check_shard_count, choose_shard_count
+from pipelines.plan.datasets import check_shard_count, choose_shard_count, fit_shard_count
+from pipelines.plan.student import clip_list
+from tests.workflow.workspace import write_ucf101
 
 
 @pytest.fixture
@@ -39,3 +44,48 @@ def test_the_number_stays_until_there_are_many_more_videos(results, num_videos, 
     for shard in range(expected):
         (results / f"data/mine/probed/shard-{shard:04d}-of-{expected:04d}.parquet").touch()
     assert choose_shard_count("mine", num_videos + 100, results) == expected
+
+
+@pytest.mark.parametrize(
+    ("built_in", "num_videos", "are_long", "expected"),
+    [
+        (480, 9, False, 1),
+        (480, 5000, False, 10),
+        (480, 200_000, False, 480),
+        (52, 13_320, False, 52),
+        (10, 30, False, 1),
+        (60, 20, True, 20),
+        (60, 299, True, 60),
+    ],
+)
+def test_a_small_copy_gets_fewer_shards(tmp_path, built_in, num_videos, are_long, expected):
+    assert fit_shard_count("mine", built_in, num_videos, tmp_path, are_long) == expected
+
+
+def test_only_finished_shards_of_a_small_copy_are_kept(results):
+    for shard in range(10):
+        assert fit_shard_count("mine", 10, 9, results) == 2
+        (results / f"data/mine/probed/shard-{shard:04d}-of-0010.parquet").touch()
+    assert fit_shard_count("mine", 10, 9, results) == 10
+    assert fit_shard_count("mine", 480, 240_000, results) == 480
+
+
+def test_the_number_that_a_user_sets_is_not_lowered(make_plan):
+    write_ucf101(Path("data/ucf101"))
+
+    assert len(make_plan().datasets.shards("ucf101")) == 1
+    assert len(make_plan(datasets={"ucf101": {"num_shards": 52}}).datasets.shards("ucf101")) == 52
+
+
+def test_the_student_decodes_exactly_the_clips_that_its_teacher_can_label(make_plan):
+    Path("pool").mkdir()
+    for number in range(4500):
+        Path(f"pool/{number}.mp4").write_text("video")
+    plan = make_plan(datasets={"pool": {"root": "pool", "labels": "none"}})
+
+    lists = [Path(clip_list(plan, "pool", shard)) for shard in plan.datasets.shards("pool")]
+
+    decoded = {key for path in lists for key in json.loads(path.read_text())}
+    subsets = plan.datasets.described_videos("pool").values()
+    assert decoded == {key for shards in subsets for ids in shards for key in ids}
+    assert (len(decoded), plan.datasets.num_described("pool")) == (4000, 200)

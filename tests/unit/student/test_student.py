@@ -8,8 +8,7 @@ import torch
 from msgspec.structs import replace
 
 from pipelines.classifiers.linear_probe import pool_features
-from pipelines.data.generate_demo import write_video
-from pipelines.data.manifest import ProbedVideo
+from pipelines.classifiers.unlabelled_clips import UnlabelledUse
 from pipelines.evaluation.metrics import paired_difference
 from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.inference.student_member import GRID, on_grid, pair_indices, read_pairs
@@ -19,11 +18,9 @@ from pipelines.student import network, train_student
 from pipelines.student.comparison import Measurement, StudentComparison
 from pipelines.student.export_student import inverse_temperature
 from pipelines.student.extract_student_inputs import NUM_STORED_PAIRS, TESTED_PAIRS
-from pipelines.student.label_with_teacher import of_test_recordings
 from pipelines.training.engine import CheckpointFolder
 from pipelines.video.decoding import VideoReader
 
-FACTS = (0, 1.0, 12.0, 24, 32, 12, 9, "checksum")
 # Waypoints (x, y) of a sprite over 4 s. The first two differ only in the order of their motions.
 PATHS = (
     [(0, 0), (1, 0), (0, 0), (0, 0), (0, 1), (0, 0)],
@@ -129,20 +126,15 @@ def test_many_unlabelled_clips_do_not_drown_the_labels():
     assert weights[:10].sum() / weights.sum() == pytest.approx(1 / 4)
 
 
-def test_unlabelled_clips_of_a_test_recording_are_found_by_group_or_scene(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    scenes = {"train": 0, "test": 1, "like_train": 0, "like_test": 1, "elsewhere": 2}
-    for number, (name, scene) in enumerate(scenes.items()):
-        grey = texture(np.random.default_rng(scene), 96, 72)[..., [0, 0, 0]]
-        write_video(tmp_path / f"{name}.avi", np.stack([grey] * (6 + number)), 10, "")
-    rows = [("train", "a", "train"), ("test", "b", "test")]
-    rows += [("of_a", "a", "unlabelled"), ("of_b", "b", "unlabelled")]
-    videos = [ProbedVideo(key, "", "x", group, {"s": role}, *FACTS) for key, group, role in rows]
-    pool = ["of_a", "of_b", "like_train", "like_test", "elsewhere"]
+def test_more_unlabelled_clips_are_not_advised_beyond_the_limit():
+    sides = Measurement(90, 500, 30), Measurement(70, 50, 13)
+    use = UnlabelledUse(num_given=20_000, num_used=4000)
 
-    shared = of_test_recordings(pool, videos, "s", {name: f"{name}.avi" for name in scenes})
+    comparison = StudentComparison(*sides, -30, -10, 60, 3, 5, unlabelled=use)
 
-    assert shared == {"of_b", "like_test"}
+    assert "4,000 of 20,000" in comparison.summary
+    assert "labels" in comparison.warning
+    assert "--unlabelled" not in comparison.warning
 
 
 def test_calibration_brings_the_confidence_to_the_held_out_accuracy(tmp_path):

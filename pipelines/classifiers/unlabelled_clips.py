@@ -1,0 +1,147 @@
+"""Keep unlabelled clips of held-out recordings out of training, and report on them.
+
+The default model and its student share this protocol. Each clip is judged on its own, so the
+verdict does not depend on the other unlabelled clips, and the time is linear in their number.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
+
+import msgspec
+
+from pipelines.data.manifest import ProbedVideo
+from pipelines.data.own.class_folders import recordings_of
+from pipelines.data.own.scene_groups import describe_scenes
+from pipelines.data.splits import videos_in_role
+from pipelines.io.csv_rows import composed
+from pipelines.io.errors import ConfigError
+from pipelines.settings.datasets import CsvOptions
+from pipelines.video.probed_files import read_probed
+
+STAMP_KEY = "unlabelled"
+
+
+class ClipFolder(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Where the files of a dataset are."""
+
+    root: str
+    probed: tuple[str, ...]  # outputs of `probe_videos`
+    recording: str = ""  # the dataset's pattern for names of recordings
+
+
+class Screening(NamedTuple):
+    """The verdict on some unlabelled clips."""
+
+    excluded: set[str]  # They share a recording with a held-out clip.
+    unverified: set[str]  # They are kept, but only their scene says that they share none.
+
+
+class UnlabelledUse(msgspec.Struct, frozen=True):
+    """Numbers of a run's unlabelled clips, which its stamp records."""
+
+    num_given: int = 0
+    num_sampled: int = 0  # within the limit, and readable
+    num_excluded: int = 0  # see `Screening`
+    num_unverified: int = 0
+    num_used: int = 0
+
+    def as_stamp(self) -> dict[str, str]:
+        return {STAMP_KEY: msgspec.json.encode(self).decode()}
+
+    @classmethod
+    def of_stamp(cls, stamp: Mapping[str, str]) -> "UnlabelledUse":
+        return msgspec.json.decode(stamp[STAMP_KEY], type=cls)
+
+
+def screen(
+    clip_ids: Collection[str],
+    videos: Sequence[ProbedVideo],
+    split: str,
+    held_out: Collection[str],
+    folders: Sequence[ClipFolder],
+) -> Screening:
+    """Find the unlabelled clips that share a recording with one of the `held_out` videos.
+
+    `videos` and the first of `folders` are the labelled dataset. A clip's recording is its group
+    there, else a group that its path names, else that of the labelled clip with the most similar
+    scene. Clips outside `folders`, such as synthetic ones, are judged by their group alone.
+    """
+    labelled = {video.video_id: video for video in videos_in_role(videos, split, ["train", "test"])}
+    groups = {video.video_id: video.group for video in videos if video.group}
+    # The split has already decided on training clips whose labels a budget withholds.
+    candidates = {*clip_ids} - labelled.keys()
+    if not candidates or not held_out:
+        return Screening(set(), set())
+    paths, files = {}, {}
+    for folder in folders:
+        for video in (video for shard in folder.probed for video in read_probed(Path(shard))):
+            paths[video.video_id] = video.path
+            files[video.video_id] = Path(folder.root, video.path).as_posix()
+    if ungrouped := {key: paths[key] for key in candidates - groups.keys() if key in paths}:
+        groups |= _named_groups(ungrouped, {*groups.values()}, folders[0].recording)
+    held_out_groups = {groups[key] for key in held_out if key in groups}
+    excluded = {key for key in candidates if groups.get(key) in held_out_groups}
+    unnamed = ungrouped.keys() - groups.keys()
+    if unnamed:
+        nearest = _nearest_labelled(sorted(unnamed), sorted(labelled), files)
+        excluded |= {key for key, other in nearest.items() if other in held_out}
+    return Screening(excluded, unnamed - excluded)
+
+
+def _named_groups(paths: Mapping[str, str], groups: set[str], pattern: str) -> dict[str, str]:
+    """Return the group that each clip's path names, by the pattern or by a folder, if any.
+
+    >>> _named_groups({"a": "new/day1/a.mp4", "b": "day2_b.mp4"}, {"day1", "day2"}, "")
+    {'a': 'day1'}
+    """
+    recordings: dict[str, str] = {}
+    with suppress(ConfigError):  # The pattern need not fit unlabelled clips.
+        recordings = recordings_of([*paths.values()], CsvOptions(root=".", recording=pattern))
+    named = {}
+    for key, path in paths.items():
+        folder = PurePosixPath(composed(path)).parent
+        for name in (recordings.get(path, ""), str(folder), *folder.parts):
+            if name in groups:
+                named[key] = name
+                break
+    return named
+
+
+def _nearest_labelled(
+    unlabelled: Sequence[str], labelled: Sequence[str], files: Mapping[str, str]
+) -> dict[str, str]:
+    """Map unlabelled clips to the labelled clip with the most similar scene, if one is similar."""
+    from pipelines.video.scenes import nearest_scenes
+
+    scenes = describe_scenes(Path(), [files[key] for key in (*labelled, *unlabelled)])
+    queries = {key: scenes[files[key]] for key in unlabelled if files[key] in scenes}
+    references = {key: scenes[files[key]] for key in labelled if files[key] in scenes}
+    return nearest_scenes(queries, references)
+
+
+def protocol_text(uses: Sequence[UnlabelledUse]) -> str:
+    """Say which unlabelled clips the scored runs had; "" if they were given none."""
+    if not any(use.num_given for use in uses):
+        return ""
+    text = (
+        f"For its score, it was trained on {_span(use.num_used for use in uses)} of "
+        f"{_span(use.num_given for use in uses)} unlabelled clips per split"
+    )
+    if any(use.num_sampled < use.num_given for use in uses):
+        text += f", from a sample of {_span(use.num_sampled for use in uses)}"
+    text += f". Left out as clips of test recordings: {_span(use.num_excluded for use in uses)}."
+    if any(use.num_unverified for use in uses):
+        text += (
+            f" Another {_span(use.num_unverified for use in uses)} could only be checked by their "
+            "scene, which can't exclude a shot of a test recording that looks different. Such "
+            "clips may raise the score. To exclude them, put the unlabelled clips of each "
+            "recording into a subfolder that is named like its group."
+        )
+    return text
+
+
+def _span(counts: Iterable[int]) -> str:
+    low, *higher = sorted(set(counts))
+    return f"{low:,} to {higher[-1]:,}" if higher else f"{low:,}"

@@ -31,7 +31,9 @@ def draw_mouse(
 
     lift = min(1, 3 * time) * (0.8 + 0.2 * np.sin(5 * time)) if behaviour == "rear" else 0.0
     swing = np.sin(22 * time) if behaviour == "groom" else 0.0
-    neck, head_scale = 28 - 20 * lift - 5 * (behaviour == "groom"), 1 + 0.4 * lift
+    neck, head_scale = 28 - 20 * lift, 1 + 0.4 * lift
+    if behaviour == "groom":
+        neck -= 5
     ellipse(-42, 0, 44, 4, PINK)
     ellipse(-8 * lift, 0, 56 - 18 * lift, 32 + 6 * lift, (fur,) * 3)
     ellipse(neck, 5 * swing, 26 * head_scale, 18 * head_scale, (fur + 25,) * 3)

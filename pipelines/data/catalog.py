@@ -181,7 +181,9 @@ def _missing(adapter: Adapter, options: DatasetOptions) -> list[str]:
     try:
         if not root.is_dir():
             beside = sorted(path.name for path in root.parent.glob("[!.]*/"))
-            return [f"folder {root}{f'; {root.parent} has {listed(beside, 6)}' * bool(beside)}"]
+            if beside:
+                return [f"folder {root}; {root.parent} has {listed(beside, 6)}"]
+            return [f"folder {root}"]
         absent = [str(path) for path in adapter.required_paths(root, options) if not path.exists()]
     except PermissionError as error:
         return [f"{error.filename} (permission denied: a parent folder is not accessible)"]

@@ -107,7 +107,7 @@ def _text_files(root: Path) -> list[Path]:
 
 
 def _is_table(path: Path) -> bool:
-    """Return whether a file has the official header, unlike other programs' lists of its name."""
+    """Return whether a file has the official header. PySlowFast's train.csv has none."""
     if not path.is_file():
         return False
     with path.open("rb") as file:
@@ -184,7 +184,8 @@ def _split_folders(folder: str) -> tuple[str, Sequence[str]]:
     names = folder.split("/")
     depth = next((index + 1 for index, name in enumerate(names) if kinetics_part(name)), 0)
     # An archive that is unpacked into a folder of its own name gives train/train/.
-    depth += 0 < depth < len(names) and names[depth] == names[depth - 1]
+    if 0 < depth < len(names) and names[depth] == names[depth - 1]:
+        depth += 1
     return "/".join(names[:depth]), names[depth:]
 
 

@@ -36,7 +36,7 @@ def plain_spelling(name: str) -> str:
 
 
 class Spellings:
-    """A set of names that can be looked up in other spellings."""
+    """A set of names in which, for example, `brush_hair` also finds `Brush hair`."""
 
     def __init__(self, names: Iterable[str]) -> None:
         self.names = {*names}

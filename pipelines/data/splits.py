@@ -85,8 +85,8 @@ def draw_folds(
 ) -> dict[str, int]:
     """Assign labelled videos to folds by stratified group k-fold.
 
-    Each fold is the test set of one split. `assigned` holds existing folds (None for videos that
-    no split tests), which the other videos of their groups inherit.
+    Each fold is the test set of one split. `assigned` has the folds of earlier runs, with None for
+    a video that no split tests. A new video joins the fold of its group.
 
     A class with only one group is left unassigned, because testing it would leave no training data.
     """

@@ -97,7 +97,10 @@ def video_paths(paths: Sequence[str], tracks: TracksAlone = "never") -> list[str
 
 
 def _one_per_recording(by_location: Mapping[str, str]) -> list[str]:
-    """Drop track files whose video or other tracks are listed too, as by the pattern day1*."""
+    """Keep one file of each recording.
+
+    For example, the pattern day1* lists both day1.mp4 and its tracks; only the video is kept.
+    """
     from pipelines.tracks.track_files import repeated_tracks
 
     paths = {Path(path).parent.resolve() / Path(path).name: path for path in by_location.values()}

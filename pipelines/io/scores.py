@@ -26,4 +26,6 @@ def score_text(value: float, digits: int = 0, perfect: float = 100.0) -> str:
     ('80.0', '99.96', '0.9997')
     """
     rounded = rounded_score(value, digits, perfect)
-    return f"{rounded:.{digits + (0 < perfect - rounded < 0.9 / 10**digits)}f}"
+    if 0 < perfect - rounded < 0.9 / 10**digits:
+        digits += 1
+    return f"{rounded:.{digits}f}"

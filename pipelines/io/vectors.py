@@ -26,7 +26,7 @@ _Index = Any  # array index: column or (row, column), each an int or a `Value`
 
 def _operator(name: str) -> Callable[["Value", "Value | float"], "Value"]:
     def apply(self: "Value", other: "Value | float") -> "Value":
-        build = getattr(self.builder, "f" * self.is_float + name)
+        build = getattr(self.builder, f"f{name}" if self.is_float else name)
         return Value(self.builder, build(self.llvm, self.like(other).llvm))
 
     return apply

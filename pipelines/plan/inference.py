@@ -64,7 +64,7 @@ def _best_method(plan: Plan, target: str) -> str:
 
 
 def gpus_for_model(plan: Plan, target: str) -> int:
-    """Return 1 if a target's model is a network, or may become one; others read stored features."""
+    """Return 1 if a target's model is a network, or if a network may yet be selected."""
     with suppress(OSError, ValueError):
         config = json.loads(Path(f"results/{target}_model/config.json").read_bytes())
         return int(any(member["type"] == "network" for member in config["members"]))

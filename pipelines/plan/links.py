@@ -15,7 +15,10 @@ MAX_COPIED_BYTES = 10_000_000
 
 
 def documented(stages: Stages, address: str, file: Path) -> Iterator[Path]:
-    """Yield a file's symlink paths, one per preset or target, except derived ones (with a dash)."""
+    """Yield a file's symlink paths, one per preset or target.
+
+    Variants that planning derives, such as `mine-1a2b3c4d` for a table's row, get no link.
+    """
     folder = Path(stages[address].folder)
     for name in stages.names[address]:
         if "-" not in name:

@@ -125,9 +125,14 @@ def _as_text(table: CsvTable, width: int) -> Table:
     columns = [(name, *(row.values[name] for row in table.rows)) for name in headers]
     fitting: list[Sequence[str]] = []
     main = (table.columns[0], *MAIN_COLUMNS)
-    ranks = {cells: 0 if cells[0] in main else 2 - _is_numeric(cells) for cells in columns}
+
+    def rank(cells: Sequence[str]) -> int:
+        if cells[0] in main:
+            return 0
+        return 1 if _is_numeric(cells) else 2
+
     # The first column is always shown.
-    for column in sorted(columns, key=ranks.__getitem__):
+    for column in sorted(columns, key=rank):
         limit = width if column[0] in main else LONGEST_CELL
         needed = max(map(len, column)) + 2
         if not fitting or (any(column[1:]) and needed <= min(width, limit + 2)):

@@ -116,9 +116,10 @@ def _lock_out_others(run: IO[str], jobs: IO[str]) -> None:
 
 
 def _remove_own_locks(is_output: Callable[[str], object]) -> None:
-    """Remove the Snakemake locks of a killed run whose profile lacks `nolock`, and no others.
+    """Remove the Snakemake locks that a killed run of this workflow has left.
 
-    A lock lists paths. Only this workflow reads results/settings/ and makes its outputs.
+    Runs take such locks if their profile lacks `nolock`. Other workflows' locks must stay, and are
+    told apart by their paths. Only this workflow reads results/settings/ and makes its outputs.
     """
     for file in SNAKEMAKE_LOCKS.glob("[!.]*.lock"):
         with suppress(OSError):

@@ -114,8 +114,9 @@ class Cluster:
     def connect(self, settings: Snakemake) -> None:
         """Choose the partitions, and write the file by which the plugin assigns jobs to them.
 
-        `settings` are the plugin's. A partition file of the user or the site takes precedence,
-        the latter only unless the configuration names a partition.
+        `settings` are the plugin's. No file is written if the user passes one with
+        --slurm-partition-config. A site's file in $SNAKEMAKE_SLURM_PARTITIONS is used too, but
+        `compute.slurm_partition` and `slurm_gpu_partition` override it.
         """
         if not shutil.which("sbatch"):
             raise ConfigError(

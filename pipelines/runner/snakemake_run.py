@@ -264,7 +264,7 @@ class SnakemakeRun:
         except WorkflowError:
             if terminal.is_stopping:
                 stopped = "; ".join(job.name for job in terminal.running_jobs())
-                terminal.say(f"Stopped{': ' * bool(stopped)}{stopped or '.'}")
+                terminal.say(f"Stopped: {stopped}" if stopped else "Stopped.")
                 terminal.say("Run the same command to resume.")
                 self._leave()
             if not self._workflow.scheduler or not self._workflow.scheduler.failed:

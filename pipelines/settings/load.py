@@ -171,7 +171,8 @@ def _resolve_presets(
             if preset is None and name in edited:
                 raise
             presets.errors[name] = error
-            unknown_keys += [error] * isinstance(error, UnknownKeyError)
+            if isinstance(error, UnknownKeyError):
+                unknown_keys.append(error)
     if len(unknown_keys) == len(files):
         raise unknown_keys[0]
 
@@ -297,7 +298,7 @@ def _normalise_dataset(name: str, raw_settings: Any) -> Any:  # noqa: ANN401 - u
 
 
 def _locate_kinetics_val(settings: Settings) -> None:
-    """Let kinetics400_val read the user's copy of kinetics400, unless its own folder exists."""
+    """If data/kinetics400/val is missing, use a folder of kinetics400 such as videos_val/."""
     whole, val = settings.datasets["kinetics400"], settings.datasets["kinetics400_val"]
     with suppress(OSError):  # Reported when the dataset is used.
         if not Path(val["root"]).exists() and (

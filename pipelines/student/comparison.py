@@ -28,7 +28,7 @@ class StudentComparison(msgspec.Struct, frozen=True):
     num_clips: int  # Test clips.
     num_scored_folds: int  # Folds with a student.
     num_folds: int  # All folds.
-    teacher_method: str = ""
+    teacher_method: str = ""  # The teacher's method.
     selected_method: str = ""  # The method of the target's model.
     unlabelled: UnlabelledUse = UnlabelledUse()  # Clip counts of the exported student.
     unlabelled_by_fold: tuple[UnlabelledUse, ...] = ()  # Those of the scored students.

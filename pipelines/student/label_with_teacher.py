@@ -24,7 +24,10 @@ RESULTS_VERSION = 2
 
 
 class StudentTarget(NamedTuple):
-    """The student's training clips. The stamp's `is_mirrored` says whether flips keep the class."""
+    """The student's training clips.
+
+    The stamp's `is_mirrored` says whether flips keep the class; `unlabelled` has clip counts.
+    """
 
     video_id: str
     is_labelled: bool  # False for a pseudo-label.

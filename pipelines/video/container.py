@@ -283,7 +283,7 @@ class VideoContainer:
             times.sort()
         self._reopen()
         # Cameras may send frames in bursts with equal timestamps.
-        pairs = pairwise(times[:: 1 + self._has_fields])
+        pairs = pairwise(times[::2] if self._has_fields else times)
         steps = sorted(after - before for before, after in pairs if after >= before)
         if steps and steps[len(steps) // 2] <= LONGEST_STEP:
             steps = [step for step in steps if step <= LONGEST_STEP]

@@ -137,7 +137,7 @@ class ShownFrames:
         return nominal_seconds
 
     def _times(self, stamps: Iterable[int | None]) -> Iterator[float]:
-        clock = Clock(self._fps * (1 + self._has_fields), self._has_jumps)
+        clock = Clock(2 * self._fps if self._has_fields else self._fps, self._has_jumps)
         for stamp in stamps:
             yield clock.seconds(None if stamp is None else stamp * self._unit)
 

@@ -211,7 +211,8 @@ def _contains_video(path: Path, extension: str, num_non_videos: Counter[str]) ->
     from pipelines.video.media import has_video_stream  # slow to import, and rarely needed
 
     is_video = has_video_stream(path)
-    num_non_videos[extension] += not is_video and extension not in MIXED
+    if not is_video and extension not in MIXED:
+        num_non_videos[extension] += 1
     return is_video
 
 
@@ -271,7 +272,7 @@ class NamedFiles:
     def as_listed(self, folder: str, path: str) -> str:
         """Return an existing path, relative to `folder`, as directory listings spell it.
 
-        macOS and Windows also open a file under other spellings, which would count as a second
+        macOS and Windows also open day1.mp4 as DAY1.MP4, which would count as a second
         video. Absolute paths are returned unchanged.
         """
         if os.path.isabs(path):

@@ -85,7 +85,7 @@ def _is_accent(character: str) -> bool:
 
 
 def _number(name: str) -> str:
-    """Return a numeric name as a spreadsheet stores it; "" for other names."""
+    """Return a numeric name as a spreadsheet stores it, such as 7 for 007; "" for other names."""
     match = _NUMBER.fullmatch(_stem(name))
     return match[1][:_MAX_DIGITS] + "0" * len(match[1][_MAX_DIGITS:]) if match else ""
 

@@ -120,7 +120,10 @@ class Scope(NamedTuple):
 
 
 def scope(videos: Sequence[Video], splits: Sequence[str]) -> Scope:
-    """Say whether the accuracy on a dataset holds on new recordings, unless the user named them."""
+    """Say whether the accuracy on a dataset holds on new recordings.
+
+    Only missing or inferred groups need a caveat; groups that the user named get none.
+    """
     remedy = (
         "If you know the recordings, name them in the group column of annotations.csv and delete "
         "the columns split1, split2 and so on; or use folders, <class>/<recording>/."

@@ -144,7 +144,7 @@ are no longer referenced, and `motion clean --remove` removes them.
 
 `{labels}` is a name such as `demo.split1`, and `{source}` one or more of these, joined by `+`.
 `{teacher}` looks like `demo.split1.flow.seed0`, and `{shard}` like `0000-of-0004`. `{labelled}` is
-labelled or unlabelled. `{hash}` is the content hash of a recording's
+labelled, unlabelled or student. `{hash}` is the content hash of a recording's
 [features](many_recordings.md#stored-features).
 """
 OTHER_FILES = """\

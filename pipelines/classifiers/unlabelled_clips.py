@@ -134,10 +134,10 @@ def protocol_text(uses: Sequence[UnlabelledUse]) -> str:
     text += f". Left out as clips of test recordings: {_span(use.num_excluded for use in uses)}."
     if any(use.num_unverified for use in uses):
         text += (
-            f" Another {_span(use.num_unverified for use in uses)} could only be checked by their "
-            "scene, which can't exclude a shot of a test recording that looks different. Such "
-            "clips may raise the score. To exclude them, put the unlabelled clips of each "
-            "recording into a subfolder that is named like its group."
+            f" Of the remaining clips, {_span(use.num_unverified for use in uses)} could only be "
+            "checked by their scene. That can't exclude a shot of a test recording that looks "
+            "different, which may raise the score. To exclude those too, name the labelled clips' "
+            "recordings, and put unlabelled clips into subfolders with the same names."
         )
     return text
 

@@ -12,13 +12,15 @@ from pipelines.classifiers.unlabelled_clips import ClipFolder, UnlabelledUse, pr
 from pipelines.data.generate_demo import write_video
 from pipelines.data.manifest import ProbedVideo, read_manifest, write_manifest
 from pipelines.data.select_source import write_source
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.features.motion_volume import NUM_TIMES, SHAPE
 from pipelines.io.features_store import VideoFeatures, write_features
 from pipelines.io.parquet import read_stamp
 from pipelines.settings.training import LabelsConfig, ValidationConfig
 from pipelines.student import label_with_teacher
-from pipelines.tables.compare_methods import Compared, write_comparison
+from pipelines.tables.compare_methods import Compared, MethodConfig, write_comparison
 from pipelines.video.probed_files import ProbedFile, write_probed
+from pipelines.web_pages.build_page import unlabelled_protocols
 
 FACTS = (0, 1.0, 12.0, 24, 32, 12, 9, "checksum")
 # Scenes by clip. The clips mine/N are labelled, in the groups dayN; 0 and 1 are test clips.
@@ -101,3 +103,12 @@ def test_the_report_has_the_counts_and_names_what_it_cannot_exclude():
 
     assert "scene" not in protocol_text([named])
     assert all(fact in protocol_text([named, unnamed]) for fact in ("70 to 80 of 90", "scene"))
+
+
+def test_a_score_of_an_earlier_release_is_reported_as_such():
+    methods = [MethodConfig("motion_similarity", ("out",), ())]
+    write_predictions(Path("out"), [PredictionRow("mine/0", "a", "a", [1.0])], {}, ["a"])
+    assert "--force" in unlabelled_protocols(methods)[0]
+
+    classify_videos.main(classify_videos.ClassifyVideos(**arguments()))
+    assert "of 7 unlabelled" in unlabelled_protocols(methods)[0]

@@ -8,6 +8,7 @@ from pipelines.plan.classifiers import classify_videos, describe_motion, matches
 from pipelines.plan.runs import compared
 from pipelines.plan.tables import build_table
 from pipelines.plan.web_pages import build_page
+from tests.workflow.workspace import write_ucf101
 
 SHARD = "labelled", "demo_smoke", "0000-of-0002"
 
@@ -65,3 +66,15 @@ def test_a_project_of_the_first_release_keeps_its_method(make_plan):
         ["motion_similarity", "motion_histogram"],
         "",
     )
+
+
+@pytest.mark.parametrize("source", [["ucf101"], ["ucf101", "pool"]])
+def test_a_student_repeats_the_default_runs_only_if_they_have_unlabelled_clips(make_plan, source):
+    write_ucf101(Path("data/ucf101"))
+    datasets, addresses = {"pool": {"root": "data/ucf101", "labels": "none"}}, set()
+    for student in (False, True):
+        targets = {"ucf101": {"source": source, "student": student}}
+        plan = make_plan(datasets=datasets, targets=targets)
+        addresses.add(classify_videos(plan, "ucf101", "motion_similarity", "split1", 0, "test"))
+
+    assert len(addresses) == (2 if "pool" in source else 1)

@@ -13,8 +13,9 @@ from pipelines.annotations.frame_labels import read_frame_labels
 from pipelines.annotations.frame_layout import FrameLayout, flag_of
 from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.sheets import NUMBER, Row, Sheet, sheet_format
+from pipelines.annotations.sheets import NUMBER, sheet_format
 from pipelines.annotations.timed_events import parse_seconds
+from pipelines.io.csv_rows import Row, Sheet
 from pipelines.io.errors import DatasetError
 
 # Variables that EthoVision computes, such as "In zone(floor / center-point)".

@@ -11,9 +11,9 @@ from pipelines.annotations.cells import is_missing
 from pipelines.annotations.columns import event_columns, title, words_of
 from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.sheets import Row, Sheet, sheet_format
+from pipelines.annotations.sheets import header_indices, sheet_format
 from pipelines.annotations.time_cells import time_reader, without_days
-from pipelines.io.csv_rows import CsvRow
+from pipelines.io.csv_rows import CsvRow, Row, Sheet
 from pipelines.io.errors import DatasetError, listed
 
 _KINDS = {
@@ -44,7 +44,7 @@ def _words(text: str) -> str:
 
 
 def find_log(sheet: Sheet) -> Log | None:
-    for index in sheet.headers():
+    for index in header_indices(sheet):
         header, *rows = sheet.head[index:]
         titles = [*map(_words, header.cells)]
         if not any(title(text).kinds & {"label", "event"} for text in titles):

@@ -30,9 +30,10 @@ from pipelines.annotations.frame_layout import (
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.observation import Annotations, CodingScheme, Observation, Origin
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.sheets import NUMBER, Sheet, beginning_of, sheet_format
+from pipelines.annotations.sheets import NUMBER, beginning_of, sheet_format
 from pipelines.annotations.timed_events import BACKGROUND, Event
 from pipelines.io.arrays import BoolArray, DoubleArray
+from pipelines.io.csv_rows import Sheet
 from pipelines.io.errors import DatasetError, listed
 
 MAX_CLASSES = 200  # in one column; more values are measurements or notes
@@ -141,7 +142,7 @@ def _positions(layout: FrameLayout, table: FrameRows) -> tuple[DoubleArray, floa
 
 def _first_row_number(sheet: Sheet, lowest: float) -> int:
     """Return the number of frame 0 in an unnamed index: 0 in pandas, 1 in R, which quotes it."""
-    text = "" if sheet.in_memory else beginning_of(sheet.path)
+    text = beginning_of(sheet.path) if sheet.separator else ""
     if lowest > 0 and re.search(r'(?m)^""[,;\t].*\n"\d+"[,;\t]', text):
         return 1
     if lowest == 1:

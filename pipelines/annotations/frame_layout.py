@@ -19,10 +19,11 @@ from pipelines.annotations.frame_columns import (
     point_columns,
     time_column,
 )
-from pipelines.annotations.sheets import NUMBER, Row, Sheet
+from pipelines.annotations.sheets import NUMBER, header_indices
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.annotations.timed_events import parse_seconds
 from pipelines.io.arrays import DoubleArray
+from pipelines.io.csv_rows import Row, Sheet
 from pipelines.io.errors import DatasetError
 from pipelines.video import simba_project
 
@@ -135,7 +136,7 @@ def find_frame_layout(sheet: Sheet) -> FrameLayout | None:
     if stage and stage not in (simba_project.ANNOTATED, simba_project.PREDICTED):
         return None
     # Lines above the header, such as a title, have fewer cells than it.
-    widths = {n: sum(map(bool, sheet.head[n].cells)) for n in sheet.headers()}
+    widths = {n: sum(map(bool, sheet.head[n].cells)) for n in header_indices(sheet)}
     indexed = [n for n in widths if {"frame", "time"} & _keys(sheet.head[n].cells).keys()]
     first = max(indexed or widths, key=widths.__getitem__, default=None)
     if first is None:

@@ -12,10 +12,11 @@ import msgspec
 from pipelines.annotations.frame_layout import flag_of
 from pipelines.annotations.intervals import ALWAYS, merged
 from pipelines.annotations.observation import Annotations, CodingScheme, Observation
-from pipelines.annotations.sheets import EventFile, Format, Row, Sheet, sheet_format
+from pipelines.annotations.sheets import EventFile, Format, header_indices, sheet_format
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.annotations.timed_events import Event, checked
 from pipelines.io.atomic import decoded
+from pipelines.io.csv_rows import Row, Sheet
 from pipelines.io.errors import DatasetError
 
 BOUT_COLUMNS = ("video_name", "animal_idx", "start", "duration", "is_behavior")
@@ -62,7 +63,7 @@ def _titles(row: Row) -> list[str]:
 
 
 def _find_bouts(sheet: Sheet) -> tuple[Sheet, int] | None:
-    headers = (n for n in sheet.headers() if {*BOUT_COLUMNS} <= {*_titles(sheet.head[n])})
+    headers = (n for n in header_indices(sheet) if {*BOUT_COLUMNS} <= {*_titles(sheet.head[n])})
     return next(((sheet, index) for index in headers), None)
 
 

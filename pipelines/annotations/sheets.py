@@ -1,4 +1,4 @@
-"""The reader that all annotation formats share, for text tables, workbooks and DataFrames."""
+"""A file as the annotation formats see it: its beginning, and its sheets if it is a table."""
 
 import csv
 import io
@@ -6,7 +6,7 @@ import re
 import warnings
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
@@ -15,7 +15,7 @@ from zipfile import BadZipFile
 from pipelines.annotations.observation import Annotations
 from pipelines.io import csv_rows
 from pipelines.io.atomic import decoded
-from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, TABLE_ENDINGS, Names, cell_text, composed
+from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, TABLE_ENDINGS, Names, Row, Sheet, text_rows
 from pipelines.io.errors import DatasetError, PipelineError
 
 WORKBOOK = ".xlsx"
@@ -23,54 +23,6 @@ WORKBOOK = ".xlsx"
 HEAD_ROWS, HEAD_BYTES = 200, 1 << 17
 NUMBER = re.compile(r"[-+\u2212]?(\d+[.,]?\d*|[.,]\d+)([eE][-+]?\d+)?")
 Layout = TypeVar("Layout")
-
-
-class Row(NamedTuple):
-    line: int
-    cells: list[str]
-
-
-class Sheet(NamedTuple):
-    path: Path
-    key: str  # the name of a worksheet, or the separator of a text file
-    head: Sequence[Row]  # the first rows that are not empty, padded to one length
-    in_memory: Sequence[Sequence[str]] = ()  # all rows, if there is no file
-
-    def headers(self) -> Iterator[int]:
-        """Yield the indices in `head` of the rows without numbers, which may be the header."""
-        for index, (_, cells) in enumerate(self.head[:MAX_ABOVE]):
-            if not any(map(NUMBER.fullmatch, cells)):
-                yield index
-
-    def columns(
-        self, header: Row, indices: Iterable[int]
-    ) -> tuple[list[int], dict[int, list[str]]]:
-        """Return the line numbers of the rows below a header, and some columns by their index."""
-        lines, columns = [], {index: list[str]() for index in indices}
-        width = max((index + 1 for index, cell in enumerate(header.cells) if cell), default=0)
-        width = max([width, *(index + 1 for index in columns)])
-        is_unquoted = self.key == "," and not any(self.head[-1].cells[width:])
-        cleaned: dict[str, str] = {}
-        with closing(self._rows()) as rows:
-            for line, cells in islice(enumerate(rows, 1), header.line, None):
-                if is_unquoted:
-                    csv_rows.check_width(self.path, line, width, cells)
-                if any(map(cell_text, cells)):
-                    lines.append(line)
-                    for index, column in columns.items():
-                        cell = cells[index] if index < len(cells) else ""
-                        column.append(cleaned.get(cell) or cleaned.setdefault(cell, _clean(cell)))
-        return lines, columns
-
-    def _rows(self) -> Generator[list[str]]:
-        if self.in_memory:
-            yield from map(list, self.in_memory)
-        elif ending_of(self.path) == WORKBOOK:
-            with _workbook(self.path) as workbook:
-                yield from _cells(workbook[self.key])
-        else:
-            with csv_rows.table_lines(self.path) as lines:
-                yield from csv.reader(lines, delimiter=self.key, strict=True)
 
 
 class EventFile:
@@ -96,8 +48,8 @@ class EventFile:
     def _table(self, needed: Sequence[str], names: Names = list) -> csv_rows.Table:
         if not self.rows:
             return csv_rows.read_table(self.path, needed, names)
-        header, *rows = self.rows
-        return csv_rows.table_of(self.path, header, enumerate(rows, 2), needed, names)
+        header = Row(1, [*self.rows[0]])
+        return self._sheets[0]._replace(head=[header], names=names).table(needed)
 
     def layouts(self, find: Callable[[Sheet], Layout | None]) -> list[Layout]:
         """Return what `find` recognises in each worksheet, or with the first separator to fit."""
@@ -108,10 +60,12 @@ class EventFile:
     def _sheets(self) -> list[Sheet]:
         path, sheets = self.path, []
         if self.rows:
-            return [Sheet(path, "", _head(map(list, self.rows)), self.rows)]
+            return [Sheet(path, partial(_numbered, self.rows), _head(_numbered(self.rows)))]
         if self.ending == WORKBOOK:
             with suppress(DatasetError), _workbook(path) as workbook:
-                sheets = [Sheet(path, one.title, _head(_cells(one))) for one in workbook.worksheets]
+                for one in workbook.worksheets:
+                    source = partial(_worksheet_rows, path, one.title)
+                    sheets.append(Sheet(path, source, _head(_numbered(one.values))))
             return sheets
         lines = [*io.StringIO(self.beginning, newline="")]
         if path.stat().st_size > HEAD_BYTES:
@@ -121,7 +75,9 @@ class EventFile:
         frequent = [sign for sign in counts if 2 * counts[sign] > max(counts.values())]
         for separator in frequent or ",":
             with suppress(csv.Error):
-                sheets.append(Sheet(path, separator, _head(csv.reader(lines, delimiter=separator))))
+                reader = csv.reader(lines, delimiter=separator)
+                head = _head(Row(reader.line_num, cells) for cells in reader)
+                sheets.append(Sheet(path, partial(text_rows, path, separator), head, separator))
         return sheets
 
 
@@ -163,18 +119,21 @@ def beginning_of(path: Path) -> str:
     return content.decode("cp1252", "replace")
 
 
-def _clean(cell: str) -> str:
-    return composed(cell_text(cell))
+def header_indices(sheet: Sheet) -> list[int]:
+    """Return the indices in `head` of the rows without numbers, which may be the header."""
+    rows = enumerate(sheet.head[:MAX_ABOVE])
+    return [index for index, row in rows if not any(map(NUMBER.fullmatch, row.cells))]
 
 
-def _head(rows: Iterable[list[str]]) -> list[Row]:
-    head = [[*map(_clean, cells)] for cells in islice(rows, HEAD_ROWS)]
-    width = max(map(len, head), default=0)
-    return [
-        Row(line, cells + [""] * (width - len(cells)))
-        for line, cells in enumerate(head, 1)
-        if any(cells)
-    ]
+def _head(rows: Iterable[Row]) -> list[Row]:
+    head = [(line, [*map(csv_rows.clean_cell, cells)]) for line, cells in islice(rows, HEAD_ROWS)]
+    width = max((len(cells) for _, cells in head), default=0)
+    return [Row(line, cells + [""] * (width - len(cells))) for line, cells in head if any(cells)]
+
+
+def _numbered(rows: Iterable[Iterable[object]]) -> Generator[Row]:
+    for line, values in enumerate(rows, 1):
+        yield Row(line, ["" if value is None else str(value) for value in values])
 
 
 @contextmanager
@@ -186,6 +145,8 @@ def _workbook(path: Path) -> Iterator[Any]:
         with warnings.catch_warnings(action="ignore"):
             workbook = openpyxl.load_workbook(path, read_only=True, data_only=True)
         with closing(workbook):
+            for worksheet in workbook.worksheets:
+                worksheet.reset_dimensions()  # Some programs state a wrong size.
             yield workbook
     except (BadZipFile, KeyError, SyntaxError, TypeError, ValueError) as error:
         raise DatasetError(
@@ -193,7 +154,6 @@ def _workbook(path: Path) -> Iterator[Any]:
         ) from error
 
 
-def _cells(worksheet: Any) -> Iterator[list[str]]:  # noqa: ANN401
-    worksheet.reset_dimensions()  # Some programs state a wrong size.
-    for values in worksheet.values:
-        yield ["" if value is None else str(value) for value in values]
+def _worksheet_rows(path: Path, name: str) -> Generator[Row]:
+    with _workbook(path) as workbook:
+        yield from _numbered(workbook[name].values)

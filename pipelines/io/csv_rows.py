@@ -1,6 +1,7 @@
 """Reading and writing user-edited CSV tables, in the dialects that spreadsheets save.
 
-The header is the first row that has the required columns. Lines above it are preserved.
+`Sheet` streams the rows of annotations, tracks and all other tables. `read_table` collects them by
+column name, and keeps what is needed to write the file back.
 """
 
 import csv
@@ -8,9 +9,9 @@ import io
 import re
 import unicodedata
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from functools import lru_cache
-from itertools import chain, islice
+from contextlib import closing, contextmanager
+from functools import lru_cache, partial
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -74,6 +75,71 @@ class _Header(NamedTuple):
 Names = Callable[[Sequence[str]], list[str]]
 
 
+class Row(NamedTuple):
+    line: int
+    cells: list[str]
+
+
+class Sheet(NamedTuple):
+    """A text table, worksheet or DataFrame, whose rows are read on demand."""
+
+    path: Path
+    source: Callable[[], Generator[Row]]
+    head: Sequence[Row]  # the header; if that is not known yet, the first rows that are not empty
+    separator: str = ""  # of a text table
+    names: Names = list  # maps the header's cells to column names
+    above: str = ""  # the lines above the header
+
+    @property
+    def header(self) -> list[str]:
+        return self.head[0].cells
+
+    @property
+    def titles(self) -> list[str]:
+        return self.names(self.header)
+
+    def rows(self, header: Row | None = None, may_be_longer: bool = False) -> Generator[Row]:
+        """Yield the non-empty rows below the header, with its length. Cells are not stripped."""
+        header = header or self.head[0]
+        width = len(header.cells)
+        with closing(self.source()) as rows:
+            for line, cells in rows:
+                # Text copied from a Markdown code block ends with a fence.
+                if line <= header.line or not any(map(cell_text, cells)) or cells[0] == "```":
+                    continue
+                if not may_be_longer and any(map(cell_text, cells[width:])):
+                    raise DatasetError(
+                        f"{self.path} line {line}: more cells than the header has columns; a comma "
+                        "inside a cell needs quotes around the cell"
+                    )
+                yield Row(line, cells[:width] + [""] * (width - len(cells)))
+
+    def columns(
+        self, header: Row, indices: Iterable[int]
+    ) -> tuple[list[int], dict[int, list[str]]]:
+        """Return the line numbers of the rows below a header, and some columns by their index."""
+        lines, columns = [], {index: list[str]() for index in indices}
+        width = 1 + max([*columns, *(index for index, cell in enumerate(header.cells) if cell)])
+        # Extra cells are notes or an unnamed column, unless a stray comma may have caused them.
+        may_be_longer = self.separator != "," or any(self.head[-1].cells[width:])
+        clean = lru_cache(maxsize=None)(clean_cell)
+        for line, cells in self.rows(Row(header.line, header.cells[:width]), may_be_longer):
+            lines.append(line)
+            for index, column in columns.items():
+                column.append(clean(cells[index]))
+        return lines, columns
+
+    def table(self, needed: Sequence[str]) -> Table:
+        """Collect the rows by column name, without empty unnamed columns."""
+        columns = _unique_names(self.path, self.titles, needed)
+        check_columns(self.path, [name for name in columns if name[0] != "\t"], needed)
+        rows = [_by_column(columns, row) for row in self.rows()]
+        kept = [name for name in columns if name[0] != "\t" or any(r.values[name] for r in rows)]
+        if len(kept) < len(columns):
+            rows = [CsvRow(line, {name: values[name] for name in kept}) for line, values in rows]
+        return Table(kept, rows, Form(titles=dict(zip(columns, self.header, strict=True))))
+
+
 def composed(text: str) -> str:
     """Normalise to NFC; macOS stores the ü in a file name as two code points."""
     return unicodedata.normalize("NFC", text)
@@ -108,79 +174,56 @@ def check_columns(path: Path, header: Sequence[str], columns: Sequence[str]) -> 
 
 
 def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> Table:
-    """Read a CSV file, skipping empty rows and empty unnamed columns.
-
-    `names` maps the header's cells to column names, which must include `needed`.
-    """
+    """Read a whole CSV file; see `open_sheet`."""
     content = path.read_bytes()
     _check_no_workbook(path, content)
     text, encoding = decoded(path, content, DatasetError)
-    lines = [*io.StringIO(text, newline="")]
-    header = _find_header(lines, needed, names)
-    try:
-        cells = [*_read_cells(path, lines, header, needed, names, cell_text)]
-    except csv.Error as error:
-        raise DatasetError(f"{path}: expected a CSV file, found {error}") from error
-    form = Form(
+    sheet = open_sheet(path, needed, names, text)
+    table = sheet.table(needed)
+    form = table.form._replace(
         encoding=encoding,
-        separator=header.separator,
+        separator=sheet.separator,
         line_end=next(iter(re.findall(r"\r\n|\r|\n", text)), "\n"),
-        above="".join(lines[: header.line]),
+        above=sheet.above,
         digest=digest_of(content),
     )
-    table = table_of(path, cells[0][1] if cells else [], cells[1:], needed, names)
-    return table._replace(form=form._replace(titles=table.form.titles))
+    return table._replace(form=form)
 
 
-def table_of(
-    path: Path,
-    titles: Sequence[str],
-    lines: Iterable[tuple[int, Sequence[str]]],
-    needed: Sequence[str] = (),
-    names: Names = list,
-) -> Table:
-    """Check and build a table from its header and its (line number, cells); see `read_table`."""
-    columns = _unique_names(path, names(titles), needed)
-    check_columns(path, [name for name in columns if name[0] != "\t"], needed)
-    # Text copied from a Markdown code block ends with a fence.
-    rows = [
-        _row(path, line, columns, row_cells)
-        for line, row_cells in lines
-        if any(row_cells) and row_cells[0] != "```"
-    ]
-    kept = [name for name in columns if name[0] != "\t" or any(row.values[name] for row in rows)]
-    if len(kept) < len(columns):
-        rows = [CsvRow(line, {name: values[name] for name in kept}) for line, values in rows]
-    return Table(kept, rows, Form(titles=dict(zip(columns, titles, strict=True))))
+def open_sheet(path: Path, needed: Sequence[str], names: Names = list, text: str = "") -> Sheet:
+    """Open a text table at its header: the first row whose `names` include the `needed` ones.
 
-
-def stream_rows(
-    path: Path, needed: Sequence[str], names: Names = list
-) -> Generator[tuple[int, list[str]]]:
-    """Yield (line number, cells) for each row of a table too large for `read_table`.
-
-    The header comes first and is not validated. Other rows are padded to its length, and their
-    cells are not yet cleaned by `cell_text`.
+    Given the file's `text`, it is not read again, since it may be edited meanwhile.
     """
-    with table_lines(path) as lines:
-        head = [*islice(lines, MAX_ABOVE)]
-        header = _find_header(head, needed, names)
-        rows = _read_cells(path, chain(head, lines), header, needed, names, str)
-        line, titles = next(rows, (1, []))
-        yield line, [*map(cell_text, titles)]
-        for line, cells in rows:
-            if any(map(cell_text, cells)) and cells[0] != "```":
-                check_width(path, line, len(titles), cells)
-                yield line, cells[: len(titles)] + [""] * (len(titles) - len(cells))
+    with table_lines(path, text) as lines:
+        first_lines = [*islice(lines, MAX_ABOVE)]
+        header = _find_header(first_lines, needed, names)
+    source = partial(text_rows, path, header.outer or header.separator, header.line, text)
+    if header.outer:
+        source = partial(_nested_rows, path, [*source()], header.separator, needed, names)
+    with closing(source()) as rows:
+        line, cells = next(rows, Row(1, []))
+    head, above = [Row(line, [*map(cell_text, cells)])], "".join(first_lines[: header.line])
+    return Sheet(path, source, head, header.separator, names, above)
+
+
+def text_rows(path: Path, separator: str, num_above: int = 0, text: str = "") -> Generator[Row]:
+    with table_lines(path, text) as lines:
+        reader = csv.reader(islice(lines, num_above, None), strict=True, delimiter=separator)
+        for cells in reader:
+            yield Row(num_above + reader.line_num, cells)
 
 
 @contextmanager
-def table_lines(path: Path) -> Iterator[Iterator[str]]:
+def table_lines(path: Path, text: str = "") -> Iterator[Iterator[str]]:
     """Open a text table. Errors of decoding and of `csv.reader` become DatasetErrors."""
-    with path.open("rb") as binary:
-        beginning = binary.read(4)
-    _check_no_workbook(path, beginning)
     try:
+        if text:
+            yield io.StringIO(text, newline="")
+            return
+        with path.open("rb") as binary:
+            beginning = binary.read(4)
+        _check_no_workbook(path, beginning)
         with path.open(encoding=encoding_of(beginning), newline="") as file:
             yield file
     except UnicodeDecodeError:
@@ -280,35 +323,29 @@ def _split(line: str, separator: str) -> list[str]:
     return [cell_text(cell) for cell in next(csv.reader([line], delimiter=separator), [])]
 
 
-def _read_cells(
-    path: Path,
-    lines: Iterable[str],
-    header: _Header,
-    needed: Sequence[str],
-    names: Names,
-    clean: Callable[[str], str],
-) -> Iterator[tuple[int, list[str]]]:
-    """Yield (line number, cells) for each row, starting with the header."""
-    lines = islice(lines, header.line, None)
-    reader = csv.reader(lines, strict=True, delimiter=header.outer or header.separator)
-    if not header.outer:
-        yield from ((header.line + reader.line_num, [*map(clean, cells)]) for cells in reader)
-        return
-    titles = _split(next(reader)[0], header.separator)
-    yield header.line + reader.line_num, titles
-    # The spreadsheet put each whole CSV line in column A, so read the user's entries from column B.
+def _nested_rows(
+    path: Path, outer: Sequence[Row], separator: str, needed: Sequence[str], names: Names
+) -> Generator[Row]:
+    """Read a table with each whole CSV line in column A, and the user's entries in column B."""
+    (line, cells), *rows = outer
+    titles = _split(cells[0], separator)
+    yield Row(line, titles)
     index = names(titles).index(needed[-1])
-    for first, *beside in reader:
-        line = header.line + reader.line_num
-        cells = [*_split(first, header.separator), *[""] * len(titles)][: len(titles)]
+    for line, (first, *beside) in (row for row in rows if row.cells):
+        cells = [*_split(first, separator), *[""] * len(titles)][: len(titles)]
         typed = [*filter(None, map(cell_text, beside))]
-        if {*typed, *filter(None, [cells[index]])} - {*typed[:1]} and typed:
+        if len({*typed, cells[index]} - {""}) > 1:
             raise DatasetError(
                 f"{path} line {line}: found {cells[index] or typed[1]!r} and {typed[0]!r} for "
                 f"column {needed[-1]}; keep only one of them"
             )
-        cells[index] = "".join(typed) or cells[index]
-        yield line, cells
+        if typed:
+            cells[index] = typed[0]
+        yield Row(line, cells)
+
+
+def clean_cell(cell: str) -> str:
+    return composed(cell_text(cell))
 
 
 def cell_text(cell: str) -> str:
@@ -329,18 +366,9 @@ def _unique_names(path: Path, names: Sequence[str], needed: Sequence[str]) -> li
     ]
 
 
-def check_width(path: Path, line: int, num_columns: int, cells: Sequence[str]) -> None:
-    if any(map(cell_text, cells[num_columns:])):
-        raise DatasetError(
-            f"{path} line {line}: more cells than the header has columns; a comma inside a cell "
-            "needs quotes around the cell"
-        )
-
-
-def _row(path: Path, line: int, columns: Sequence[str], cells: Sequence[str]) -> CsvRow:
-    check_width(path, line, len(columns), cells)
-    texts = dict.fromkeys(columns, "")
-    for name, cell in zip(columns, cells, strict=False):
+def _by_column(columns: Sequence[str], row: Row) -> CsvRow:
+    texts = {}
+    for name, cell in zip(columns, row.cells, strict=True):
         # Paths must keep the Unicode form that they have on disk.
-        texts[name] = cell if name == "video" else composed(cell)
-    return CsvRow(line, texts)
+        texts[name] = cell_text(cell) if name == "video" else clean_cell(cell)
+    return CsvRow(row.line, texts)

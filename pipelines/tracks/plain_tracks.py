@@ -21,7 +21,7 @@ from pipelines.annotations.frame_columns import (
 )
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.io.arrays import DoubleArray, FloatArray
-from pipelines.io.csv_rows import cell_text
+from pipelines.io.csv_rows import Sheet, cell_text
 from pipelines.io.errors import DatasetError, listed
 from pipelines.tracks.keypoints import KeypointBuffer, boxes_around, without_placeholders
 from pipelines.tracks.plain_columns import (
@@ -30,7 +30,7 @@ from pipelines.tracks.plain_columns import (
     numbered_columns,
     plain_columns,
 )
-from pipelines.tracks.track_tables import LAYOUT, Chunk, Table, with_times
+from pipelines.tracks.track_tables import LAYOUT, Chunk, read_chunks, with_times
 from pipelines.tracks.tracker_tables import idtracker_attributes
 from pipelines.tracks.tracks import (
     MIN_LIKELIHOOD,
@@ -67,7 +67,7 @@ class _Instance(NamedTuple):
         return chunk._replace(titles=[*self.columns, "subject"], columns=[*columns, subjects])
 
 
-def _instances(table: Table) -> list[_Instance]:
+def _instances(table: Sheet) -> list[_Instance]:
     """Return the instances of a table that has a group of columns for each; otherwise []."""
     titles = table.titles
     prefixes = dict.fromkeys(table.header[x].partition(".")[0] for x in point_columns(titles))
@@ -91,7 +91,7 @@ def _instances(table: Table) -> list[_Instance]:
     return instances if has_nodes and (is_several or "inst0" in prefixes) else []
 
 
-def recognise_plain(table: Table) -> TrackHeader | None:
+def recognise_plain(table: Sheet) -> TrackHeader | None:
     titles = table.titles
     if ("frame" in titles and point_columns(titles)) or {*SIDES} <= {*titles}:
         return TrackHeader(tuple(idtracker_attributes(table.path).get("video_paths", ())))
@@ -101,7 +101,7 @@ def recognise_plain(table: Table) -> TrackHeader | None:
     return TrackHeader(is_readable=False) if is_by_frame and numbered_columns(titles) else None
 
 
-def read_plain(table: Table, request: Request) -> Tracks:
+def read_plain(table: Sheet, request: Request) -> Tracks:
     """Read all rows, whatever `max_rows` is; without a frame column, they are fixed boxes."""
     instances = _instances(table)
     titles = [*instances[0].columns, "subject"] if instances else table.titles
@@ -119,7 +119,7 @@ def read_plain(table: Table, request: Request) -> Tracks:
     }
 
     def chunks() -> Iterator[Chunk]:
-        for chunk in table.chunks():
+        for chunk in read_chunks(table):
             _check_repeats(chunk, used)
             for index in (n for n, name in enumerate(chunk.titles) if n and not name):
                 if any(map(cell_text, chunk.columns[index])):

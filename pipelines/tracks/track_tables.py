@@ -18,7 +18,7 @@ from pipelines.annotations.frame_columns import (
 from pipelines.annotations.sheets import beginning_of
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.io.arrays import DoubleArray
-from pipelines.io.csv_rows import cell_text, composed, has_columns, stream_rows
+from pipelines.io.csv_rows import Sheet, cell_text, clean_cell, has_columns, open_sheet
 from pipelines.io.errors import DatasetError
 from pipelines.tracks.tracks import (
     Request,
@@ -59,33 +59,28 @@ class Chunk(NamedTuple):
         if title not in self.titles:
             return [""] * len(self.lines)
         column = self.columns[self.titles.index(title)]
-        cleaned = {cell: composed(cell_text(cell)) for cell in {*column}}
+        cleaned = {cell: clean_cell(cell) for cell in {*column}}
         return [cleaned[cell] for cell in column]
 
 
-class Table(NamedTuple):
-    path: Path
-    needed: Sequence[str]  # the columns that identified the header
-    header: Sequence[str]
+def first_rows(table: Sheet) -> list[Sequence[str]]:
+    """Return the header and the rows that may continue it."""
+    with closing(table.rows()) as rows:
+        below = [[*map(cell_text, row.cells)] for row in islice(rows, len(DEEPLABCUT_HEADER))]
+    return [table.header, *below]
 
-    @property
-    def titles(self) -> list[str]:
-        return _titles(self.header)
 
-    def head(self) -> list[Sequence[str]]:
-        """Return the header and the rows that may continue it."""
-        with closing(stream_rows(self.path, self.needed, _titles)) as rows:
-            return [[*map(cell_text, row)] for _, row in islice(rows, len(DEEPLABCUT_HEADER) + 1)]
-
-    def chunks(self, num_header_rows: int = 1, max_rows: int | None = None) -> Iterator[Chunk]:
-        with closing(stream_rows(self.path, self.needed, _titles)) as stream:
-            rows = islice(stream, num_header_rows, max_rows and num_header_rows + max_rows)
-            if not (chunk := [*islice(rows, CHUNK)]):
-                raise ValueError("no rows")
-            while chunk:
-                lines, cells = zip(*chunk, strict=True)
-                yield Chunk(self.path, self.titles, lines, [*zip(*cells, strict=True)])
-                chunk = [*islice(rows, CHUNK)]
+def read_chunks(
+    table: Sheet, num_header_rows: int = 1, max_rows: int | None = None
+) -> Iterator[Chunk]:
+    with closing(table.rows()) as stream:
+        rows = islice(islice(stream, num_header_rows - 1, None), max_rows)
+        if not (chunk := [*islice(rows, CHUNK)]):
+            raise ValueError("no rows")
+        while chunk:
+            lines, cells = zip(*chunk, strict=True)
+            yield Chunk(table.path, table.titles, lines, [*zip(*cells, strict=True)])
+            chunk = [*islice(rows, CHUNK)]
 
 
 def _titles(cells: Sequence[str]) -> list[str]:
@@ -98,11 +93,11 @@ def _titles(cells: Sequence[str]) -> list[str]:
 
 
 def open_tables(path: Path) -> Generator[Any]:
-    """Yield a `Table` for each line that may be the header."""
+    """Yield a `Sheet` for each line that may be the header."""
     for needed in _HEADERS:
-        with closing(stream_rows(path, needed, _titles)) as rows:
-            _, header = next(rows, (0, []))
-        yield Table(path, needed, header or [""])
+        table = open_sheet(path, needed, _titles)
+        if table.header:
+            yield table
 
 
 def has_track_columns(path: Path) -> bool:
@@ -111,7 +106,7 @@ def has_track_columns(path: Path) -> bool:
     return any(has_columns(beginning_of(path), needed, _titles) for needed in layouts)
 
 
-def with_times(tracks: Tracks, table: Table, request: Request) -> Tracks:
+def with_times(tracks: Tracks, table: Sheet, request: Request) -> Tracks:
     """Add the table's column of times, which only a recording without video needs."""
     titles, column = table.titles, time_column(table.header)
     if column is None or not is_track_file(request.video):
@@ -121,7 +116,7 @@ def with_times(tracks: Tracks, table: Table, request: Request) -> Tracks:
         return tracks
     frames, values = [], []
     with suppress(DatasetError):  # times of day, for example
-        for chunk in table.chunks():
+        for chunk in read_chunks(table):
             frames += [chunk.frames(titles.index("frame"))] if "frame" in titles else []
             values.append(chunk.numbers(column))
         times = np.concatenate(values)

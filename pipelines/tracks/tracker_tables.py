@@ -18,9 +18,10 @@ from pipelines.annotations.frame_columns import (
     INDEX_TITLES,
     time_column,
 )
+from pipelines.io.csv_rows import Sheet
 from pipelines.io.errors import listed
 from pipelines.tracks.keypoints import numbered
-from pipelines.tracks.track_tables import Table, with_times
+from pipelines.tracks.track_tables import first_rows, read_chunks, with_times
 from pipelines.tracks.tracks import (
     Request,
     TrackHeader,
@@ -36,38 +37,38 @@ from pipelines.video import simba_project
 _SIMBA_COLUMN = re.compile(r"(.+)_([xyzp])")
 
 
-def recognise_deeplabcut(table: Table) -> TrackHeader | None:
+def recognise_deeplabcut(table: Sheet) -> TrackHeader | None:
     return deeplabcut_header(_columns(table)) if table.titles[0] in DEEPLABCUT_HEADER else None
 
 
-def read_deeplabcut(table: Table, request: Request) -> Tracks:
+def read_deeplabcut(table: Sheet, request: Request) -> Tracks:
     return _read_poses(table, request, _columns(table))
 
 
-def recognise_simba(table: Table) -> TrackHeader | None:
+def recognise_simba(table: Sheet) -> TrackHeader | None:
     first, *others = table.titles
     has_index = first in DEEPLABCUT_HEADER or (first in INDEX_TITLES and "frame" not in others)
     return deeplabcut_header(_simba_columns(_last_titles(table))) if has_index else None
 
 
-def read_simba(table: Table, request: Request) -> Tracks:
+def read_simba(table: Sheet, request: Request) -> Tracks:
     titles = _last_titles(table)
     columns = _simba_columns(titles, table.path)
     tracks = _read_poses(table, request, columns)
     return tracks._replace(is_reinterpreted=columns != _simba_columns(titles))
 
 
-def _header_rows(table: Table) -> list[Sequence[str]]:
+def _header_rows(table: Sheet) -> list[Sequence[str]]:
     if table.titles[0] not in DEEPLABCUT_HEADER:
         return [table.header]
-    return [*takewhile(lambda row: row[0].casefold() in DEEPLABCUT_HEADER, table.head())]
+    return [*takewhile(lambda row: row[0].casefold() in DEEPLABCUT_HEADER, first_rows(table))]
 
 
-def _columns(table: Table) -> list[tuple[str, ...]]:
+def _columns(table: Sheet) -> list[tuple[str, ...]]:
     return [*zip(*_header_rows(table), strict=True)][1:]
 
 
-def _last_titles(table: Table) -> Sequence[str]:
+def _last_titles(table: Sheet) -> Sequence[str]:
     return _header_rows(table)[-1][1:]
 
 
@@ -154,23 +155,23 @@ def _simba_animals(parts: Sequence[str]) -> dict[str, tuple[str, str]]:
     return {}
 
 
-def _read_poses(table: Table, request: Request, columns: Sequence[Sequence[str]]) -> Tracks:
+def _read_poses(table: Sheet, request: Request, columns: Sequence[Sequence[str]]) -> Tracks:
     num_header_rows = len(_header_rows(table))
     # pandas writes the name of the index in a row of its own.
-    first, *rest = table.head()[num_header_rows]
+    first, *rest = first_rows(table)[num_header_rows]
     if not first.isdigit() and not any(rest):
         num_header_rows += 1
     titles = ["frame", *(" ".join(name[-2:]) for name in columns)]
 
     def chunks(used: list[int]) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        for rows in table.chunks(num_header_rows, request.max_rows):
+        for rows in read_chunks(table, num_header_rows, request.max_rows):
             chunk = rows._replace(titles=titles)
             yield chunk.frames(0), np.column_stack([chunk.numbers(index + 1) for index in used])
 
     return with_times(deeplabcut_tracks(request, columns, chunks), table, request)
 
 
-def recognise_idtracker(table: Table) -> TrackHeader | None:
+def recognise_idtracker(table: Sheet) -> TrackHeader | None:
     titles = [table.titles[index] for index in _idtracker_columns(table)]
     numbers = numbered(len(titles) // 2)
     # In other files, x1, y1, x2, y2 may be keypoints or the corners of a box.
@@ -182,14 +183,14 @@ def recognise_idtracker(table: Table) -> TrackHeader | None:
     return None
 
 
-def _idtracker_columns(table: Table) -> list[int]:
+def _idtracker_columns(table: Sheet) -> list[int]:
     times = time_column(table.header)
     return [index for index, name in enumerate(table.header) if name and index != times]
 
 
-def read_idtracker(table: Table, request: Request) -> Tracks:
+def read_idtracker(table: Sheet, request: Request) -> Tracks:
     indices, max_rows = _idtracker_columns(table), request.max_rows
-    chunks = table.chunks(max_rows=max_rows)
+    chunks = read_chunks(table, max_rows=max_rows)
     values = np.concatenate([np.column_stack([*map(chunk.numbers, indices)]) for chunk in chunks])
     centres = values.reshape(len(values), -1, 2).swapaxes(0, 1)
     subjects = numbered(len(centres))

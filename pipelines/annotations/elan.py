@@ -94,9 +94,9 @@ def _scheme(tiers: Sequence[Element], events: Sequence[Event]) -> CodingScheme:
     """Return a closed scheme if each behaviour has a tier, so that others were not labelled."""
     if class_tiers := [tier for tier in tiers if tier.get(_TYPE) in {_CLASS_TIER, _POINT_TIER}]:
         return CodingScheme.closed(map(_class_of, class_tiers), events)
-    if not events or any(text.strip() for tier in tiers for text in tier.itertext()):
-        return CodingScheme()
     classes = frozenset(map(_class_of, tiers))
+    if not events or any(event.label not in classes for event in events):
+        return CodingScheme()
     return CodingScheme(classes, is_closed=True, unused=classes - {event.label for event in events})
 
 

@@ -32,7 +32,7 @@ class Trial(NamedTuple):
 
 
 def find_trial(sheet: Sheet) -> Trial | None:
-    cells = [[cell.casefold() for cell in row.cells] for row in sheet.head[:-2]]
+    cells = [[cell.casefold() for cell in row.cells] for row in sheet.head[:-1]]
     index = next(
         (n for n, row in enumerate(cells) if {"trial time", "recording time"} <= {*row}), None
     )
@@ -43,6 +43,8 @@ def find_trial(sheet: Sheet) -> Trial | None:
     header, *rows = sheet.head[index:]
     if not NUMBER.match(rows[0].cells[times]):  # units
         header = header._replace(line=rows.pop(0).line)
+    if not rows:
+        return Trial(properties, Log(sheet, header, {}))
     if log := find_log(sheet._replace(head=[header, *rows])):
         return Trial(properties, log)
     titles = [_GROUP.sub("", unicodedata.normalize("NFKC", text)) for text in header.cells]
@@ -61,12 +63,14 @@ def find_trial(sheet: Sheet) -> Trial | None:
 def _read(trial: Trial) -> Annotations:
     properties, table = trial
     path = table.sheet.path
+    names = tuple(properties.get(f"{kind} name", "") for kind in ("trial", "arena", "subject"))
+    if isinstance(table, Log) and not table.columns:
+        return Annotations([], [f"{path}: the log of {' '.join(names)} is empty, and is left out"])
     duration = properties.get("trial duration", "").lstrip("+ ")
     end = parse_seconds(duration, f"{path}, trial duration") if duration else math.inf
     annotations = read_log(table, end) if isinstance(table, Log) else read_frame_labels(table)
     video = properties.get("video file") or recording_name(path)
     offset = _video_offset(properties, str(path))
-    names = tuple(properties.get(f"{kind} name", "") for kind in ("trial", "arena", "subject"))
     observations = []
     for one in annotations.observations:
         last = one.seconds or end
@@ -104,7 +108,9 @@ def _video_offset(properties: Mapping[str, str], location: str) -> float:
     )
 
 
-def with_arenas(observations: Sequence[Observation]) -> Iterator[Observation]:
+def with_arenas(
+    observations: Sequence[Observation], compared: Sequence[Observation]
+) -> Iterator[Observation]:
     """Name the animals of all trials alike, whether they are sheets of a workbook or files.
 
     The names of arenas and subjects are used if a video has several. Logs replace raw data.
@@ -115,9 +121,9 @@ def with_arenas(observations: Sequence[Observation]) -> Iterator[Observation]:
     ]
 
     def has_several(index: int) -> bool:
-        names = {(one.video, one.trial[index]) for one in used if one.trial and one.trial[index]}
-        is_further = any(re.fullmatch(r"(Arena|Subject) (?!1$)\d+", name) for _, name in names)
-        return is_further or len(names) > len({video for video, _ in names})
+        trials = [one for one in (*used, *compared) if one.trial and one.trial[index]]
+        names = {(one.video, one.trial[index]) for one in trials}
+        return len(names) > len({one.video for one in trials})
 
     varying = [*filter(has_several, (1, 2))]
     for one in used:

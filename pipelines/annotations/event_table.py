@@ -50,7 +50,7 @@ def _has_events(file: EventFile) -> bool:
 
 def _read(file: EventFile) -> Annotations:
     path, table = file.path, _table_of(file)
-    in_frames, events = counts_frames(path, table), table_events(path, table)
+    in_frames, events = "frames" in time_units(table).values(), table_events(path, table)
     groups = {values["video"]: values["group"] for _, values in table.rows if values.get("group")}
     # Without a title such as Behaviour, the only other column was taken for the label.
     is_guessed = not title(table.form.titles["label"]).kinds & {"label", "event"}
@@ -192,21 +192,16 @@ def time_units(table: Table) -> dict[str, str]:
     return {name: "frames" if unit == "frame" else unit for name, unit in units.items()}
 
 
-def counts_frames(path: Path, table: Table) -> bool:
-    """Return whether times are frame numbers, judging by headers such as `start_frame`."""
+def _check_units(path: Path, table: Table) -> None:
+    """Reject frames next to seconds, a header with two units, or a row that states another."""
     units = time_units(table)
     if "frames" in units.values() and {*units.values()} != {"frames"}:
         raise DatasetError(
             f"{path}: expected all time columns in seconds or all in frames, found "
             f"{', '.join(table.form.titles[name] for name in units)}"
         )
-    return "frames" in units.values()
-
-
-def _check_units(path: Path, table: Table) -> None:
-    """Reject numbers whose header has two units, or another unit than their row states."""
     unit_columns = [*filter(_UNIT_COLUMN.fullmatch, table.columns)]
-    for name, unit in time_units(table).items():
+    for name, unit in units.items():
         header = table.form.titles.get(name, name)
         is_clock = len(title(header).kinds & {"hours", "minutes", "seconds"}) > 1
         for line, values in table.rows if is_clock or unit_columns else ():

@@ -8,9 +8,8 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
-from pipelines.annotations.annotation_table import class_key, one_spelling
+from pipelines.annotations.annotation_table import UNLABELLED, class_key, one_spelling
 from pipelines.annotations.cells import UNCLEAR, is_missing
-from pipelines.annotations.columns import title, words_of
 from pipelines.annotations.frame_columns import (
     MAX_LISTED_COLUMNS,
     SYNONYMS,
@@ -25,49 +24,36 @@ from pipelines.annotations.frame_layout import (
     flag_of,
     frame_rows,
     names_classes,
-    positions_of,
 )
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.observation import Annotations, CodingScheme, Observation, Origin
 from pipelines.annotations.recording_table import recording_name
-from pipelines.annotations.sheets import NUMBER, beginning_of, sheet_format
+from pipelines.annotations.sheets import NUMBER, sheet_format
+from pipelines.annotations.solomon import Categories, class_names
 from pipelines.annotations.timed_events import BACKGROUND, Event
 from pipelines.io.arrays import BoolArray, DoubleArray
-from pipelines.io.csv_rows import Sheet
+from pipelines.io.csv_rows import Sheet, beginning_of
 from pipelines.io.errors import DatasetError, listed
 
 MAX_CLASSES = 200  # in one column; more values are measurements or notes
 _BACKGROUND = frozenset({*BACKGROUND, *UNCLEAR, "none"})
-# Words that say whose behaviour a column has, besides the subjects in `columns`.
-_ACTOR = re.compile(
-    "owner|human|handler|experimenter|stranger|partner|focal|mother|father|parent|dam|pup(py)?|cat|"
-    "(fe)?male|resident|intruder|left|right"
-)
 # Class -> 1, 0 or `UNKNOWN` for each row.
 Flags = dict[str, np.ndarray]
 
 
 def read_frame_labels(layout: FrameLayout) -> Annotations:
     """Read each run of rows with a label as an event. The rows are the observed time."""
-    path, titles = layout.sheet.path, layout.header.cells
+    path = layout.sheet.path
     lines, cells = layout.sheet.columns(layout.header, [*layout.keys.values(), *layout.labels])
     table = frame_rows(layout, lines, cells)
-    flags, scheme, remarks = _flags(layout, table)
+    flags, common, remarks = _flags(layout, table)
     if not flags:
         return Annotations([], remarks)
     positions, step = _positions(layout, table)
     matrix = np.stack([*flags.values()], axis=1)
-    has_background = flags.keys() != scheme.behaviours
+    has_background = flags.keys() != common.behaviours
     may_omit_background = not (layout.has_poses or layout.is_declared or has_background)
     may_omit_background &= bool((matrix == 1).any(axis=1).all() and (matrix != UNKNOWN).all())
-    common = Observation(
-        recording_name(path),
-        scheme=scheme,
-        origin=Origin.POSE_TABLE if layout.has_poses else Origin.FRAME_TABLE,
-        counts_frames="time" not in layout.keys,
-        is_predicted=any(text.startswith("Probability_") for text in titles),
-        is_guessed=not (layout.is_declared or (has_background and scheme.is_closed)),
-    )
     is_own_file = layout.has_poses and len({video for video, _ in table.owners}) == 1
     observations = []
     for (name, subject), rows in table.owners.items():
@@ -80,7 +66,7 @@ def read_frame_labels(layout: FrameLayout) -> Annotations:
         ends = np.where(is_joined, np.roll(starts, -1), starts + step)
         events = [
             Event(*span, label, subject)
-            for label in sorted(scheme.behaviours)
+            for label in sorted(common.behaviours)
             for span in _runs(columns[label] == 1, starts, ends)
         ]
         video = path.name if is_own_file else name or common.video
@@ -115,8 +101,8 @@ def _runs(mask: BoolArray, starts: DoubleArray, ends: DoubleArray) -> list[Span]
 
 def _positions(layout: FrameLayout, table: FrameRows) -> tuple[DoubleArray, float]:
     """Return each row's frame number or seconds, and the usual step between them."""
-    lines, cells, owners = table
-    path, positions = layout.sheet.path, positions_of(layout, table)
+    lines, cells, owners, positions = table
+    path = layout.sheet.path
     times, frames = layout.keys.get("time"), layout.keys.get("frame")
     is_valid = np.isfinite(positions) & (positions >= 0)
     is_valid &= (times is not None) | (positions == positions.round())
@@ -168,8 +154,9 @@ def _check_single_rows(layout: FrameLayout, table: FrameRows, positions: DoubleA
             )
 
 
-def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, CodingScheme, list[str]]:
-    lines, cells, owners = table
+def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, Observation, list[str]]:
+    """Return the flags of all columns, what the table's observations share, and warnings."""
+    lines, cells, owners, _ = table
     path, titles = layout.sheet.path, layout.header.cells
     by_column: dict[str, Flags] = {}
     ignored, blank, remarks = [*layout.ignored], [], []
@@ -187,7 +174,7 @@ def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, CodingScheme, 
             by_column[name] = flags
         elif not layout.has_poses:
             ignored.append(name)
-    merged = _named_flags(layout, by_column)
+    merged, categories = _joined(layout, by_column)
     # A behaviour without a column was not labelled, unless some column could have named it.
     is_closed = all(flags.keys() == {name} for name, flags in by_column.items())
     has_zeros = any(flag_of(cell) == 0 for index in layout.labels for cell in {*cells[index]})
@@ -200,34 +187,29 @@ def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, CodingScheme, 
     if "0" in merged:
         remarks.append(f"{path}: each number is a class, including 0. Leave background cells empty")
     classes = frozenset(name for name in merged if name.casefold() not in _BACKGROUND)
-    return merged, CodingScheme(classes, is_closed=is_closed, unused=classes & {*blank}), remarks
+    common = Observation(
+        recording_name(path),
+        scheme=CodingScheme(classes, is_closed=is_closed, unused=classes & {*blank}),
+        origin=Origin.POSE_TABLE if layout.has_poses else Origin.FRAME_TABLE,
+        counts_frames="time" not in layout.keys,
+        is_predicted=any(text.startswith("Probability_") for text in titles),
+        is_guessed=not (layout.is_declared or (is_closed and merged.keys() != classes)),
+        categories=categories if "time" in layout.keys and not is_closed else {},
+    )
+    return merged, common, remarks
 
 
-def _named_flags(layout: FrameLayout, by_column: Mapping[str, Flags]) -> Flags:
-    """Join the columns. The header alone decides whether `sit` below Dog is called `Dog sit`."""
-    has_actors = len({_actor(layout.header.cells[index]) for index in layout.labels} - {""}) > 1
-    merged, columns = Flags(), dict[str, str]()
-    for column, flags in by_column.items():
-        is_prefix = column.endswith(":") or (has_actors and _actor(column))
-        for label, values in flags.items():
-            is_entry = label != column and label not in _BACKGROUND
-            name = f"{column.rstrip(':')} {label}" if is_prefix and is_entry else label
-            first = columns.setdefault(class_key(name), column)
-            if is_entry and first != column and not all(map(names_classes, (first, column))):
-                raise DatasetError(
-                    f"{layout.sheet.path}: found {label} in both columns {first} and {column}. To "
-                    f"tell them apart, end the titles with a colon in all files, as in '{column}:'"
-                )
-            merged[name] = np.maximum(merged.get(name, values), values)
-    return merged
-
-
-def _actor(column: str) -> str:
-    """Return whose column it is, such as "dog 2" for "Dog 2 posture"; "" if that is not stated."""
-    words = words_of(column)
-    actors = [word for word in words if _ACTOR.fullmatch(word) or title(word).role == "subject"]
-    numbers = [word for word in words if word.isdigit() or len(word) == 1]
-    return " ".join(actors + numbers) if actors else ""
+def _joined(layout: FrameLayout, by_column: Mapping[str, Flags]) -> tuple[Flags, Categories]:
+    entries = {
+        name: [key for key in by_column.get(name, ()) if key != name and key not in _BACKGROUND]
+        for name in (layout.header.cells[index] for index in layout.labels)
+    }
+    merged, categories = Flags(), class_names(layout.sheet.path, entries)
+    for name, flags in by_column.items():
+        for entry, values in flags.items():
+            label = categories[name].get(entry, entry)
+            merged[label] = np.maximum(merged.get(label, values), values)
+    return merged, categories
 
 
 def _column_flags(layout: FrameLayout, table: FrameRows, index: int) -> Flags:
@@ -258,7 +240,7 @@ def _class_flags(cells: Sequence[str]) -> Flags:
         elif NUMBER.fullmatch(cell):
             names[cell] = class_key(cell)
     labels, codes = np.unique([names[cell] for cell in cells], return_inverse=True)
-    is_unknown = np.isin(labels, ["-1", "-1.0"])
+    is_unknown = np.isin(np.char.lower(labels), ["-1", "-1.0", *UNLABELLED])
     return {
         str(labels[code]): np.where(is_unknown[codes], UNKNOWN, codes == code).astype(np.int8)
         for code in np.flatnonzero(~is_unknown)

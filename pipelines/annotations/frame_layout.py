@@ -36,14 +36,14 @@ _FLAGS = {
 # Words in the titles of 0/1 columns that describe the tracking or the apparatus.
 _TECHNICAL = re.compile(
     r"(?<![a-z])(likelihoods?|confidences?|conf|certainty|probability|prob|scores?|visibility|"
-    r"(in)?valid|interpolated|tracked|occluded|outlier|predicted|ttl|idx?|identity|keypoints?|"
+    r"interpolated|tracked|occluded|outlier|predicted|ttl|idx?|identity|keypoints?|"
     r"bodypart|trial.(start|end)|m_\d\d|center_\d)(?![a-z])"
 )
 # These are technical only with a keypoint or a word of `_APPARATUS`, or alone: `nose_lost` and
 # `tracking_success` are, but `lost_balance` and `rear_success` are behaviours.
 _AMBIGUOUS = re.compile(
     "[cpxyz]|vis|visible|presence|detected|success|missing|lost|sync|led|index|camera|arena|trial|"
-    "ind|number|node|ncams|error"
+    "ind|number|node|ncams|error|(in)?valid"
 )
 _APPARATUS = re.compile(
     "is|has|in|not|on|off|left|right|state|status|flag|active|type|pulse|signal|trigger|"
@@ -67,6 +67,7 @@ class FrameRows(NamedTuple):
     lines: Sequence[int]
     cells: Mapping[int, Sequence[str]]  # by column index
     owners: dict[tuple[str, str], list[int]]  # row indices by (video, subject)
+    positions: DoubleArray  # the frame number or the time of each row
 
 
 def frame_rows(layout: FrameLayout, lines: list[int], cells: dict[int, list[str]]) -> FrameRows:
@@ -75,7 +76,27 @@ def frame_rows(layout: FrameLayout, lines: list[int], cells: dict[int, list[str]
     owners: dict[tuple[str, str], list[int]] = {}
     for row, owner in enumerate(zip(videos, subjects, strict=True)):
         owners.setdefault(owner, []).append(row)
-    return FrameRows(lines, cells, owners)
+    path, titles, index = (
+        layout.sheet.path,
+        layout.header.cells,
+        keys.get("frame", keys.get("time")),
+    )
+    if index is None:
+        positions = np.arange(len(lines), dtype=np.float64)
+        if sum(map(bool, titles)) == 1:  # Then an empty line is a frame without a label.
+            positions = np.array(lines, np.float64) - layout.header.line - 1
+    elif "frame" in keys:
+        positions = parse_numbers(cells[index], path, lines, titles[index] or "1", is_count=True)
+    elif ":" in cells[index][0]:
+        places = (f"{path} line {line}" for line in lines)
+        positions = np.array([*map(parse_seconds, cells[index], places)])
+    else:
+        positions = parse_numbers(cells[index], path, lines, titles[index])
+        has_names = any(names_classes(titles[n]) for n in layout.labels)
+        may_repeat = bool(has_names or layout.has_poses or layout.ignored)
+        for of_owner in owners.values():
+            positions[of_owner] = _unrounded(positions[of_owner], may_repeat)
+    return FrameRows(lines, cells, owners, positions)
 
 
 def flag_of(cell: str) -> int | None:
@@ -88,28 +109,6 @@ def names_classes(column: str) -> bool:
     """Return whether a title announces the names of classes, as `label` and `Behaviour 2` do."""
     name = re.sub(r"\d+$", "", column).casefold()
     return column_names([name]) == ["label"] or name in ("state", "syllable", "annotations")
-
-
-def positions_of(layout: FrameLayout, table: FrameRows) -> DoubleArray:
-    """Return the frame number or the time of each row."""
-    lines, cells, owners = table
-    path, index = layout.sheet.path, layout.keys.get("frame", layout.keys.get("time"))
-    if index is None:
-        # In a single column, an empty line is a frame without a label.
-        is_single = sum(map(bool, layout.header.cells)) == 1
-        rows = np.array(lines) - layout.header.line - 1 if is_single else np.arange(len(lines))
-        return rows.astype(np.float64)
-    if "time" in layout.keys and any(":" in cell for cell in cells[index][:1]):
-        places = (f"{path} line {line}" for line in lines)
-        return np.array([*map(parse_seconds, cells[index], places)])
-    column = layout.header.cells[index] or "1"
-    positions = parse_numbers(cells[index], path, lines, column, "frame" in layout.keys)
-    if "time" in layout.keys:
-        has_names = any(names_classes(layout.header.cells[n]) for n in layout.labels)
-        may_repeat = bool(has_names or layout.has_poses or layout.ignored)
-        for of_owner in owners.values():
-            positions[of_owner] = _unrounded(positions[of_owner], may_repeat)
-    return positions
 
 
 def _unrounded(times: DoubleArray, may_repeat: bool) -> DoubleArray:
@@ -245,7 +244,8 @@ def _is_by_frame(layout: FrameLayout, head: Sequence[Row]) -> bool:
         return True
     if index is None or layout.header.cells[index].casefold() in INDEX_TITLES:
         rows = [tuple(row.cells[number] for number in layout.labels) for row in head]
-        has_data = not all(map(_NOTES.match, layout.ignored))
+        others = [layout.header.cells.index(t) for t in layout.ignored if not _NOTES.match(t)]
+        has_data = any(flag_of(row.cells[number]) is None for row in head for number in others)
         if has_data or layout.keys.keys() - {"frame"} or len({*rows}) == len(rows):
             return False
     with suppress(DatasetError):
@@ -254,7 +254,7 @@ def _is_by_frame(layout: FrameLayout, head: Sequence[Row]) -> bool:
         valid = valid or [head[0]]
         cells = {number: [row.cells[number] for row in valid] for number in layout.keys.values()}
         table = frame_rows(layout, [row.line for row in valid], cells)
-        positions, groups = positions_of(layout, table), table.owners.values()
+        positions, groups = table.positions, table.owners.values()
         steps = np.concatenate([np.diff(np.unique(positions[rows])) for rows in groups])
         # Rounded times have uneven steps, such as 0.02 and 0.03 at 40 fps.
         is_even = len(steps) > 1 and np.mean(steps < 1.51 * steps.min()) > 0.7

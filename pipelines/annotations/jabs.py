@@ -4,6 +4,7 @@ Sources: jabs/project/video_labels.py and track_labels.py, and the README of JAB
 """
 
 import re
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated
 
@@ -80,7 +81,8 @@ def _read_bouts(bouts: tuple[Sheet, int]) -> Annotations:
     lines, cells = sheet.columns(header, range(len(titles)))
     columns = {name: cells[titles.index(name)] for name in titles}
     # `longterm_idx` is the same mouse in all videos; `animal_idx` is its track in one of them.
-    if not any(columns.get("longterm_idx", ())):
+    is_linked = any(columns.get("longterm_idx", ()))
+    if not is_linked:
         columns["longterm_idx"] = columns["animal_idx"]
     numbers = [
         parse_numbers(columns[name], path, lines, name, is_count=True).tolist()
@@ -106,7 +108,8 @@ def _read_bouts(bouts: tuple[Sheet, int]) -> Annotations:
         one = _of_animal(path, video, subject, {label: of_animal}, ends[video])
         if is_filtered:
             one = one._replace(intervals=[ALWAYS], subjects=(), is_complete=False, num_frames=0)
-        observations.append(one._replace(is_predicted=True, tracks={subject: track_name}))
+        tracks = {subject: track_name} if is_linked else {}
+        observations.append(one._replace(is_predicted=True, tracks=tracks))
     return Annotations(observations)
 
 
@@ -121,6 +124,20 @@ def _of_animal(
     scheme = CodingScheme(frozenset(blocks), is_closed=True)
     one = Observation(video, events, [], scheme, (subject,), name=subject, is_complete=True)
     return one.labelled_in(labelled)._replace(counts_frames=True, num_frames=num_frames)
+
+
+def with_identities(observations: Sequence[Observation]) -> tuple[list[Observation], list[str]]:
+    """Apply a video's `longterm_idx` to other files, which name tracks; also return warnings."""
+    identities = {t: name for one in observations for name, t in one.tracks.items() if name != t}
+    named, remarks = [*observations], []
+    for index, one in enumerate(observations):
+        tracks = {
+            identities[t]: t for t in identities.keys() & {*one.subjects, *one.coded_subjects}
+        }
+        if tracks and not one.tracks:
+            named[index] = one.renamed({}, identities)._replace(tracks=tracks)
+            remarks.append(f"{one.title}: subjects are renamed from animal_idx to longterm_idx")
+    return named, remarks
 
 
 LABELS = Format({".json"}, _read_labels, _has_labels)

@@ -72,6 +72,7 @@ class Observation(NamedTuple):
     replaces_earlier: bool = False  # whether it supersedes the file's earlier ones of this video
     tracks: Mapping[str, str] = {}  # subject -> its name in the track file, if that differs
     trial: tuple[str, ...] = ()  # EthoVision's names of the trial, arena and subject
+    categories: Mapping[str, Mapping[str, str]] = {}  # Solomon Coder's column -> entry -> class
 
     @property
     def title(self) -> str:
@@ -185,10 +186,19 @@ def observed_together(observations: Sequence[Observation], label: str) -> list[S
 
     If they were observed in turn, return the intervals of any of them.
     """
-    subjects = {name for one in observations for name in one.subjects or one.coded_subjects}
-    of_each = (observed_time(observations, subject, label) for subject in subjects)
     of_any = observed_time(observations, None, label)
-    return reduce(shared, filter(None, of_each), of_any) or of_any
+    return reduce(shared, filter(None, _of_each_subject(observations, label)), of_any) or of_any
+
+
+def is_partly_observed(observations: Sequence[Observation], label: str) -> bool:
+    """Return whether `observed_together` includes time in which some subject was not labelled."""
+    together = observed_together(observations, label)
+    return any(without(together, spans) for spans in _of_each_subject(observations, label))
+
+
+def _of_each_subject(observations: Sequence[Observation], label: str) -> list[list[Span]]:
+    subjects = {name for one in observations for name in one.subjects or one.coded_subjects}
+    return [observed_time(observations, subject, label) for subject in subjects]
 
 
 def spellings(observations: Sequence[Observation]) -> tuple[dict[str, str], dict[str, str]]:

@@ -55,6 +55,8 @@ def why_not_read(path: Path) -> Unread | None:
         return _BY_ENDING[ending]
     if has_answers(file):
         return Unread("answers to `motion ask`", f"only {ANSWERS} is read, and only for training")
+    if ending in TABLE_ENDINGS and path.stem.casefold().endswith("_labels"):
+        return Unread("an unknown layout", "use the header frame,groom,rear or start,end,label")
     patterns = {_VIDEO_NAME: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
     text = file.beginning if patterns else ""
     if _BUDGET.match(text):

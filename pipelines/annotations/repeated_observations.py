@@ -1,14 +1,7 @@
 """Combine several observations of one video, so that no time is counted twice.
 
-| two observations have | they are | what counts |
-|---|---|---|
-| different subjects | focal samples | each, for its subjects |
-| different behaviours | passes | each, for its behaviours |
-| events in different parts of the video | continued | both |
-| a subject and a behaviour in common, at one time | repeated | the later one, for that subject |
-
-They may be in one file or in several. Labels by frame and detections state which subjects and
-behaviours they cover. For the others, that is inferred from their events.
+The rules are in docs/marks.md. Labels by frame and detections state which subjects and behaviours
+they cover. For the others, that is inferred from their events.
 """
 
 from collections.abc import Sequence

@@ -14,13 +14,11 @@ from zipfile import BadZipFile
 
 from pipelines.annotations.observation import Annotations
 from pipelines.io import csv_rows
-from pipelines.io.atomic import decoded
 from pipelines.io.csv_rows import MAX_ABOVE, SEPARATORS, TABLE_ENDINGS, Names, Row, Sheet, text_rows
-from pipelines.io.errors import DatasetError, PipelineError
+from pipelines.io.errors import DatasetError
 
 WORKBOOK = ".xlsx"
-# A format is recognised by this many rows, within this many bytes of a text file.
-HEAD_ROWS, HEAD_BYTES = 200, 1 << 17
+HEAD_ROWS = 200  # by which a format is recognised
 NUMBER = re.compile(r"[-+\u2212]?(\d+[.,]?\d*|[.,]\d+)([eE][-+]?\d+)?")
 Layout = TypeVar("Layout")
 
@@ -38,7 +36,7 @@ class EventFile:
 
     @cached_property
     def beginning(self) -> str:
-        return "" if self.rows else beginning_of(self.path)
+        return "" if self.rows else csv_rows.beginning_of(self.path)
 
     def has_columns(self, needed: Sequence[str], names: Names = list) -> bool:
         if self.rows:
@@ -68,7 +66,7 @@ class EventFile:
                     sheets.append(Sheet(path, source, _head(_numbered(one.values))))
             return sheets
         lines = [*io.StringIO(self.beginning, newline="")]
-        if path.stat().st_size > HEAD_BYTES:
+        if path.stat().st_size > csv_rows.HEAD_BYTES:
             del lines[-1:]  # It may be cut off.
         lines = lines[:HEAD_ROWS]
         counts = {sign: sum(sign in line for line in lines) for sign in SEPARATORS[::-1]}
@@ -106,17 +104,6 @@ def sheet_format(
 def ending_of(path: Path) -> str:
     """Return the lower-case extension, treating .boris.gz as .boris."""
     return ".boris" if path.name.lower().endswith(".boris.gz") else path.suffix.lower()
-
-
-def beginning_of(path: Path) -> str:
-    """Return the start of a text file, detecting its encoding."""
-    with path.open("rb") as file:
-        content = file.read(HEAD_BYTES)
-    # The prefix may end inside a multi-byte character.
-    for end in range(len(content), max(len(content) - 4, 0), -1):
-        with suppress(PipelineError):
-            return decoded(path, content[:end])[0]
-    return content.decode("cp1252", "replace")
 
 
 def header_indices(sheet: Sheet) -> list[int]:

@@ -4,6 +4,7 @@ import re
 import unicodedata
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
+from itertools import product
 from pathlib import Path
 
 import numpy as np
@@ -111,18 +112,11 @@ def without_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> list[CsvRow]
     """Convert fractions of a day, a spreadsheet's representation of 0:00:50, to seconds."""
     if not _are_days(rows, columns):
         return [*rows]
-    return [
-        CsvRow(
-            line,
-            values
-            | {
-                name: seconds_text(_number(values[name]) * SECONDS_IN["days"])
-                for name in columns
-                if _NUMBER.fullmatch(values[name])
-            },
-        )
-        for line, values in rows
-    ]
+    converted = [CsvRow(line, {**values}) for line, values in rows]
+    for (_, values), name in product(converted, columns):
+        if _NUMBER.fullmatch(values[name]):
+            values[name] = seconds_text(_number(values[name]) * SECONDS_IN["days"])
+    return converted
 
 
 def _are_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> bool | None:

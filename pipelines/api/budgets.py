@@ -63,7 +63,7 @@ def time_budget(
         check_budget_files(out)
     selection = _selection(observations, modifiers)
     source = event_input("events", events, frame_rate)
-    recordings, skipped = read_observations(source, _videos(videos), frame_rate, selection)
+    recordings, skipped = read_observations(source, _videos(videos), selection)
     warn_of_skipped(skipped)
     classes = budget_classes([one for recording in recordings for one in recording])
     rows = budget_rows(recordings, classes, bin_seconds)
@@ -122,7 +122,7 @@ def agreement(
     sides = _selection(first_observations, modifiers), _selection(second_observations, modifiers)
     one = event_input("first", first, frame_rate)
     other = one if second is None else event_input("second", second, frame_rate)
-    pairs, skipped = read_pairs(one, other, _videos(videos), frame_rate, sides)
+    pairs, skipped = read_pairs((one, other), _videos(videos), sides)
     warn_of_skipped(skipped)
     table = pd.DataFrame([row._replace(label=row.label or "all classes") for row in compare(pairs)])
     table.attrs = {"seconds": sum(seconds(pair.observed) for pair in pairs), "skipped": {**skipped}}

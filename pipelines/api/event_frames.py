@@ -18,7 +18,7 @@ from pipelines.annotations.observed_file import completed, describe_observed
 from pipelines.annotations.sheets import EventFile
 from pipelines.io.csv_rows import cell_text
 from pipelines.io.errors import ConfigError, DatasetError
-from pipelines.observations.reading import EventInput, InMemory
+from pipelines.observations.reading import EventInput, read_input
 
 if TYPE_CHECKING:
     from pipelines.events.detections import Detections  # slow to load
@@ -45,9 +45,9 @@ def events_frame(detections: "Detections") -> pd.DataFrame:
 
 
 def event_input(argument: str, events: object, frame_rate: float) -> EventInput:
-    """Return an argument's path, or read its DataFrame with the checks of a table in a file."""
+    """Read an argument's path, or its DataFrame with the checks of a table in a file."""
     if isinstance(events, str | os.PathLike):
-        return Path(events)
+        return read_input(Path(events), frame_rate)
     if not isinstance(events, pd.DataFrame):
         kind = f"{type(events).__module__}.{type(events).__name__}".removeprefix("builtins.")
         raise ConfigError(f"{argument}: expected a pandas DataFrame or a path, found {kind}")
@@ -61,7 +61,8 @@ def event_input(argument: str, events: object, frame_rate: float) -> EventInput:
         annotations = _read_frame(name, events, frame_rate)
     except DatasetError as error:
         raise DatasetError(by_position(str(error))) from None
-    return InMemory(name, annotations._replace(remarks=[*map(by_position, annotations.remarks)]))
+    remarks = [*map(by_position, annotations.remarks)]
+    return EventInput(name, {name: annotations._replace(remarks=remarks)})
 
 
 def _read_frame(name: Path, frame: pd.DataFrame, frame_rate: float) -> Annotations:

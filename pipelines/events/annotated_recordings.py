@@ -83,6 +83,7 @@ def _training_data(
     # An animal was observed if it has annotations, or if the recording is annotated as having no
     # events. Answers to `motion ask` don't count.
     is_watched = bool(events or (recording.marked and not recording.events))
+    is_watched |= recording.is_labelled(subject)
     annotated = merged((start, seconds if end is None else end) for start, end in recording.marked)
     observed = None if recording.observed is None else recording.observed_spans(subject, seconds)
     if observed is not None:

@@ -9,20 +9,21 @@ import io
 import re
 import unicodedata
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import lru_cache, partial
 from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.atomic import decoded, digest_of, encoding_of, write_bytes
-from pipelines.io.errors import DatasetError, did_you_mean
+from pipelines.io.errors import DatasetError, PipelineError, did_you_mean
 
 TABLE_ENDINGS = frozenset({".csv", ".tsv", ".txt"})
 # Spreadsheets use semicolons in locales with a decimal comma, and tabs for copied cells.
 SEPARATORS = ",;\t|"
 # Maximum number of lines above the header, such as titles and export dates.
 MAX_ABOVE = 30
+HEAD_BYTES = 1 << 17  # by which a format is recognised
 # A longer line, or one with a decimal number in a cell, cannot be the header.
 MAX_HEADER = 10_000
 _DECIMAL = re.compile(rf"(^|[{SEPARATORS}])\"?-?\d+\.\d+\"?([{SEPARATORS}]|$)")
@@ -239,6 +240,17 @@ def _check_no_workbook(path: Path, beginning: bytes) -> None:
             f"{path}: expected a CSV file, found a workbook; save it in the spreadsheet as 'CSV "
             "UTF-8'"
         )
+
+
+def beginning_of(path: Path) -> str:
+    """Return the start of a text file, detecting its encoding."""
+    with path.open("rb") as file:
+        content = file.read(HEAD_BYTES)
+    # The prefix may end inside a multi-byte character.
+    for end in range(len(content), max(len(content) - 4, 0), -1):
+        with suppress(PipelineError):
+            return decoded(path, content[:end])[0]
+    return content.decode("cp1252", "replace")
 
 
 def has_columns(beginning: str, needed: Sequence[str], names: Names = list) -> bool:

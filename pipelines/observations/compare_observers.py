@@ -10,8 +10,10 @@ from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import joined_names
 from pipelines.annotations.intervals import Span, merged, shared, within
+from pipelines.annotations.jabs import with_identities
 from pipelines.annotations.observation import (
     Observation,
+    is_partly_observed,
     observed_time,
     observed_together,
     spellings,
@@ -26,8 +28,7 @@ from pipelines.observations.reading import (
     EventInput,
     Selection,
     on_timeline,
-    path_of,
-    read_sources,
+    sources_of,
     video_info,
 )
 from pipelines.video.video_names import matching_names
@@ -123,37 +124,34 @@ def kappa(times: Confusion, classes: frozenset[str]) -> float:
 
 
 def read_pairs(
-    first: EventInput,
-    second: EventInput,
+    inputs: Sequence[EventInput],
     videos: Sequence[str],
-    frame_rate: float,
-    selections: tuple[Selection, Selection] = (EVERYTHING, EVERYTHING),
+    selections: Sequence[Selection] = (EVERYTHING, EVERYTHING),
 ) -> tuple[list[Pair], Skipped]:
-    """Read the recordings that both files name, and list the others.
-
-    `videos` provide their durations.
-    """
-    inputs = zip((first, second), selections, strict=True)
-    read = [read_sources(events, videos, frame_rate, selection) for events, selection in inputs]
-    first, second = path_of(first), path_of(second)
+    """Pair the recordings that both inputs name, and list the others. `videos` give durations."""
+    first, second = (side.path for side in inputs)
+    every = [one for side in inputs for file in side.readings.values() for one in file.observations]
+    read = [sources_of(inputs[side], videos, selections[side], every) for side in (0, 1)]
     sources = read[0][0], read[1][0]
     every = [one for side in sources for source in side.values() for one in source.observations]
     labels, subjects = spellings(every)
-    for remark in (*joined_names(labels), *joined_names(subjects)):
-        log.warning("%s", remark)
+    remarks = [*joined_names(labels), *joined_names(subjects)]
     partners, skipped = _partners(sources, [read[0][1], read[1][1]], (first, second))
     pairs, without_length = [], []
     left_out: set[str] = set()
     for names in partners:
         both = [side[name] for side, name in zip(sources, names, strict=True)]
         _check_are_two(both[0], both[1], names[0])
-        sides = [[one.renamed(labels, subjects) for one in source.observations] for source in both]
+        spelled = [one.renamed(labels, subjects) for source in both for one in source.observations]
+        named, on_identities = with_identities(spelled)
+        remarks += on_identities
+        num_first = len(both[0].observations)
         try:
-            info = video_info([*sides[0], *sides[1]])
+            info = video_info(named)
         except (DatasetError, UnreadableVideoError) as error:
             skipped[names[0]] = str(error)
             continue
-        sides = [on_timeline(side, info) for side in sides]
+        sides = [on_timeline(side, info) for side in (named[:num_first], named[num_first:])]
         common_time = shared(*(observed_time(side, None, None) for side in sides))
         if common_time and common_time[-1][1] == math.inf:
             without_length.append(names[0])
@@ -164,6 +162,8 @@ def read_pairs(
             pair, uncompared = _pair(sides[0], sides[1], subject)
             pairs.append(pair)
             left_out |= uncompared
+    for remark in remarks:
+        log.warning("%s", remark)
     if left_out:
         log.warning(f"Left out where only one file observes them: {listed(sorted(left_out))}")
     if without_length:
@@ -228,18 +228,18 @@ def _subjects(
     """Return the subjects to compare, or [None] to ignore subjects if the files share none."""
     sides = first, second
     coded = [set().union(*(one.coded_subjects for one in side)) for side in sides]
-    named = [
-        subjects.union(*(one.subjects or one.scheme.subjects for one in side)) - {""}
-        if subjects != {""}
-        else set()
-        for subjects, side in zip(coded, sides, strict=True)
-    ]
-    if all(named) and not named[0] & named[1]:
-        log.warning(
-            f"{recording}: the files have no subject in common ({listed(sorted(named[0]), 3)} and "
-            f"{listed(sorted(named[1]), 3)}), so subjects are ignored"
-        )
+    named = [set[str](), set[str]()]
+    for names, subjects, side in zip(named, coded, sides, strict=True):
+        if subjects != {""}:
+            names.update(subjects, *(one.subjects or one.scheme.subjects for one in side))
+            names.discard("")
     if not named[0] & named[1]:
+        if all(named):
+            both = " and ".join(listed(sorted(names), 3) for names in named)
+            log.warning(f"{recording}: no subject in common ({both}), so subjects are ignored")
+        labels = {label for one in (*first, *second) for label in one.coded_behaviours}
+        if any(is_partly_observed(side, label) for side, label in product(sides, labels)):
+            log.warning(f"{recording}: subjects are pooled, also where only some were labelled")
         return [None]
     in_one_file = [
         subject

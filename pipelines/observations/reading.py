@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.boris import SUBJECTS_VARIABLE
 from pipelines.annotations.event_files import read_annotations
-from pipelines.annotations.observation import Annotations, Observation, behaviour_of, companions
+from pipelines.annotations.observation import Observation, behaviour_of, companions
 from pipelines.annotations.other_programs import PREDICTED
 from pipelines.annotations.recording_table import recording_name
 from pipelines.annotations.skipped import Skipped
@@ -51,18 +51,9 @@ class VideoInfo(NamedTuple):
     fps: float
 
 
-class InMemory(NamedTuple):
-    """Events that are in no file. Their videos are relative to the working folder."""
-
-    path: Path  # their name in messages
-    annotations: Annotations
-
-
-EventInput = Path | InMemory
-
-
-def path_of(events: EventInput) -> Path:
-    return events if isinstance(events, Path) else events.path
+class EventInput(NamedTuple):
+    path: Path  # a file, a folder, or a DataFrame's name in messages
+    readings: Readings
 
 
 class Selection(NamedTuple):
@@ -73,16 +64,18 @@ class Selection(NamedTuple):
 EVERYTHING = Selection()
 
 
-def read_sources(
-    events: EventInput, videos: Sequence[str], frame_rate: float, selection: Selection = EVERYTHING
+def sources_of(
+    events: EventInput,
+    videos: Sequence[str],
+    selection: Selection,
+    compared: Sequence[Observation] = (),
 ) -> tuple[dict[str, Source], Skipped]:
-    """Read a file or folder; return the observations by recording, and what a search skipped.
+    """Return the observations of a file or folder by recording, and what a search skipped.
 
     A recording is the path of a video or track file, or its name if it was not found.
     """
-    path = path_of(events)
-    read = {path: events.annotations} if isinstance(events, InMemory) else _read(path, frame_rate)
-    observations, remarks = located(read, _recordings(path, read, videos))
+    path, read = events
+    observations, remarks = located(read, _recordings(path, read, videos), compared)
     names, wanted = sorted({one.name for one in observations} - {""}), set[str]()
     for pattern in selection.patterns:
         # Brackets are common in names, so they are taken literally.
@@ -109,13 +102,13 @@ def read_sources(
     return sources, {name: why for name, why in skipped if os.path.realpath(name) not in covered}
 
 
-def _read(path: Path, frame_rate: float) -> Readings:
+def read_input(path: Path, frame_rate: float) -> EventInput:
     if path.suffix.lower() in VIDEOS.extensions:
         raise ConfigError(
             f"{path}: expected a file with events, found a video. `motion find` writes its events"
         )
     if path.is_file():
-        return {path: read_annotations(path, frame_rate)}
+        return EventInput(path, {path: read_annotations(path, frame_rate)})
     files = without_track_files(sorted(files_below(path))) if path.is_dir() else []
     readings, unread, errors = read_files(files, path, frame_rate)
     if errors:
@@ -126,7 +119,7 @@ def _read(path: Path, frame_rate: float) -> Readings:
         log.warning(f"Not read: {file} ({unread[file].kind}); {unread[file].remedy}")
     if not readings:
         raise ConfigError(f"{path}: expected a file with events, or a folder of them, found none")
-    return readings
+    return EventInput(path, readings)
 
 
 def _recordings(path: Path, read: Readings, videos: Sequence[str]) -> dict[tuple[Path, str], str]:
@@ -134,9 +127,7 @@ def _recordings(path: Path, read: Readings, videos: Sequence[str]) -> dict[tuple
     named = {(file, one.video): one for file in read for one in read[file].observations}
     names = {(file, name): name.replace("\\", "/") for file, name in named}
     for (file, written), name in names.items():
-        if (
-            path.is_dir() and (file.parent / name).is_file()
-        ):  # Other folders may have that name too.
+        if path.is_dir() and (file.parent / name).is_file():  # Other folders may repeat the name.
             names[file, written] = slashed(os.path.normpath(file.parent / name))
     given, below = _among(videos, names.values(), path), {}
     if path.is_dir():
@@ -227,11 +218,11 @@ def on_timeline(observations: Sequence[Observation], info: VideoInfo | None) -> 
 
 
 def read_observations(
-    events: EventInput, videos: Sequence[str], frame_rate: float, selection: Selection = EVERYTHING
+    events: EventInput, videos: Sequence[str], selection: Selection = EVERYTHING
 ) -> tuple[list[list[Observation]], Skipped]:
     """Read each recording's observations for a time budget; also return the skipped recordings."""
-    path = path_of(events)
-    sources, skipped = read_sources(events, videos, frame_rate, selection)
+    path = events.path
+    sources, skipped = sources_of(events, videos, selection)
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
     infos, unusable = {}, {}

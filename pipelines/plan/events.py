@@ -25,6 +25,7 @@ from pipelines.io.errors import ConfigError, not_among
 from pipelines.io.provenance import results_version
 from pipelines.plan.classifiers import encoder_path, looks_encoder, looks_precision, without_looks
 from pipelines.plan.datasets import RESULTS, blaming
+from pipelines.plan.legacy_recordings import earlier_forms
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import (
     SETTINGS,
@@ -119,12 +120,13 @@ def _report_tracks(plan: Plan, target: str, steps: StepSettings) -> None:
 
 def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = False) -> Stage:
     dataset, recordings = plan.dataset(target), _annotated(plan, target)
-    root, parts = Path(plan.root(dataset)), []
+    root, parts, frame_counts = Path(plan.root(dataset)), [], []
     with blaming(f"datasets.{dataset}"):
         for recording in recordings:
             tracks = root / recording.tracks.path if recording.tracks else None
             source = _source(plan, target, root / recording.path, tracks, steps)
             _check_times(recording, source)
+            frame_counts.append(round(source.seconds * source.fps))
             parts += parts_of(plan, extract_steps(plan, source))
             if is_forced and not plan.datasets.is_dry:
                 _remove_outdated_parts(source)
@@ -132,7 +134,20 @@ def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = Fa
         "recordings": scratch_file(msgspec.json.encode(recordings).decode()),
         "steps": msgspec.to_builtins(steps),
     }
-    return Stage(settings, features=parts, looks_encoder=_encoder_file(plan, target))
+    stage = Stage(settings, features=parts, looks_encoder=_encoder_file(plan, target))
+    if (
+        any(one.num_labels for one in recordings)
+        and not is_forced
+        and _stored_step_settings(target)
+    ):
+        for form in earlier_forms(recordings, frame_counts):
+            path = scratch_file(msgspec.json.encode(form).decode())
+            legacy = Stage(settings | {"recordings": path}, **stage.made_from)
+            legacy.name_command("learn_events")
+            legacy.folder = (SETTINGS_FOLDER / "learn_events" / target).as_posix()
+            if legacy.is_stored():
+                return legacy
+    return stage
 
 
 def _training_settings(plan: Plan, target: str) -> Section:

@@ -14,9 +14,8 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations.sheets import beginning_of
 from pipelines.annotations.time_cells import parse_numbers
-from pipelines.io.csv_rows import Table, has_columns, read_table
+from pipelines.io.csv_rows import Table, beginning_of, has_columns, read_table
 from pipelines.io.errors import DatasetError, did_you_mean
 from pipelines.tracks.tracks import PIXELS, Alignment
 from pipelines.video import simba_project

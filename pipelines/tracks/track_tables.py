@@ -15,10 +15,16 @@ from pipelines.annotations.frame_columns import (
     SYNONYMS,
     time_column,
 )
-from pipelines.annotations.sheets import beginning_of
 from pipelines.annotations.time_cells import parse_numbers
 from pipelines.io.arrays import DoubleArray
-from pipelines.io.csv_rows import Sheet, cell_text, clean_cell, has_columns, open_sheet
+from pipelines.io.csv_rows import (
+    Sheet,
+    beginning_of,
+    cell_text,
+    clean_cell,
+    has_columns,
+    open_sheet,
+)
 from pipelines.io.errors import DatasetError
 from pipelines.tracks.tracks import (
     Request,

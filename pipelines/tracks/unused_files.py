@@ -7,8 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipelines.annotations.columns import event_columns
-from pipelines.annotations.sheets import beginning_of
-from pipelines.io.csv_rows import TABLE_ENDINGS, has_columns
+from pipelines.io.csv_rows import TABLE_ENDINGS, beginning_of, has_columns
 from pipelines.io.errors import DatasetError, listed
 from pipelines.tracks.track_alignment import TRACK_SETTINGS
 from pipelines.tracks.track_files import (

@@ -1,7 +1,12 @@
 """What CHANGELOG.md tells users to do has the promised effect."""
 
+import json
+import os
+
 import pandas as pd
 
+from pipelines.io.atomic import digest_of
+from tests.pose_recordings import FPS, write_annotated
 from tests.workflow.test_recordings import write_recording
 
 CLIPS = ("hug/a", "hug/b", "hug/c", "kick/d", "kick/e", "kick/f")
@@ -35,6 +40,35 @@ def test_force_trains_a_finished_event_detector_again(workspace):
     assert after[1] == before[1]
     benchmark = pd.read_csv(work.folder / "benchmarks/events/learn_events/cage.tsv", sep="\t")
     assert benchmark["s"][0] > 0
+
+
+def test_a_detector_of_labels_by_frame_from_0_6_is_trained_again_only_by_force(workspace):
+    work = workspace()
+    root = work.folder / "mice"
+    write_annotated(root, *[{"has_video": False}] * 2)
+    (root / "annotations.csv").unlink()
+    (root / "track_settings.csv").write_text(f"fps\n{FPS}\n")
+    for day in range(2):
+        sniff = [0] * 20 + [1] * 20
+        pd.DataFrame({"sniff": sniff * 6}).to_csv(root / f"day{day}_labels.csv")
+    train(work, "mice")
+    # Release 0.6 did not pass the number of labels, by which dropped frames are recognised.
+    path = work.folder / "results/settings/learn_events/mice/settings.json"
+    current, saved = path.read_text(), path.stat().st_mtime_ns
+    recordings = work.folder / json.loads(current)["settings"]["recordings"]
+    earlier = digest_of(recordings.read_bytes().replace(b',"num_labels":240', b""))[:16]
+    assert earlier != recordings.stem
+    path.write_text(current.replace(recordings.stem, earlier))
+    os.utime(path, ns=(saved, saved))
+    model = "results/events/mice/model.safetensors"
+    before = times(work, model)
+
+    train(work, "mice")
+    assert times(work, model) == before
+
+    train(work, "mice", "--force")
+    assert times(work, model) > before
+    assert path.read_text() == current
 
 
 def test_a_deleted_annotation_table_is_written_again_from_the_folders(workspace, make_video):

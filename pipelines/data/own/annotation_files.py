@@ -14,6 +14,7 @@ from pipelines.annotations.annotation_table import class_key, joined_names
 from pipelines.annotations.ethovision import with_arenas
 from pipelines.annotations.event_files import format_of, read_file
 from pipelines.annotations.intervals import ALWAYS, shared
+from pipelines.annotations.jabs import with_identities
 from pipelines.annotations.observation import (
     Annotations,
     Observation,
@@ -26,6 +27,7 @@ from pipelines.annotations.other_programs import PREDICTED, Unread, why_not_read
 from pipelines.annotations.recording_table import PREDICTIONS, recording_name
 from pipelines.annotations.repeated_observations import combined
 from pipelines.annotations.sheets import EventFile
+from pipelines.annotations.solomon import with_common_categories
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.io.errors import DatasetError, UnreadableVideoError, listed, option
 from pipelines.settings.datasets import CsvOptions
@@ -75,9 +77,14 @@ def read_files(
 
 
 def located(
-    readings: Readings, recordings: Mapping[tuple[Path, str], str]
+    readings: Readings,
+    recordings: Mapping[tuple[Path, str], str],
+    compared: Sequence[Observation] = (),
 ) -> tuple[list[Observation], list[str]]:
-    """Return the observations whose (file, video) has a recording, preferred last, and warnings."""
+    """Return the observations whose (file, video) has a recording, preferred last, and warnings.
+
+    Arenas and classes are named as if the `compared` observations were among them.
+    """
     observations: dict[object, Observation] = {}
     for file in sorted(readings, key=lambda file: (readings[file].saved, file)):
         for one in readings[file].observations:
@@ -92,7 +99,9 @@ def located(
             whole = one._replace(video=recording, file=file, group=one.group or first.group)
             observations[key] = whole._replace(events=events, subjects=(*dict.fromkeys(subjects),))
     clipped = [observation.clipped([ALWAYS]) for observation in observations.values()]
-    return _without_lookalikes(sorted(with_arenas(clipped), key=lambda one: -one.origin))
+    named, on_names = with_common_categories([*with_arenas(clipped, compared)], compared)
+    used, on_dropped = _without_lookalikes(sorted(named, key=lambda one: -one.origin))
+    return used, [*on_dropped, *on_names]
 
 
 def by_recording(
@@ -116,6 +125,8 @@ def by_recording(
     sources = {}
     for video, candidates in sorted(by_video.items()):
         preferred = _in_one_unit(_of_preferred_table(candidates, table), root / video)
+        preferred, on_identities = with_identities(preferred)
+        remarks += on_identities
         counted, left_out = combined(_without_corrected(preferred, classes))
         unused = {one.file for one in candidates} - {one.file for one in counted}
         sources[video] = Source(counted, left_out, sorted(unused))

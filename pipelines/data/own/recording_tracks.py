@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.observation import Observation
 from pipelines.io.errors import DatasetError, did_you_mean, listed
 from pipelines.io.provenance import sampled_digest
 from pipelines.tracks.track_files import files_of, find_track_files
@@ -24,13 +25,12 @@ class Tracked(NamedTuple):
 
 
 def match_tracks(
-    root: Path, subjects: Mapping[str, set[str]], watched: Mapping[str, set[str]]
+    root: Path, subjects: Mapping[str, set[str]], observations: Mapping[str, Sequence[Observation]]
 ) -> tuple[dict[str, Tracked], list[str]]:
     """Match each recording's annotated subjects to its tracks; also return messages.
 
     A model needs the same kind of input for all recordings. Tracks are therefore used only if every
     recording has them, and animals are cropped separately only if every subject names a track.
-    `watched` has the subjects that the annotations list, for recordings without events.
     """
     by_video = find_track_files(root / path for path in subjects)
     files = {path: by_video[root / path] for path in subjects if root / path in by_video}
@@ -45,10 +45,14 @@ def match_tracks(
     names, remark = _names(subjects, tracks)
     matched = {}
     for path, file in files.items():
+        by_key, watched = {class_key(track): track for track in tracks[path]}, set[str]()
+        for one in observations[path] if names else ():
+            named = {s: by_key[class_key(s)] for s in one.subjects if class_key(s) in by_key}
+            watched.update(named.values())
+            if one.is_complete:  # An animal without events was labelled too.
+                names[path] |= named
         # In focal sampling the other animals are not annotated, so exclude them from training.
-        keys = {*map(class_key, watched.get(path, ()))}
-        inactive = [track for track in tracks[path] if class_key(track) in keys]
-        annotated = sorted({*names.get(path, {}).values()}) or inactive or tracks[path]
+        annotated = sorted({*names.get(path, {}).values()} or watched) or tracks[path]
         name = file.relative_to(root) if file.is_relative_to(root) else file
         digest = tracks_digest(file, root / path, headers[path])
         matched[path] = Tracked(

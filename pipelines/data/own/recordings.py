@@ -6,7 +6,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import lru_cache
-from itertools import chain
+from itertools import chain, product
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -17,7 +17,13 @@ from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.answers import ANSWERS, Answer, has_answers, read_answers
 from pipelines.annotations.event_files import is_event_file
 from pipelines.annotations.intervals import ALWAYS, Span, Unobserved, merged, shared, without
-from pipelines.annotations.observation import Observation, Origin, observed_time, observed_together
+from pipelines.annotations.observation import (
+    Observation,
+    Origin,
+    is_partly_observed,
+    observed_time,
+    observed_together,
+)
 from pipelines.annotations.other_programs import UNNAMED, Unread
 from pipelines.annotations.recording_table import recording_name
 from pipelines.annotations.sheets import EventFile
@@ -37,7 +43,12 @@ from pipelines.data.own.recording_tracks import Tracked, match_tracks
 from pipelines.data.own.split_record import is_generated
 from pipelines.io.errors import DatasetError, listed
 from pipelines.settings.datasets import CsvOptions
-from pipelines.tracks.track_files import recordings_below, tracks_without_video, without_track_files
+from pipelines.tracks.track_files import (
+    find_track_files,
+    recordings_below,
+    tracks_without_video,
+    without_track_files,
+)
 from pipelines.tracks.track_reading import read_tracks
 from pipelines.tracks.tracks import CropMode
 from pipelines.tracks.unused_files import track_files_below
@@ -52,6 +63,7 @@ SPLIT = "split1"
 SLACK_SECONDS = 2.0
 # Resolution of file modification times. Younger files could change unnoticed and are not cached.
 TICK_SECONDS = 2.0
+ByPath = Mapping[str, Sequence[Observation]]
 
 
 class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -70,7 +82,7 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
     observed: tuple[tuple[str, float, float | None], ...] | None = None
     # Observed intervals that were not labelled for a class, as (subject, class, start, end).
     unobserved: tuple[tuple[str, str, float, float | None], ...] = ()
-    num_labels: int = 0  # the number of labelled frames, if `observed` does not end there
+    num_labels: int = 0  # the number of frames according to labels by frame
 
     def unobserved_spans(self, subject: str, seconds: float) -> Unobserved:
         """Return the intervals in which a subject was not labelled for each class."""
@@ -91,6 +103,11 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
         rows = rows or [row for row in self.observed if not row[0]]
         spans = merged((start, seconds if end is None else end) for _, start, end in rows)
         return shared(spans, [(0.0, seconds)])
+
+    def is_labelled(self, track: str) -> bool:
+        """Return whether a tracked animal has observed time of its own, even without events."""
+        names = self.tracks.names if self.tracks else {}
+        return any(names.get(subject) == track for subject, *_ in self.observed or ())
 
     @property
     def has_annotations(self) -> bool:
@@ -208,9 +225,14 @@ def _read(
         raise errors[0] if errors else _no_videos_error(root, [*unmatched], sorted(missing))
     sources, on_files = by_recording(observations, table, root)
     remarks += [*on_files, *(remark for reading in readings.values() for remark in reading.remarks)]
-    recordings = _recordings(names.paths, sources, options) if sources else []
+    by_path = _by_track(root, sources)
+    paths = sorted({*names.paths, *sources}) if sources else []
+    recordings = [_recording(path, by_path[path], options) for path in paths]
     recordings, on_answers = _with_answers(root, recordings, answers, names)
-    recordings, on_tracks = _with_tracks(root, recordings, sources)
+    recordings, on_tracks = _with_tracks(root, recordings, by_path)
+    classes = sorted({event.label for one in recordings for event in one.events})
+    recordings = [_with_observed_time(one, by_path[one.path], classes) for one in recordings]
+    on_tracks += _on_pooled_animals(recordings, by_path, classes)
     remarks = [*on_tracks, *on_answers, *(f"Skipped: {error}" for error in errors), *remarks]
     return AnnotatedDataset(recordings, sources, sorted(missing), unread, remarks)
 
@@ -248,33 +270,32 @@ def _no_videos_error(root: Path, files: Sequence[Path], missing: Sequence[str]) 
     )
 
 
-def _recordings(
-    videos: Collection[str], sources: Mapping[str, Source], options: CsvOptions
-) -> list[Recording]:
-    """Build a Recording for each video in the dataset, and for annotated videos outside it."""
-    every = (one for source in sources.values() for one in source.observations)
-    classes = sorted({event.label for one in every for event in one.events} - {NOTHING})
-    recordings = []
-    for path in sorted({*videos, *sources}):
-        observations = sources[path].observations if path in sources else []
-        observations = [one.renamed({}, one.tracks) for one in observations]
-        events = [event for observation in observations for event in observation.events]
-        background = [(event.start, event.end) for event in events if event.label == NOTHING]
-        is_complete = options.fully_marked or all(one.is_complete for one in observations)
-        for one in observations:
-            if is_complete and not one.has_gaps:
-                background = merged([*background, *one.intervals])
-        group = next((one.group for one in reversed(observations) if one.group), "")
-        match = re.search(options.recording, path) if options.recording else None
-        recording = Recording(
-            path,
-            group or (match[0] if match else path),
-            tuple(sorted({event for event in events if event.label != NOTHING})),
-            tuple(map(_open_ended, background)),
-            any(observation.counts_frames for observation in observations),
-        )
-        recordings.append(_with_observed_time(recording, observations, classes))
-    return recordings
+def _by_track(root: Path, sources: Mapping[str, Source]) -> ByPath:
+    """Return each recording's observations; with a track file, JABS's subjects name its tracks."""
+    by_path = defaultdict(list, {path: source.observations for path, source in sources.items()})
+    linked = {root / path: path for path in by_path if any(one.tracks for one in by_path[path])}
+    for video in find_track_files(linked):
+        by_path[linked[video]] = [one.renamed({}, one.tracks) for one in by_path[linked[video]]]
+    return by_path
+
+
+def _recording(path: str, observations: Sequence[Observation], options: CsvOptions) -> Recording:
+    events = [event for observation in observations for event in observation.events]
+    background = [(event.start, event.end) for event in events if event.label == NOTHING]
+    is_complete = options.fully_marked or all(one.is_complete for one in observations)
+    for one in observations:
+        if is_complete and not one.has_gaps:
+            background = merged([*background, *one.intervals])
+    group = next((one.group for one in reversed(observations) if one.group), "")
+    match = re.search(options.recording, path) if options.recording else None
+    return Recording(
+        path,
+        group or (match[0] if match else path),
+        tuple(sorted({event for event in events if event.label != NOTHING})),
+        tuple(map(_open_ended, background)),
+        any(observation.counts_frames for observation in observations),
+        num_labels=max((one.num_frames for one in observations if one.counts_frames), default=0),
+    )
 
 
 def _open_ended(span: Span) -> tuple[float, float | None]:
@@ -293,23 +314,36 @@ def _with_observed_time(
         own = observed_time(observations, subject, label)
         return merged(own + observed_time(of_all, None, label))
 
-    observed, unobserved = [], []
-    for subject in sorted({"", *(event.subject for one in observations for event in one.events)}):
+    is_cropped, observed, unobserved = crop_mode_of(recording) == "each", [], []
+    subjects = {"", *(event.subject for one in observations for event in one.events)}
+    if recording.tracks:
+        complete = {name for one in observations if one.is_complete for name in one.subjects}
+        subjects |= complete & recording.tracks.names.keys()
+    for subject in sorted(subjects):
         by_class = {label: labelled(subject, label) for label in classes}
         spans = merged(chain(*by_class.values())) or observed_time(observations, None, None)
         observed += [(subject, *_open_ended(span)) for span in spans]
         for label, of_class in by_class.items():
-            unobserved += [(subject, label, *_open_ended(gap)) for gap in without(spans, of_class)]
+            # Events are trained on even where only their own animal was observed.
+            others = (e for e in recording.events if e.label != label and e.start < e.end)
+            shown = spans if subject or is_cropped else merged([*spans, *others])
+            unobserved += [(subject, label, *_open_ended(gap)) for gap in without(shown, of_class)]
     if any(ALWAYS not in one.intervals for one in observations):
         recording = replace(recording, observed=tuple(observed))
-    num_labels = max((one.num_frames for one in observations if one.counts_frames), default=0)
-    if num_labels != _last_observed(recording):
-        recording = replace(recording, num_labels=num_labels)
     return replace(recording, unobserved=tuple(unobserved))
 
 
-def _last_observed(recording: Recording) -> float:
-    return max((end or 0 for *_, end in recording.observed or ()), default=0)
+def _on_pooled_animals(
+    recordings: Sequence[Recording], by_path: ByPath, classes: Sequence[str]
+) -> list[str]:
+    pooled = [one.path for one in recordings if crop_mode_of(one) != "each"]
+    pairs = product(pooled, classes)
+    gaps = [f"{name} in {path}" for path, name in pairs if is_partly_observed(by_path[path], name)]
+    remark = (
+        f"WARNING: not labelled for all animals at once: {listed(gaps, 3)}. Unlabelled animals "
+        "count as background. Label all on the same frames, or add tracks named after the subjects"
+    )
+    return [remark] if gaps else []
 
 
 def _with_answers(
@@ -337,7 +371,7 @@ def _with_answers(
 
 
 def _with_tracks(
-    root: Path, recordings: Sequence[Recording], sources: Mapping[str, Source]
+    root: Path, recordings: Sequence[Recording], by_path: ByPath
 ) -> tuple[list[Recording], list[str]]:
     """Attach tracks to the recordings; also return messages."""
     subjects = {
@@ -345,11 +379,7 @@ def _with_tracks(
         for one in recordings
         if one.has_annotations
     }
-    watched = {
-        path: {one.tracks.get(name, name) for one in source.observations for name in one.subjects}
-        for path, source in sources.items()
-    }
-    tracks, remarks = match_tracks(root, subjects, watched)
+    tracks, remarks = match_tracks(root, subjects, by_path)
 
     def tracked(recording: Recording) -> Recording:
         track = tracks.get(recording.path)
@@ -373,7 +403,7 @@ def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
     if recording.counts_frames:
         from pipelines.tracks.recording_times import frame_clock  # slow to load
 
-        clock = frame_clock(video, recording.num_labels or round(_last_observed(recording)))
+        clock = frame_clock(video, recording.num_labels)
 
         def timed(rows: Iterable[tuple[Any, ...]]) -> tuple[Any, ...]:
             return tuple((*names, clock(start), end and clock(end)) for *names, start, end in rows)

@@ -22,9 +22,9 @@ from pipelines.events.annotated_recordings import _training_data
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
-from pipelines.events.fit_detector import with_annotated_intervals
+from pipelines.events.fit_detector import per_step_targets, with_annotated_intervals
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings
-from pipelines.observations.reading import read_observations
+from pipelines.observations.reading import read_input, read_observations
 from pipelines.settings.datasets import CsvOptions
 from tests.films import greys, write_film
 from tests.unit.annotations.test_labels_by_frame import bouts
@@ -85,12 +85,12 @@ def ethovision(folder, labels, arena="Arena 1"):
     return save(folder / "raw.txt", [*head, ["Trial time", "Recording time", *labels], *rows])
 
 
-def jabs(folder, labels):
+def jabs(folder, labels, animal="0"):
     of_animal = {
         label: [{"start": a, "end": b - 1, "present": x == 1} for a, b, x in blocks(text) if x >= 0]
         for label, text in labels.items()
     }
-    content = {"file": "day1.avi", "num_frames": SECONDS * FPS, "labels": {"0": of_animal}}
+    content = {"file": "day1.avi", "num_frames": SECONDS * FPS, "labels": {animal: of_animal}}
     return save(folder / "day1.json", content)
 
 
@@ -199,7 +199,7 @@ def read(root, day=1):
         )
         for label in classes
     }
-    budget = read_observations(root, [], FPS)[0][day - 1]
+    budget = read_observations(read_input(root, FPS), [])[0][day - 1]
     counted = [event for part in budget for event in part.events]
     assert trained == {
         name: as_text(counted, name, observed_time(budget, None, name)) for name in classes
@@ -300,16 +300,127 @@ def test_observers_agree_on_the_frames_that_both_labelled(root):
     assert (agreement["kappa"].tolist(), agreement.attrs["seconds"]) == ([1, 1, 1], 4)
 
 
-def test_jabs_has_an_identity_for_budgets_and_a_track_for_training(root):
-    jabs_bouts(root / "a", GROOM, identity=3)
-    assert pipelines.time_budget(root)["subject"].tolist() == ["3"]
-    assert annotated(CsvOptions(root=str(root))).recordings[0].events[0].subject == "0"
+def add_tracks(root):
+    (root / "boxes.csv").write_text("subject,left,top,right,bottom\n0,0,0,8,8\n1,8,0,16,8\n")
+
+
+def targets(root, subject, label):
+    """Return the training target in the middle of each second of day1."""
+    recording = annotated(CsvOptions(root=str(root))).recordings[0]
+    recording = in_seconds(recording, SECONDS, root / recording.path)
+    one = _training_data(
+        recording, subject, np.zeros(round(SECONDS / STEP_SECONDS)), StepSettings()
+    )
+    classes = ["groom", "rear"]
+    values = per_step_targets(one, classes, np.ones(2))[:, classes.index(label)]
+    middles = ((np.arange(SECONDS) + 0.5) / STEP_SECONDS).astype(int)
+    return "".join({0: ".", 1: "#"}.get(value, "?") for value in values[middles])
+
+
+def test_jabs_identities_apply_to_all_files_of_a_video(root):
+    linked = jabs_bouts(root / "a", GROOM, identity=1)
+    jabs(root / "b", REAR)
+    assert pipelines.time_budget(root)["subject"].tolist() == ["1", "1"]
+    trained = annotated(CsvOptions(root=str(root))).recordings[0].events
+    assert [event.subject for event in trained] == ["1", "1"]
+
+    add_tracks(root)
+    jabs_bouts(root / "a", GROOM, identity=1)
+    assert {label: targets(root, "0", label) for label in ("groom", "rear")} == GROOM | REAR
+
+    linked.write_text(f"{linked.read_text()}1,0,day1,0,80,0\n")
+    by_track = table(root / "c", GROOM, subject="0")
+    assert pipelines.agreement(linked, by_track, videos=root)["kappa"].tolist() == [1, 1]
+
+
+@pytest.mark.parametrize("first", [".#..????", "....????"])
+def test_a_tracked_animal_without_events_is_background_where_it_is_labelled(root, first):
+    jabs(root / "a", {"groom": first})
+    jabs(root / "b", {"groom": "????...."}, "1")
+    table(root / "c", GROOM, ["day2"], "1")
+    add_tracks(root)
+    assert annotated(CsvOptions(root=str(root))).recordings[0].tracks.subjects == ("0", "1")
+    assert [targets(root, animal, "groom") for animal in "01"] == [first, "????...."]
+
+
+@pytest.mark.parametrize(
+    ("second", "is_doubtful"),
+    [({"groom": "????.#.."}, True), (REAR, True), ({"groom": "??......"}, False)],
+)
+def test_unlabelled_animals_in_the_whole_frame_get_a_warning(root, caplog, second, is_doubtful):
+    jabs(root / "a", {"groom": ".#..????"})
+    jabs(root / "b", second, "1")
+    remarks = annotated(CsvOptions(root=str(root))).remarks
+    assert any("groom in day1.avi" in remark for remark in remarks) == is_doubtful
+    pipelines.agreement(root, table(root.with_suffix(".other"), GROOM), videos=root)
+    assert ("pooled" in caplog.text) == is_doubtful
+
+
+def test_an_event_is_no_negative_example_where_another_animal_is_unlabelled(root):
+    jabs(root / "a", GROOM | REAR)
+    jabs(root / "b", {"groom": "????....", "rear": "????...."}, "1")
+    assert [targets(root, "", label) for label in ("groom", "rear")] == ["?##?....", "????###."]
+
+
+def solomon(path, **categories):
+    cells = [["sit" if flag else "" for flag in row] for row in frames(categories)]
+    return save(path, [["Time", *categories], *([n / FPS, *row] for n, row in enumerate(cells))])
+
+
+def test_a_sheet_that_lacks_a_category_has_the_classes_of_the_others(root):
+    alone = solomon(root / "day1.csv", Dog=".##.....")
+    both = solomon(root / "day2.csv", Dog=".##.....", Owner="....#...")
+    assert pipelines.time_budget(alone)["label"].tolist() == ["sit"]
+    assert read(root) == {"Dog sit": ".##.....", "Owner sit": "????????"}
+    assert pipelines.agreement(alone, both)["kappa"].tolist() == [1, 1]
+
+
+def test_one_entry_in_the_categories_of_different_sheets_gets_a_warning(root, caplog):
+    solomon(root / "day1.csv", Rex=".##.....", Anna="........")
+    solomon(root / "day2.csv", Rex="........", Anna="....#...")
+    assert read(root) == {"sit": ".##....."}
+    assert "anna, rex" in caplog.text
+
+
+def test_a_single_arena_has_a_name_only_next_to_others(root):
+    ethovision(root / "both", GROOM).rename(root / "both/first.txt")
+    ethovision(root / "both", {"groom": "....#..."}, "Arena 2")
+    for arena, text in {"Arena 1": ".##.....", "Arena 2": "....#..."}.items():
+        alone = ethovision(root / "alone", {"groom": text}, arena)
+        assert pipelines.time_budget(alone)["subject"].tolist() == [""]
+        assert pipelines.agreement(alone, root / "both", videos=root)["kappa"].tolist() == [1, 1]
+
+
+@pytest.mark.parametrize(
+    ("name", "rows"),
+    [
+        (
+            "log.txt",
+            [
+                ["Video file", "day1.avi"],
+                ["Trial time", "Recording time", "Behavior", "Event"],
+                ["s", "s"],
+            ],
+        ),
+        ("day2_labels.csv", [["", "groom", "speed"], *([n, 0, n / 7] for n in range(80))]),
+    ],
+)
+def test_a_file_without_readable_labels_is_named_and_stops_nothing(root, caplog, name, rows):
+    ethovision(root, GROOM)
+    save(root / name, rows)
+    assert read(root) == GROOM
+    assert name in caplog.text
+
+
+def test_a_technical_column_does_not_hide_the_behaviours(root):
+    deepethogram(root, {"valid_reach": ".##.....", "valid": "####.###"})
+    assert read(root) == {"valid_reach": ".##....."}
 
 
 def test_an_unlabelled_animal_is_no_background(root):
     jabs(root / "a", {"groom": "....????"})
     table(root / "b", GROOM, ["day2"], "1")
-    (root / "boxes.csv").write_text("subject,left,top,right,bottom\n0,0,0,8,8\n1,8,0,16,8\n")
+    add_tracks(root)
     recordings = annotated(CsvOptions(root=str(root))).recordings
     assert [one.tracks.subjects for one in recordings] == [("0",), ("1",)]
 
@@ -338,14 +449,18 @@ def test_a_table_without_a_label_column_adds_only_if_named_so(root, name, added)
     assert read(root) == GROOM | added
 
 
-def test_minus_one_in_a_column_of_classes_is_unlabelled(root):
-    cells = ["groom"] * 10 + [""] * 20 + [-1] * 50
+@pytest.mark.parametrize("cell", [-1, "Unlabeled"])
+def test_a_column_of_classes_may_have_unlabelled_frames(root, cell):
+    cells = ["groom"] * 10 + [""] * 20 + [cell] * 50
     save(root / "day1.csv", [["frame", "label"], *enumerate(cells)])
     assert read(root) == {"groom": "#..?????"}
 
 
-def test_elan_tiers_without_text_are_the_labelled_behaviours(root):
+@pytest.mark.parametrize("text", ["", "groom"])
+def test_elan_tiers_that_name_their_class_are_the_labelled_behaviours(root, text):
     path = elan(root / "a", GROOM)
-    path.write_text(path.read_text().replace('"event"', '"default"').replace(">groom<", "><"))
+    path.write_text(
+        path.read_text().replace('"event"', '"default"').replace(">groom<", f">{text}<")
+    )
     table(root / "b", REAR, ["day2"])
     assert read(root) == GROOM | {"rear": "????????"}

@@ -11,6 +11,7 @@ from pipelines.events.event_exports import write_events
 from pipelines.io.errors import PipelineError
 from pipelines.observations.compare_observers import compare, read_pairs
 from pipelines.observations.time_budget import time_budget
+from tests.annotation_files import inputs
 from tests.unit.labelling.conftest import write_clip
 from tests.unit.observations.test_compare_observers import table
 
@@ -48,7 +49,7 @@ def test_a_folder_of_files_counts_as_one_file(tmp_path):
     write_events(tmp_path / "elan/found.eaf", Detections(searched))
     (project,) = write_events(tmp_path / "found.boris", Detections(searched))
 
-    *_, both = compare(read_pairs(tmp_path / "elan", project, [], 24)[0])
+    *_, both = compare(read_pairs(inputs(tmp_path / "elan", project), [])[0])
 
     assert (both.kappa, both.matched) == (1, 2)
 

@@ -9,7 +9,7 @@ from PIL import Image
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
-from pipelines.observations.reading import read_observations
+from pipelines.observations.reading import read_input, read_observations
 from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_times import frame_times
 from tests.films import greys, write_film
@@ -70,7 +70,7 @@ def feral_labels(frames):
 def test_frame_numbers_count_the_frames_that_are_there(video, caplog, name, text, num_warnings):
     video.with_name(name).write_text(text)
 
-    ((observation,),), _ = read_observations(video.with_name(name), [], 24)
+    ((observation,),), _ = read_observations(read_input(video.with_name(name), 24), [])
 
     assert observation.events[0][:2] == pytest.approx((7, 9))
     assert len(caplog.records) == num_warnings

@@ -1,0 +1,86 @@
+"""Name the classes of Solomon Coder's sheets, which have a column of entries for each category."""
+
+import re
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.columns import title, words_of
+from pipelines.annotations.frame_layout import names_classes
+from pipelines.annotations.observation import Observation
+from pipelines.io.errors import DatasetError, listed
+
+Categories = Mapping[str, Mapping[str, str]]
+# Words that say whose behaviour a column has, besides the subjects in `columns`.
+_ACTOR = re.compile(
+    "owner|human|handler|experimenter|stranger|partner|focal|mother|father|parent|dam|pup(py)?|cat|"
+    "(fe)?male|resident|intruder|left|right"
+)
+_REMEDY = "To tell them apart, end the titles with a colon in all files, as in 'Rex:'"
+
+
+def class_names(path: Path, entries: Mapping[str, Sequence[str]]) -> Categories:
+    """Name each column's entries. The header alone decides whether `sit` is called `Dog sit`."""
+    has_actors = len({*map(_actor, entries)} - {""}) > 1
+    categories, first_columns = {}, dict[str, str]()
+    for column, of_column in entries.items():
+        prefix = ""
+        if column.endswith(":") or (has_actors and _actor(column)):
+            prefix = f"{column.rstrip(':')} "
+        categories[column] = {entry: prefix + entry for entry in of_column}
+        for name in categories[column].values():
+            first = first_columns.setdefault(class_key(name), column)
+            if _key(first) != _key(column):
+                raise DatasetError(f"{path}: found {name} below {first} and {column}. {_REMEDY}")
+    return categories
+
+
+def _actor(column: str) -> str:
+    """Return whose column it is, such as "dog 2" for "Dog 2 posture"; "" if that is not stated."""
+    words = words_of(column)
+    actors = [word for word in words if _ACTOR.fullmatch(word) or title(word).role == "subject"]
+    numbers = [word for word in words if word.isdigit() or len(word) == 1]
+    return " ".join(actors + numbers) if actors else ""
+
+
+def _key(column: str) -> str:
+    """Return one name for titles that are no categories, such as `label` and `Behaviour 2`."""
+    return "behaviour" if names_classes(column) and not _actor(column) else class_key(column)
+
+
+def with_common_categories(
+    observations: Sequence[Observation], compared: Sequence[Observation]
+) -> tuple[list[Observation], list[str]]:
+    """Name classes alike in sheets with different columns; also return warnings.
+
+    A sheet with only Dog gets `Dog sit` if another has that, and is not labelled for `Owner call`.
+    """
+    columns = [item for one in (*observations, *compared) for item in one.categories.items()]
+    prefixes, homes = dict[str, str](), defaultdict[str, set[str]](set)
+    for column, names in columns:
+        if any(entry != name for entry, name in names.items()):
+            prefixes[_key(column)] = f"{column.rstrip(':')} "
+    for column, names in columns:
+        for entry in names:
+            homes[prefixes.get(_key(column), "") + entry].add(_key(column))
+    remarks = [
+        f"{name} below {listed(sorted(keys))} in different sheets is one class. {_REMEDY}"
+        for name, keys in homes.items()
+        if len(keys) > 1
+    ]
+
+    def aligned(sheet: Observation) -> Observation:
+        new_names: dict[str, str] = {}
+        for column, names in sheet.categories.items():
+            new_names |= {names[entry]: prefixes.get(_key(column), "") + entry for entry in names}
+        if changed := [new for old, new in new_names.items() if new != old]:
+            remarks.append(f"{sheet.file}: named as in the other sheets: {listed(changed, 3)}")
+        sheet, keys = sheet.renamed(new_names, {}), {*map(_key, sheet.categories)}
+        coded = {*map(class_key, sheet.behaviours)}
+        lacking = [
+            name for name in homes if not homes[name] & keys and class_key(name) not in coded
+        ]
+        return sheet.without_behaviours(lacking)
+
+    return [aligned(one) if one.categories else one for one in observations], remarks

@@ -128,7 +128,7 @@ def why_no_recordings(root: Path) -> str:
     unannotated = (
         f"expected annotations of the track files in {root} ({names}), found none. Add "
         "annotations.csv with the columns video, start, end and label, or a 0/1 column for each "
-        "behaviour to the tables"
+        "behaviour to the tables. Name a separate table after its recording, as in day1_labels.csv"
     )
     return unannotated if tracks else ". ".join(track_files_below(root, ())[1])
 

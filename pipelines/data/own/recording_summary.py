@@ -6,7 +6,7 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.other_programs import Unread
+from pipelines.annotations.other_programs import UNNAMED, Unread
 from pipelines.annotations.sheets import ending_of
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.own.annotation_files import USUAL_TABLE, Source
@@ -81,10 +81,11 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
 
 
 def annotations_beside_clips(root: Path, options: CsvOptions, table: Path) -> list[str]:
-    """Return messages about unread annotation files (other than tables) in a folder of clips."""
+    """Return messages about unread annotation files (not tables of clips) in a folder of clips."""
     unread = read_annotated(root, options, table).unread
     tables = TABLE_ENDINGS | WORKBOOK_ENDINGS
-    return _unread_messages(root, {f: r for f, r in unread.items() if ending_of(f) not in tables})
+    shown = {f: why for f, why in unread.items() if ending_of(f) not in tables or why == UNNAMED}
+    return _unread_messages(root, shown)
 
 
 def _unread_messages(root: Path, files: Mapping[Path, Unread]) -> list[str]:

@@ -46,7 +46,7 @@ def match_tracks(
     matched = {}
     for path, file in files.items():
         by_key, watched = {class_key(track): track for track in tracks[path]}, set[str]()
-        for one in observations[path] if names else ():
+        for one in observations.get(path, ()) if names else ():
             named = {s: by_key[class_key(s)] for s in one.subjects if class_key(s) in by_key}
             watched.update(named.values())
             if one.is_complete:  # An animal without events was labelled too.

@@ -17,6 +17,7 @@ from pipelines.annotations.event_files import FORMATS, format_of
 from pipelines.annotations.observation import observed_time
 from pipelines.annotations.sheets import EventFile
 from pipelines.data.own.csv_adapter import annotated
+from pipelines.data.own.recording_summary import annotations_beside_clips
 from pipelines.data.own.recordings import in_seconds
 from pipelines.events.annotated_recordings import _training_data
 from pipelines.events.detections import Detections, Searched
@@ -464,3 +465,9 @@ def test_elan_tiers_that_name_their_class_are_the_labelled_behaviours(root, text
     )
     table(root / "b", REAR, ["day2"])
     assert read(root) == GROOM | {"rear": "????????"}
+
+
+def test_labels_that_fit_no_recording_are_named_even_if_there_are_no_others(root):
+    deepethogram(root, GROOM, "day1_groom.csv")
+    (hint,) = annotations_beside_clips(root, CsvOptions(root=str(root)), root / "annotations.csv")
+    assert "day1_groom.csv" in hint

@@ -4,7 +4,7 @@ import pandas as pd
 
 from pipelines.figures.draw_table_curves import draw_table_curves
 from pipelines.settings.evaluation import CurveDefinition
-from pipelines.tables.build_table import COLUMNS
+from pipelines.tables.measures import COLUMNS
 
 DEFINITION = CurveDefinition(
     x="clusters",

@@ -46,12 +46,36 @@ rule extract_steps:
         " --encoder {input.encoder} --out {output.out}"
 
 
+rule train_network:
+    input:
+        maps=files("{maps}"),
+    output:
+        out="results/video_network/{stage}/fold{fold}.safetensors",
+    log:
+        "logs/events/train_network/{stage}-fold{fold}.log",
+    benchmark:
+        "benchmarks/events/train_network/{stage}-fold{fold}.tsv"
+    conda:
+        ENVIRONMENT
+    threads: COMPUTE["num_threads"]
+    resources:
+        **NETWORK,
+    params:
+        settings=settings_of(events.train_network),
+    shell:
+        "python -m pipelines.events.train_network {params.settings} --maps {input.maps}"
+        " --fold {wildcards.fold} --out {output.out}"
+
+
 rule learn_events:
     input:
         settings=settings_of(events.learn_events),
         # Outputs of extract_steps.
         features=files("{features}", events.learn_events),
         encoder=files("{looks_encoder}", events.learn_events),
+        # With the video network: its inputs, and the outputs of train_network.
+        maps=files("{maps}", events.learn_events),
+        networks=files("{networks}", events.learn_events),
         # Legacy: only a job that version 0.2 or 0.3 has finished keeps this input.
         videos=files(PROBED, events.learn_events),
     output:
@@ -69,13 +93,38 @@ rule learn_events:
     shell:
         "python -m pipelines.events.learn_events {input.settings} --features {input.features}"
         " --encoder {input.encoder} --tested {output.tested} --model {output.model}"
-        " --threads {threads}"
+        " --maps {input.maps} --networks {input.networks} --threads {threads}"
+
+
+rule learn_fast_detector:
+    """The command is learn_events."""
+    input:
+        settings=settings_of(events.learn_fast_detector),
+        maps=files("{maps}", events.learn_fast_detector),
+        networks=files("{networks}", events.learn_fast_detector),
+    output:
+        tested="results/events/{target}/fast/tested.parquet",
+        model="results/events/{target}/fast/model.safetensors",
+    log:
+        "logs/events/learn_fast_detector/{target}.log",
+    benchmark:
+        "benchmarks/events/learn_fast_detector/{target}.tsv"
+    conda:
+        ENVIRONMENT
+    resources:
+        **LONG,
+    params:
+        command=command_of(events.learn_fast_detector),
+    shell:
+        "python -m pipelines.events.{params.command} {input.settings} --maps {input.maps}"
+        " --networks {input.networks} --tested {output.tested} --model {output.model}"
 
 
 rule search_recording:
     """`{stage}` is the hash of the recording's features."""
     input:
         features=computed(events.parts_of),
+        maps=computed(events.network_parts),
         model="results/{target}_model/config.json",
     output:
         out="results/events/{target}/detected/{stage}.json",
@@ -92,7 +141,7 @@ rule search_recording:
         version=results_version("search_recording"),
     shell:
         "python -m pipelines.inference.search_recording {params.settings}"
-        " --features {input.features} --model {input.model} --out {output.out}"
+        " --features {input.features} --maps {input.maps} --model {input.model} --out {output.out}"
 
 
 rule join_events:

@@ -21,6 +21,28 @@ rule export_model:
         "python -m pipelines.inference.{params.command} {input.settings}"
 
 
+rule export_fast_model:
+    """The command is export_finder."""
+    input:
+        settings=settings_of(inference.export_fast_model),
+        files=files("{files}", inference.export_fast_model),
+    output:
+        "results/{target}_fast/config.json",
+        "results/{target}_fast/model.safetensors",
+        "results/{target}_fast/README.md",
+    log:
+        "logs/inference/export_fast_model/{target}_fast.log",
+    benchmark:
+        "benchmarks/inference/export_fast_model/{target}_fast.tsv"
+    localrule: True
+    conda:
+        ENVIRONMENT
+    params:
+        command=command_of(inference.export_fast_model),
+    shell:
+        "python -m pipelines.inference.{params.command} {input.settings}"
+
+
 rule predict_videos:
     input:
         settings=settings_of(inference.predict_videos),

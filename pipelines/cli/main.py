@@ -12,6 +12,7 @@ motion search results/clips_model query.mp4 --in clips.parquet
 motion label clips/ --unlabelled others/                  label clips in the browser
 motion label mine_labels.csv --into clips                 import labels from a table
 motion train clips/ --student                             add a fast student, as one ONNX file
+motion train recordings/ --network                        add a video network, and a fast model
 motion export results/clips_model --format onnx           a network, or the model's student
 motion export model.pt --format torchvision -o net.pth    a pretrained backbone
 motion download ucf101                                    a dataset used in the papers

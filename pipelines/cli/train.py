@@ -52,6 +52,12 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         action="store_true",
         help="also train a fast student of the model, as one ONNX file (needs the extra [train])",
     )
+    parser.add_argument(
+        "--network",
+        action="store_true",
+        help="for recordings, also train a video network, which alone makes a fast model (needs "
+        "the extra [train])",
+    )
     parser.add_argument("--name", help="name of the results (default: the folder's name)")
     parser.add_argument(
         "--force", action="store_true", help="train again even if the results are up to date"
@@ -60,7 +66,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 
 
 def _train(args: argparse.Namespace) -> None:
-    _, options = write_settings(args.clips, args.unlabelled, args.name, args.student)
+    _, options = write_settings(args.clips, args.unlabelled, args.name, args.student, args.network)
     options += ["--cores", str(num_processors())] if args.cores else []
     launch.run_here([*options, *launch.RETRAIN * args.force], SHARED_IMPORTS)
 
@@ -70,6 +76,7 @@ def train(
     unlabelled: str | Path | None = None,
     name: str | None = None,
     student: bool = False,
+    network: bool = False,
 ) -> "Model":
     """Train a model on a folder of videos, evaluate it, and load it.
 
@@ -82,6 +89,8 @@ def train(
         unlabelled: Folder of unlabelled clips for self-training, searched recursively.
         name: Name of the results. Defaults to the name of the folder `clips`.
         student: Also train the model's fast student, `results/NAME_student`, for `load_model`.
+        network: For recordings, also train the video network. It joins the detector if
+            cross-validation favours that, and alone is the fast model `results/NAME_fast`.
 
     Raises:
         ConfigError: If a folder or a required package is missing.
@@ -93,7 +102,7 @@ def train(
         {'kick': 0.93, 'punch': 0.07}
     """
     name, options = write_settings(
-        Path(clips), Path(unlabelled) if unlabelled else None, name, student
+        Path(clips), Path(unlabelled) if unlabelled else None, name, student, network
     )
     _run(launch.command(options))
     from pipelines.inference.model_folder import load_model
@@ -151,7 +160,11 @@ def _configured_folders(folder: Path) -> tuple[Path, Path | None, str | None]:
 
 
 def write_settings(
-    clips: Path, unlabelled: Path | None, name: str | None, student: bool = False
+    clips: Path,
+    unlabelled: Path | None,
+    name: str | None,
+    student: bool = False,
+    network: bool = False,
 ) -> tuple[str, list[str]]:
     """Create or extend the configuration file `NAME.yaml`, keeping its existing settings.
 
@@ -166,17 +179,8 @@ def write_settings(
     launch.check_packages()
     import yaml
 
+    from pipelines.runner.installation import check_commands
     from pipelines.runner.offline import check_student, offline_overrides
-
-    if unlabelled or student:
-        from pipelines.data.own.csv_adapter import annotated_recordings
-        from pipelines.settings.datasets import CsvOptions
-
-        if annotated_recordings(CsvOptions(root=str(clips))):
-            option = "--unlabelled" if unlabelled else "--student"
-            raise ConfigError(
-                f"{clips} contains recordings, but {option} is only for clips; omit it"
-            )
 
     name = plain_name(name or clips.resolve().name)
     built_in = yaml.safe_load((project_folder() / "workflow/datasets.yaml").read_bytes())
@@ -187,6 +191,8 @@ def write_settings(
     path = Path(f"{name}.yaml")
     written = _read_settings(path, name, clips)
     settings = written or _initial_settings(name, _root(clips))
+    if unlabelled or student or network:
+        _check_options(settings["datasets"][name], bool(unlabelled), student, network)
     source = settings.get("targets", {}).get(name, {}).get("source") or [name]
     if unlabelled:
         pool = f"{name}{POOL}"
@@ -198,6 +204,9 @@ def write_settings(
     if student:
         settings = merged(settings, {"targets": {name: {"student": True}}})
         check_student(settings, name)
+    if network:
+        settings = merged(settings, {"targets": {name: {"network": True}}})
+        check_commands(["pipelines.events.train_network"])
     settings = merged(settings, offline_overrides(settings, name, f"in {path}"))
     if settings != written:
         # Block style, so that users can append keys.
@@ -205,6 +214,27 @@ def write_settings(
         write_bytes(path, (HEADER.format(name=name) + text).encode())
     pages = [name, f"{name}_label_next"] if len(source) > 1 else [name]
     return name, [*(f"results/{page}.html" for page in pages), "--configfile", str(path)]
+
+
+def _check_options(dataset: Section, unlabelled: bool, student: bool, network: bool) -> None:
+    """Refuse the options that don't suit a folder, before they are saved in its settings."""
+    from pipelines.data.own.annotation_files import USUAL_TABLE
+    from pipelines.data.own.csv_adapter import annotated_recordings
+    from pipelines.settings.datasets import CsvOptions
+    from pipelines.video.tracker_names import is_track_file
+
+    root, table = str(Path(dataset["root"]).expanduser()), dataset.get("annotations", USUAL_TABLE)
+    recordings = annotated_recordings(CsvOptions(root=root, annotations=table))
+    if recordings and (unlabelled or student):
+        option = "--unlabelled" if unlabelled else "--student"
+        raise ConfigError(f"{root} contains recordings, but {option} is only for clips; omit it")
+    if network and not recordings:
+        raise ConfigError(
+            f"{root}: --network expects recordings with annotated events, found none; omit it. For "
+            "a fast model of clips, use --student"
+        )
+    if network and is_track_file(recordings[0].path):
+        raise ConfigError(f"{root}: --network expects videos, found only track files; omit it")
 
 
 def _check_folders(*folders: Path | None) -> None:

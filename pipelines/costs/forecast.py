@@ -26,13 +26,16 @@ from pipelines.costs.estimates import (
 )
 from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.costs.work import OTHER_VIDEO, TYPICAL_VIDEOS, TypicalVideo
+from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.io.errors import PipelineError, listed
 from pipelines.io.gpu_slots import visible_gpus
 from pipelines.plan.datasets import STUDENT_SUBSETS
 from pipelines.plan.events import source_of
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
+from pipelines.settings.checks import converted
 from pipelines.settings.sections import Section
+from pipelines.settings.training import VideoNetworkRecipe
 
 # Warn if a run is estimated to take longer than this.
 LONG_SECONDS = 7 * 86_400
@@ -54,9 +57,11 @@ SECONDS_BY_VIDEO = {
     "extract_student_inputs": (0.15, 0.01),
     "extract_steps": (1.0, 0.12),
     "learn_events": (1.0, 0.08),
+    "learn_fast_detector": (0.1, 0.001),
     "search_recording": (1.0, 0.005),
 }
-STUDENT_SECONDS_PER_SAMPLE = 0.003
+NETWORK_INPUT_SECONDS = (0.1, 0.01)  # replaces those of `extract_steps` for the video network
+STUDENT_SECONDS_PER_SAMPLE, NETWORK_SECONDS_PER_SEQUENCE = 0.003, 0.02
 
 
 class Demand(NamedTuple):
@@ -102,7 +107,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
     table = estimate_from_samples(summaries, samples)
     seconds = {job: _seconds_by_video(plan, job) for job in jobs}
     unmeasured = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
-    unmeasured -= {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student"}
+    unmeasured -= {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
     gpu_seconds = 0.0
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
@@ -212,11 +217,20 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
         num_clips = sum(plan.datasets.num_described(name, STUDENT_SUBSETS) for name in datasets)
         num_samples = max(num_samples, recipe["min_epochs"] * num_clips)
         return num_samples * STUDENT_SECONDS_PER_SAMPLE * slowness()
+    if job.name == "train_network":
+        recipe = converted(job.stage.settings["recipe"], VideoNetworkRecipe, "video_network")
+        step_seconds = job.stage.settings["steps"].get("step_seconds", STEP_SECONDS)
+        sources = {source_of(plan, Path(part).parent.name) for part in job.stage.made_from["maps"]}
+        num_steps = sum(source.seconds for source in sources) / step_seconds
+        num_sequences = recipe.num_updates(num_steps) * recipe.videos_per_step
+        return num_sequences * NETWORK_SECONDS_PER_SEQUENCE * slowness()
     if job.name not in SECONDS_BY_VIDEO:
         return 0.0
     per_video, per_second = SECONDS_BY_VIDEO[job.name]
     if "source" in job.stage.settings:
         source = source_of(plan, job.wildcards["stage"])
+        if source.steps.is_for_network:
+            per_video, per_second = NETWORK_INPUT_SECONDS
         seconds = source.seconds_of(job.wildcards.get("shard", "0000-of-0001"))
         return (per_video + per_second * seconds * source.steps.uses_video) * slowness()
     dataset = job.wildcards.get("dataset") or job.stage.settings["dataset"]
@@ -224,7 +238,7 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
     if job.name == "extract_student_inputs":
         num_videos = plan.datasets.num_described(dataset, STUDENT_SUBSETS)
         num_videos //= len(plan.datasets.shards(dataset))
-    if job.name == "learn_events":
+    if job.name in ("learn_events", "learn_fast_detector"):
         num_videos = sum(one.has_annotations for one in plan.datasets.recordings(dataset))
     length = mean(video.duration_seconds for video in sample_videos(plan, dataset))
     return num_videos * (per_video + per_second * length) * slowness()

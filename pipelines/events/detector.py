@@ -1,9 +1,10 @@
 """The event detector: per-step scoring, temporal decoding and event classification.
 
-Detection: a kernel regression on each feature set, and a temporal network if there was enough
-training data, score every time step. The weighted sum is decoded into events, by
-Viterbi decoding for states and by peak picking for point events. Classification: each event is then
-scored as a whole, and re-scored on a motion crop if the model has a classifier for that.
+Detection: a kernel regression on each feature set, a temporal network if there was enough training
+data, and the video network if it was asked for, score every time step. The weighted sum is decoded
+into events, by Viterbi decoding for states and by peak picking for point events. Classification:
+each event is then scored as a whole, and re-scored on a motion crop if the model has a classifier
+for that.
 
 Shapes: T steps, K classes, V scorers, E events.
 """
@@ -23,10 +24,13 @@ from pipelines.events.feature_sets import FEATURE_SETS, KEYPOINTS, LOOKS, MOTION
 from pipelines.events.kernel_ridge import KernelRidge
 from pipelines.events.network_scorer import NetworkScorer, mean_scores
 from pipelines.events.tcn import RECEPTIVE_STEPS
+from pipelines.events.video_scorer import NetworkInputs, VideoScorer, with_probabilities
 from pipelines.events.viterbi import NOTHING, OnlineViterbi, Run, runs
 from pipelines.features.motion_windows import CONTEXT
 from pipelines.features.step_features import StepFeatures, absent_steps
 from pipelines.features.step_settings import StepSettings
+from pipelines.features.step_source import StepSource
+from pipelines.features.step_store import StoredSteps
 from pipelines.features.track_use import TrainingTracks
 from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
@@ -142,7 +146,8 @@ class EventDetector:
     classes: Sequence[str]  # class names, in the order of the score columns
     # Groups of mutually exclusive classes, as indices. Each tier is decoded separately.
     tiers: Sequence[Sequence[int]]
-    scorers: Sequence[Scorer]  # one per feature set, starting with motion, or else with keypoints
+    # One per feature set, starting with motion, or else with keypoints. A fast model has none.
+    scorers: Sequence[Scorer]
     smoothings: Sequence[Smoothing]  # decoding parameters, one per entry of `tiers`
     # Optional second classifier of events, applied to a crop around the region with most motion.
     rescorer: SimilarityClassifier | None = None
@@ -156,10 +161,11 @@ class EventDetector:
     # The training videos' smallest side and highest `novelty.flicker`; unknown up to release 0.5.
     min_side_px: float = 0.0
     max_flicker: float = np.inf
+    video_network: VideoScorer | None = None
 
     @property
-    def ensemble(self) -> list[Scorer | NetworkScorer]:
-        return [*self.scorers, *([self.network] if self.network else [])]
+    def ensemble(self) -> list[Scorer | NetworkScorer | VideoScorer]:
+        return [one for one in (*self.scorers, self.network, self.video_network) if one is not None]
 
     @property
     def context(self) -> int:
@@ -180,6 +186,19 @@ class EventDetector:
             return self.step_settings
         return msgspec.structs.replace(self.step_settings, keypoints=StepSettings().keypoints)
 
+    def sources_of(self, source: StepSource) -> list[StepSource]:
+        """Return what a search extracts: the step features, the network's inputs, or both."""
+        sources = [source] if self.scorers else []
+        return [*sources, source.for_network()] if self.video_network else sources
+
+    def blocks_of(self, stored: Sequence[StoredSteps], subject: str) -> Iterator[StepFeatures]:
+        """Return a subject's features for `find`, from the files of `sources_of`."""
+        blocks = stored[0].blocks(subject)
+        if not self.video_network:
+            return blocks
+        inputs = NetworkInputs(stored[-1].records(subject))
+        return with_probabilities(blocks, inputs.probabilities(self.video_network.graphs))
+
     @property
     def point_classes(self) -> list[str]:
         tiers = zip(self.tiers, self.smoothings, strict=True)
@@ -192,7 +211,7 @@ class EventDetector:
 
     def scores_by_set(self, features: StepFeatures, steps: IntArray) -> FloatArray:
         """Return each scorer's scores (V, N, K) for N > 0 steps."""
-        by_motion = self.scorers[0].step_scores(features, steps)
+        by_motion = self.ensemble[0].step_scores(features, steps)
         by_rest = (scorer.step_scores(features, steps, by_motion) for scorer in self.ensemble[1:])
         return np.stack([by_motion, *by_rest])
 
@@ -234,6 +253,8 @@ class EventDetector:
             parts["tracks."] = self.tracks._asdict()
         if self.network:
             parts["network."] = dict(self.network.arrays())
+        if self.video_network:
+            parts["video."] = dict(self.video_network.arrays())
         for feature_set, step_model, event_model, *shares in self.scorers:
             arrays[f"{_prefix(feature_set)}shares"] = np.array(shares)
             parts[f"{_prefix(feature_set)}moments."] = step_model.arrays()
@@ -260,6 +281,8 @@ class EventDetector:
             if "moments.axes" in (of_set := below(_prefix(feature_set), arrays))
         ]
         rescorer_arrays, network_arrays = below("names.", arrays), below("network.", arrays)
+        video_arrays = below("video.", arrays)
+        min_side_px, max_flicker = map(float, arrays.get("footage", (0.0, np.inf)))
         return cls(
             classes,
             tiers,
@@ -274,7 +297,9 @@ class EventDetector:
             NetworkScorer.restore(network_arrays) if network_arrays else None,
             arrays["scenes"].astype(np.float32) if "scenes" in arrays else None,
             TrainingTracks(**of_tracks) if (of_tracks := below("tracks.", arrays)) else None,  # type: ignore[arg-type]
-            *map(float, arrays.get("footage", ())),
+            min_side_px,
+            max_flicker,
+            VideoScorer.restore(video_arrays) if video_arrays else None,
         )
 
 

@@ -97,12 +97,11 @@ class Searcher:
         """Yield the usable recordings in order, using all cores; add the others to `skipped`."""
         sources = {video: self._sources[video] for video in videos if video in self._sources}
         cores, is_shown = num_processors(), _shows_progress(is_printing)
-        with StepSupply(
-            [*sources.values()], self._encoder, self._results, cores, is_shown
-        ) as supply:
+        extracted = [*chain(*map(self._detector.sources_of, sources.values()))]
+        with StepSupply(extracted, self._encoder, self._results, cores, is_shown) as supply:
 
             def search(source: StepSource) -> Searched:
-                with supply.features(source) as stored:
+                with supply.features(self._detector.sources_of(source)) as stored:
                     return on_a_core(search_recording, self._detector, stored, source)
 
             pool = ThreadPoolExecutor(cores)
@@ -128,14 +127,20 @@ def _review(detector: EventDetector, source: StepSource) -> TrackReview:
     return review
 
 
-def search_recording(detector: EventDetector, stored: StoredSteps, source: StepSource) -> Searched:
-    """Detect the events of each subject, holding a few minutes of features at a time."""
+def search_recording(
+    detector: EventDetector, extracted: Sequence[StoredSteps], source: StepSource
+) -> Searched:
+    """Detect the events of each subject, holding a few minutes of features at a time.
+
+    `extracted` has the files of `detector.sources_of(source)`.
+    """
     events: list[DetectedEvent] = []
+    stored = extracted[0]
     volumes_of, is_novel, lost = volume_readers(source), False, {}
     review = _review(detector, source)
     for subject in (name for name in stored.subjects if name not in review.unusable):
         search, num_steps, num_lost = StreamingDetector(detector, volumes_of(subject)), 0, 0
-        for block, following in pairwise(chain(stored.blocks(subject), [None])):
+        for block, following in pairwise(chain(detector.blocks_of(extracted, subject), [None])):
             assert block is not None
             ended = search.add(block, is_last=following is None)
             events += [event._replace(subject=subject) for event in ended]

@@ -23,9 +23,10 @@ from pipelines.events.feature_sets import LOOKS, MOTION, FeatureSet, feature_set
 from pipelines.events.kernel_ridge import KernelRidge, KernelSpace
 from pipelines.events.network_scorer import NetworkScorer, Projection, network_inputs
 from pipelines.events.novelty import training_scenes
+from pipelines.events.video_scorer import NetworkInputs
 from pipelines.events.viterbi import Run
 from pipelines.features.motion_windows import mirrored
-from pipelines.features.step_features import StepFeatures, absent_steps
+from pipelines.features.step_features import StepFeatures, absent_steps, field_names
 from pipelines.features.step_settings import StepSettings
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray
 from pipelines.io.errors import DatasetError
@@ -75,6 +76,7 @@ class AnnotatedRecording(NamedTuple):
     observed: Sequence[intervals.Span] | None = None  # observed intervals; None if all was observed
     step_settings: StepSettings = StepSettings()  # the same for all recordings of a detector
     unobserved: intervals.Unobserved = intervals.ALL_OBSERVED  # by class, overrides `annotated`
+    network_inputs: NetworkInputs | None = None
 
     @property
     def seconds(self) -> float:
@@ -87,7 +89,19 @@ class AnnotatedRecording(NamedTuple):
         )
 
 
+class Fitted(NamedTuple):
+    """A detector, with what is needed to add another scorer."""
+
+    detector: detector.EventDetector
+    training: "Training"
+    scores: dict[int, FloatArray]  # out-of-fold step scores (T, K), by index in `training`
+
+
 def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.EventDetector:
+    return fit(recordings, seed).detector
+
+
+def fit(recordings: Sequence[AnnotatedRecording], seed: int) -> Fitted:
     """Fit a detector.
 
     Inner cross-validation selects mirror augmentation, the weights of the feature sets and the
@@ -95,7 +109,7 @@ def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.E
     a network gets a re-scoring classifier if the events have motion volumes. Without video, the
     keypoints take the place of the motion features.
     """
-    training = _Training(with_annotated_intervals(with_points(recordings)), seed)
+    training = Training(recordings, seed)
     trainers = [
         _SetTrainer(feature_set, training)
         for feature_set in feature_sets_of(recordings[0].features)
@@ -146,7 +160,7 @@ def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.E
         ),
         quality,
     )
-    return fitted
+    return Fitted(fitted, training, scores)
 
 
 def with_points(recordings: Sequence[AnnotatedRecording]) -> list[AnnotatedRecording]:
@@ -205,15 +219,17 @@ class _HeldOut(NamedTuple):
     events: dict[int, FloatArray]  # class scores (E, K) of the sampled training events
 
 
-class _Training:
+class Training:
     """The sampled training steps and events, the inner folds, and model selection on them."""
 
     def __init__(self, recordings: Sequence[AnnotatedRecording], seed: int) -> None:
+        recordings = with_annotated_intervals(with_points(recordings))
         self.recordings, self.step_seconds = recordings, recordings[0].step_settings.step_seconds
         self.uses_video = recordings[0].step_settings.uses_video
         self.classes = sorted({event.label for one in recordings for event in one.events})
         self.tiers = exclusive_tiers(recordings, self.classes)
         self.folds = held_out_folds(recordings, NUM_FOLDS)
+        self.min_background = smoothing.MIN_BACKGROUND
         # Add recordings with only `motion ask` answers to the folds: hard examples help stacking.
         asked = sorted({*range(len(recordings))}.difference(*self.folds))
         groups = sorted({recordings[number].group for number in asked})
@@ -234,7 +250,7 @@ class _Training:
             of_all[steps] for of_all, steps in zip(targets, self.steps, strict=True)
         ]
         self.still_targets = np.zeros(len(self.classes), np.float32)
-        if self.uses_video:
+        if MOTION.name in field_names(recordings[0].features):
             blocks = chain(*map(MOTION.of_steps, (one.features for one in recordings), self.steps))
             amounts = np.concatenate([np.linalg.norm(motion, axis=1) for motion in blocks])
             self.still_targets = _still(amounts, np.concatenate(self.step_targets))
@@ -312,10 +328,30 @@ class _Training:
         # mice, penalising its false positives again shortens all events and biases time budgets.
         penalty = float(self.uses_video)
         best = {
-            is_point: smoothing.best_smoothing(counts[is_point], penalty) for is_point in counts
+            is_point: smoothing.best_smoothing(counts[is_point], penalty, self.min_background)
+            for is_point in counts
         }
         quality = sum(quality for _, quality in best.values())
         return [best[gap > 0][0]._replace(gap=gap) for gap in gaps], quality
+
+    def best_blend(
+        self,
+        scores: dict[int, FloatArray],
+        added: dict[int, FloatArray],
+        weights: Sequence[float],
+        min_gain: float = 0.0,
+    ) -> tuple[float, dict[int, FloatArray]]:
+        """Select the weight of another scorer's out-of-fold scores; return it and the blend."""
+
+        def blend(weight: float) -> dict[int, FloatArray]:
+            shares = [1 - weight, weight]
+            return {n: detector.weighted([scores[n], added[n]], shares) for n in scores}
+
+        def quality(weight: float) -> float:
+            return self.best_smoothings(blend(weight))[1] - (min_gain if weight else 0)
+
+        best = max(weights, key=quality)
+        return best, blend(best)
 
 
 def stacking_weights(
@@ -380,7 +416,7 @@ class _Examples:
 class _SetTrainer:
     """Fits and cross-validates the regressions of one feature set."""
 
-    def __init__(self, feature_set: FeatureSet, training: _Training) -> None:
+    def __init__(self, feature_set: FeatureSet, training: Training) -> None:
         self.feature_set, self._training = feature_set, training
         per_step = [one.features for one in training.recordings]
         still = np.zeros_like(per_step[0][:1])
@@ -450,7 +486,7 @@ class _SetTrainer:
 
 
 def _fit_network(
-    feature_sets: Sequence[FeatureSet], training: _Training, kernel_scores: dict[int, FloatArray]
+    feature_sets: Sequence[FeatureSet], training: Training, kernel_scores: dict[int, FloatArray]
 ) -> tuple[NetworkScorer | None, dict[int, FloatArray]]:
     """Return the network if cross-validation favours it, and the combined out-of-fold scores.
 
@@ -476,16 +512,10 @@ def _fit_network(
             steps = np.arange(len(per_step[number]))
             network_scores[number] = scorer.step_scores(per_step[number], steps)
 
-    def combined(weight: float) -> dict[int, FloatArray]:
-        return {
-            number: detector.weighted([scores, network_scores[number]], [1 - weight, weight])
-            for number, scores in kernel_scores.items()
-        }
-
-    weight = max(NETWORK_WEIGHTS, key=lambda weight: training.best_smoothings(combined(weight))[1])
+    weight, combined = training.best_blend(kernel_scores, network_scores, NETWORK_WEIGHTS)
     if not weight:
         return None, kernel_scores
-    return NetworkScorer(projections, [*networks, train(())], weight, weight), combined(weight)
+    return NetworkScorer(projections, [*networks, train(())], weight, weight), combined
 
 
 def _still(amounts: FloatArray, targets: FloatArray) -> FloatArray:

@@ -1,8 +1,11 @@
 """Command: train an event detector on annotated recordings, and cross-validate it."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
+from dataclasses import replace
+from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,12 +22,14 @@ from pipelines.events.event_volumes import with_event_volumes
 from pipelines.events.feature_sets import KEYPOINTS
 from pipelines.events.fit_detector import (
     AnnotatedRecording,
+    fit,
     fit_calibration,
     held_out_folds,
-    learn,
     observed_detections,
 )
+from pipelines.events.fit_with_network import FoldNetwork, alone, combined, with_out_of_fold
 from pipelines.events.novelty import flicker
+from pipelines.events.search_cost import minutes_per_hour
 from pipelines.features.appearance import read_encoder
 from pipelines.features.step_settings import StepSettings, choose_step_settings
 from pipelines.features.step_store import by_recording
@@ -36,7 +41,7 @@ from pipelines.io.errors import DatasetError
 from pipelines.io.parquet import read_rows, read_stamp, write_rows
 from pipelines.io.progress import Progress
 from pipelines.io.scores import score_text
-from pipelines.observations.metrics import Tally, agreement, by_group, tally
+from pipelines.observations.metrics import Agreement, Tally, agreement, by_group, tally
 from pipelines.video.frame_size import short_side_px
 from pipelines.video.probed_files import read_list
 
@@ -84,6 +89,7 @@ class _Row(NamedTuple):
 
     Each recording is scored by a model that was not trained on it. Its rows are contiguous. The
     stamp also has `track_use`, JSON that lists the track files and keypoints used and left out.
+    With the video network, `variants` has the scores and speed of the compared detectors.
     """
 
     path: str  # The recording, relative to the dataset's root or absolute.
@@ -160,6 +166,20 @@ def read_track_use(tested: Path) -> TrackUse:
     return msgspec.json.decode(read_stamp(tested).get("track_use", "{}"), type=TrackUse)
 
 
+class Variant(NamedTuple):
+    """A detector's row in the comparison of a training with the video network."""
+
+    name: str
+    agreement: Agreement
+    minutes_per_hour: float  # CPU time of a search
+    network_weight: float
+
+
+def read_variants(tested: Path) -> list[Variant]:
+    return msgspec.json.decode(read_stamp(tested).get("variants", "[]"), type=list[Variant])
+
+
+WITHOUT_NETWORK, COMBINED, FAST = "without the network", "combined", "the network alone"
 RESULTS_VERSION = 5
 
 
@@ -168,6 +188,9 @@ class LearnEvents(Arguments, kw_only=True):
     root: Path
     recordings: Path  # list of `Recording`
     features: Files = ()  # outputs of `extract_steps`, in the order of the annotated recordings
+    maps: Files = ()  # the same for the video network
+    networks: Files = ()  # outputs of `train_network`
+    is_fast: bool = False  # whether the video network is the only scorer
     encoder: Path | None = None  # DINOv2 weights; without them, no appearance features
     steps: StepSettings | None = None  # by default, chosen from the annotations
     seed: int
@@ -183,12 +206,13 @@ def main(args: LearnEvents) -> None:
     steps = args.steps or choose_step_settings(args.root, recordings)
     sources = sources_of(args.root, recordings, steps)
     with ExitStack() as stack:
-        parts: Iterable[Sequence[Path]] = by_recording(args.features)
-        if not args.features:
+        maps = by_recording(args.maps)
+        parts: Iterable[Sequence[Path]] = maps if args.is_fast else by_recording(args.features)
+        if not parts:
             # Legacy (0.2 to 0.4): a command line without features gets temporary ones.
             supply = stack.enter_context(StepSupply(sources, encoder, None, args.threads))
             parts = map(supply.parts, sources)
-        read, skipped = read_annotated_recordings(recordings, sources, parts, encoder)
+        read, skipped = read_annotated_recordings(recordings, sources, parts, encoder, maps)
     warn_of_skipped(skipped)
     try:
         check_testable(recording for recording, _ in read)
@@ -197,8 +221,24 @@ def main(args: LearnEvents) -> None:
     annotated = with_event_volumes(
         [one for _, crops in read for one in crops.values()], args.seed, args.threads
     )
-    detector, detected = learn_and_test(annotated, args.seed)
-    tested = [*_tested(read, iter(detected))]
+    networks = [*map(FoldNetwork.read, args.networks)]
+    if networks:
+        annotated = [with_out_of_fold(one, networks) for one in annotated]
+    results = learn_and_test(annotated, partial(_detectors, args, networks))
+    *_, (detector, detected) = results.values()
+    tested, variants = [*_tested(read, iter(detected))], []
+    if networks:
+        usable = sources_of(args.root, [recording for recording, _ in read], steps)
+        longest = max(usable, key=lambda source: source.seconds)
+        variants = [
+            Variant(
+                name,
+                agreement(tallies_of([*_tested(read, iter(its_detections))])),
+                minutes_per_hour(variant, longest, encoder),
+                variant.video_network.detection_weight if variant.video_network else 0.0,
+            )
+            for name, (variant, its_detections) in results.items()
+        ]
     counts = Counter(event.label for one in tested for event in one.true)
     log.info("%s", ", ".join(f"{name} {count}" for name, count in counts.most_common()))
     log.info(
@@ -211,7 +251,7 @@ def main(args: LearnEvents) -> None:
         detector.min_side_px = min(short_side_px(args.root / one.path) for one, _ in read)
         detector.max_flicker = max(flicker([one.features]) for one in annotated)
     track_use = describe_track_use(args.root, recordings, steps, skipped=skipped)
-    if steps.keypoints.names and not detector.uses(KEYPOINTS):
+    if steps.keypoints.names and detector.scorers and not detector.uses(KEYPOINTS):
         track_use.append("Cross-validation gave the keypoints no weight")
     arrays = detector.arrays()
     about = {
@@ -228,7 +268,21 @@ def main(args: LearnEvents) -> None:
     stamp = args.stamp()
     write_bytes(args.model, safetensors.numpy.save(arrays, {**stamp, **about}))
     record = msgspec.json.encode(TrackUse(track_use, steps.landmarks)).decode()
-    write_tested(args.tested, tested, {**stamp, "track_use": record}, skipped)
+    records = {"track_use": record, "variants": msgspec.json.encode(variants).decode()}
+    write_tested(args.tested, tested, {**stamp, **records}, skipped)
+
+
+def _detectors(
+    args: LearnEvents, networks: Sequence[FoldNetwork], recordings: Sequence[AnnotatedRecording]
+) -> dict[str, EventDetector]:
+    """Return the detectors to compare, by name. The last is the model."""
+    if args.is_fast:
+        return {FAST: alone(recordings, networks)}
+    fitted = fit(recordings, args.seed)
+    detectors = {WITHOUT_NETWORK: fitted.detector}
+    if networks:
+        detectors[COMBINED] = combined(fitted, networks)
+    return detectors
 
 
 def _tested(
@@ -271,30 +325,37 @@ def _unobserved(crop: AnnotatedRecording, subject: str) -> list[Event]:
 
 
 def learn_and_test(
-    annotated: Sequence[AnnotatedRecording], seed: int
-) -> tuple[EventDetector, list[list[DetectedEvent]]]:
-    """Return a detector trained on all recordings, and their out-of-fold detections.
+    annotated: Sequence[AnnotatedRecording],
+    learn: Callable[[Sequence[AnnotatedRecording]], Mapping[str, EventDetector]],
+) -> dict[str, tuple[EventDetector, list[list[DetectedEvent]]]]:
+    """Return the detectors that `learn` fits to all recordings, with their out-of-fold detections.
 
-    The folds respect groups, see `held_out_folds`. The out-of-fold detections calibrate the
+    The folds respect groups, see `held_out_folds`. The out-of-fold detections calibrate each
     detector.
     """
     folds = held_out_folds(annotated, MAX_FOLDS)
-    detected: list[list[DetectedEvent]] = [[] for _ in annotated]
+    detected = defaultdict[str, list[list[DetectedEvent]]](lambda: [[] for _ in annotated])
     with Progress("learn events", len(folds) + 1, "models") as progress:
         for held in folds:
             training = [one for index, one in enumerate(annotated) if index not in held]
             # Without training events there are no detections.
-            if any(one.events for one in training):
-                detector = learn(training, seed)
-                for index in (index for index in held if not annotated[index].is_sampled):
-                    detected[index] = detector.find(
-                        annotated[index].features, annotated[index].volume_of
-                    )
+            detectors = learn(training) if any(one.events for one in training) else {}
+            for (name, detector), index in product(detectors.items(), held):
+                if not (one := annotated[index]).is_sampled:
+                    detected[name][index] = detector.find(one.features, one.volume_of)
             progress.advance()
-        detector = learn(annotated, seed)
+        detectors = learn(annotated)
         progress.advance()
-    calibration = detector.calibration = fit_calibration(annotated, detected)
-    return detector, [
+    return {name: _calibrated(one, annotated, detected[name]) for name, one in detectors.items()}
+
+
+def _calibrated(
+    detector: EventDetector,
+    annotated: Sequence[AnnotatedRecording],
+    detected: Sequence[Sequence[DetectedEvent]],
+) -> tuple[EventDetector, list[list[DetectedEvent]]]:
+    calibration = fit_calibration(annotated, detected)
+    return replace(detector, calibration=calibration), [
         [
             event._replace(probability=calibration(DEFAULT_CALIBRATION.score(event.probability)))
             for event in events

@@ -72,6 +72,12 @@ class NetworkScorer(NamedTuple):
     def feature_sets(self) -> list[FeatureSet]:
         return [projection.feature_set for projection in self.projections]
 
+    def scaled(self, factor: float) -> Self:
+        return self._replace(
+            detection_weight=factor * self.detection_weight,
+            classification_weight=factor * self.classification_weight,
+        )
+
     def step_scores(
         self, features: StepFeatures, steps: IntArray, by_motion: FloatArray | None = None
     ) -> FloatArray:

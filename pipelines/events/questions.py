@@ -50,7 +50,7 @@ class Questions:
             (scorer.detection_weight + scorer.classification_weight) / 2
             for scorer in detector.ensemble
         ]
-        # The network has no kernel, so the other scorers share its weight.
+        # The networks have no kernel, so the other scorers share their weight.
         kernel_weights = self._weights[: len(self._scorers)]
         self._kernel_weights = np.add(
             kernel_weights, (1 - sum(kernel_weights)) / len(kernel_weights)

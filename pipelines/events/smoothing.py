@@ -163,7 +163,9 @@ def _count_points(
     return np.tile(in_steps, (len(COSTS), 1))
 
 
-def best_smoothing(counts: Sequence[DoubleArray], penalty: float = 1.0) -> tuple[Smoothing, float]:
+def best_smoothing(
+    counts: Sequence[DoubleArray], penalty: float = 1.0, min_background: float = MIN_BACKGROUND
+) -> tuple[Smoothing, float]:
     """Return the best decoding parameters and their quality, from counts on held-out recordings.
 
     Quality is the mean of F1 by time and by event, minus `penalty` times the false positive rate
@@ -177,7 +179,7 @@ def best_smoothing(counts: Sequence[DoubleArray], penalty: float = 1.0) -> tuple
     f1 = right / np.maximum(true + detected, 1) + right_events / np.maximum(
         true_events + detected_events, 1
     )
-    false_positive_rate = named / np.maximum(np.maximum(nothing, MIN_BACKGROUND * true), 1)
+    false_positive_rate = named / np.maximum(np.maximum(nothing, min_background * true), 1)
     qualities = 100 * (f1 - penalty * false_positive_rate)
     # Average over neighbouring settings, since a single one may be best by chance.
     table = np.pad(qualities.reshape(len(COSTS), len(THRESHOLDS)), 1, "edge")

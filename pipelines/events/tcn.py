@@ -143,7 +143,7 @@ class _Crops:
         self.num_annotated = int(is_annotated.any(axis=1).sum())
         counts = is_annotated.sum(axis=0, dtype=np.float32)
         self.class_shares = np.nansum(self._targets, axis=0) / np.maximum(1, counts)
-        self._cumulative_weights = np.cumsum(_sampling_weights(self._targets))
+        self._cumulative_weights = np.cumsum(sampling_weights(self._targets, -0.5))
         spread = self._features[:: 1 + len(self._features) // 10_000].std(axis=0)
         shape = 4 * CROP_STEPS * BATCH_SIZE, len(spread)
         self._noise = rng.standard_normal(shape, np.float32) * (NOISE * spread)
@@ -171,10 +171,10 @@ def _dropout_mask(shape: tuple[int, ...], rate: float, rng: np.random.Generator)
     return np.asarray((rng.random(shape) > rate) / (1 - rate), np.float32)
 
 
-def _sampling_weights(targets: FloatArray) -> DoubleArray:
-    """Weight each annotated step by the inverse square root of its class's frequency."""
+def sampling_weights(targets: FloatArray, power: float) -> DoubleArray:
+    """Weight each annotated step by its class's frequency to a power, and the others by 0."""
     positive = targets > 0
     classes = np.where(positive.any(axis=1), positive.argmax(axis=1) + 1, 0)
     is_annotated = ~np.isnan(targets).all(axis=1)
     counts = np.bincount(classes, is_annotated)
-    return is_annotated / np.sqrt(np.maximum(1, counts[classes]))
+    return is_annotated / np.maximum(1, counts[classes]) ** -power

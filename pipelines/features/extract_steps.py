@@ -1,10 +1,11 @@
 """Command: extract the per-step features of a recording, or of one part of a long recording."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from pipelines.features.appearance import ImageEncoder, read_encoder
-from pipelines.features.step_features import read_step_features
+from pipelines.features.network_inputs import read_network_inputs
+from pipelines.features.step_features import StepFeatures, read_step_features
 from pipelines.features.step_source import StepSource
 from pipelines.features.step_store import Digests, is_worth_retrying, problem_of, write_part
 from pipelines.io.command import Arguments, Output, log, run
@@ -57,22 +58,37 @@ class Extractor:
         digests, (start, stop) = Digests.of(source, self._encoder), source.steps_of(args.shard)
         try:
             crops = crops_of(source)
-            blocks = read_step_features(
-                Path(source.video),
-                source.steps,
+            blocks = self.blocks(
+                source,
                 crops,
-                self._network,
-                args.threads,
-                lambda seconds: reached(seconds - start * source.steps.step_seconds),
                 start,
                 stop,
-                # Models in float32 keep their exact answers.
-                ignores_noise=source.looks_precision == "int8",
+                args.threads,
+                lambda seconds: reached(seconds - start * source.steps.step_seconds),
             )
             write_part(args.out, [*by_subject(crops)], blocks, digests, stamp)
         except UnreadableVideoError as error:
             return self.write_problem(args, str(error))
         return ""
+
+    def blocks(
+        self,
+        source: StepSource,
+        crops: Sequence[TrackCrop],
+        start: int,
+        stop: int | None,
+        num_threads: int = 1,
+        reached: Callable[[float], object] = float,
+    ) -> Iterator[StepFeatures]:
+        """Compute the features of some steps; see `read_step_features`."""
+        video, steps = Path(source.video), source.steps
+        if steps.is_for_network:
+            return read_network_inputs(video, steps.step_seconds, crops, reached, start, stop)
+        # Models in float32 keep their exact answers.
+        ignores_noise = source.looks_precision == "int8"
+        return read_step_features(
+            video, steps, crops, self._network, num_threads, reached, start, stop, ignores_noise
+        )
 
     def write_problem(self, args: ExtractSteps, problem: str) -> str:
         """Write a part that only says why its recording is skipped, and return that text."""

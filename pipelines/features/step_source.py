@@ -81,7 +81,14 @@ class StepSource(msgspec.Struct, frozen=True):
             video.as_posix(), content, steps, seconds, fps, num_parts, tracks_path, crop_mode
         )
 
+    def for_network(self) -> Self:
+        """Return the source of the video network's inputs, for the same steps and crops."""
+        steps = msgspec.structs.replace(self.steps, is_for_network=True)
+        return msgspec.structs.replace(self.with_encoder(""), steps=steps)
+
     def with_encoder(self, encoder: str, precision: LooksPrecision = "float32") -> Self:
+        if self.steps.is_for_network:
+            return self
         files = tuple(local_digests(encoder)) if encoder else ()
         return msgspec.structs.replace(
             self, encoder=encoder, encoder_files=files, looks_precision=precision

@@ -3,16 +3,19 @@
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import Annotated, NamedTuple
 
 import h5py
 import hdf5plugin
 import numpy as np
+from numpy.lib.recfunctions import repack_fields
 
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.motion_windows import BLOCK_STEPS
-from pipelines.features.step_features import StepFeatures
+from pipelines.features.network_inputs import RECORD
+from pipelines.features.step_features import StepFeatures, field_names
 from pipelines.features.step_source import COMMAND, StepSource, video_digest
 from pipelines.io import hdf5
 from pipelines.io.errors import ContractError, UnreadableVideoError, check_still_there, remedy
@@ -22,6 +25,8 @@ ARTIFACT = "step features"
 VERSION = 1
 # Zstandard halves the size, since fields such as appearance repeat over several steps.
 _CHUNK_STEPS = 300
+# Training reads the video network's inputs in short random intervals.
+_NETWORK_CHUNK_STEPS = 16
 
 
 class StepsLayout:
@@ -33,6 +38,7 @@ class StepsLayout:
 
     subject: Annotated[str, "subjects"]  # Name of the track; empty for the whole frame or group.
     # One record per time step, with the float16 fields of `pipelines.features.step_features`.
+    # With the setting `is_for_network`, it has those of `pipelines.features.network_inputs`.
     # Missing if the part has no steps.
     features: Annotated[np.void, "subjects, steps"]
     problem: str  # Why the recording cannot be used, as `kind: detail`; otherwise empty.
@@ -55,9 +61,13 @@ class Digests(NamedTuple):
         for path in files_of(Path(source.tracks), Path(source.video)) if source.tracks else ():
             with path.open("rb") as file:
                 tracks.update(hashlib.file_digest(file, "sha256").digest())
+        if source.steps.is_for_network:
+            encoder = None
         for _, array in sorted(encoder.weights.items()) if encoder else ():
             weights.update(array.ravel()[:256].tobytes())
-        return cls(tracks.hexdigest() * bool(source.tracks), weights.hexdigest() * bool(encoder))
+        return cls(
+            tracks.hexdigest() if source.tracks else "", weights.hexdigest() if encoder else ""
+        )
 
 
 def write_part(
@@ -82,7 +92,7 @@ def write_part(
                     (len(subjects), 0),
                     block.dtype,
                     maxshape=(len(subjects), None),
-                    chunks=(1, _CHUNK_STEPS),
+                    chunks=(1, _NETWORK_CHUNK_STEPS if block.dtype == RECORD else _CHUNK_STEPS),
                     compression=hdf5plugin.Zstd(),
                     fletcher32=True,
                 )
@@ -172,16 +182,45 @@ class StoredSteps:
                 raise UnreadableVideoError(*problem.split(": ", 1))
 
     def blocks(self, subject: str) -> Iterator[StepFeatures]:
-        """Yield a subject's features (T,) in blocks of a few minutes."""
+        """Yield a subject's features (T,) in blocks of a few minutes, without the large `maps`."""
         index = self.subjects.index(subject)
         for path in self._parts:
             with _open(path) as source:
                 num_steps = source["features"].shape[1] if "features" in source else 0
                 for start in range(0, num_steps, BLOCK_STEPS):
-                    yield source["features"][index, start : start + BLOCK_STEPS]
+                    block = source["features"][index, start : start + BLOCK_STEPS]
+                    if block.dtype == RECORD:
+                        block = repack_fields(block[[*field_names(block)[1:]]])
+                    yield block
 
     def read(self, subject: str) -> StepFeatures:
         return np.concatenate([*self.blocks(subject)])
+
+    def records(self, subject: str) -> "StoredRecords":
+        return StoredRecords(self._parts, self.subjects.index(subject))
+
+
+class StoredRecords:
+    """One subject's whole records. Slicing reads them from the parts."""
+
+    def __init__(self, parts: Sequence[Path], subject_index: int) -> None:
+        self._parts, self._subject_index, self._borders = parts, subject_index, [0]
+        for path in parts:
+            with _open(path) as source:
+                num_steps = source["features"].shape[1] if "features" in source else 0
+            self._borders.append(self._borders[-1] + num_steps)
+
+    def __len__(self) -> int:
+        return self._borders[-1]
+
+    def __getitem__(self, steps: slice) -> StepFeatures:
+        (start, stop, _), pieces = steps.indices(len(self)), []
+        for path, (first, end) in zip(self._parts, pairwise(self._borders), strict=True):
+            if max(start, first) < min(stop, end):
+                within = slice(max(start - first, 0), stop - first)
+                with _open(path) as source:
+                    pieces.append(source["features"][self._subject_index, within])
+        return np.concatenate(pieces)
 
 
 def _open(path: Path) -> AbstractContextManager[h5py.File]:

@@ -113,13 +113,13 @@ class StepSupply:
         return parts
 
     @contextmanager
-    def features(self, source: StepSource) -> Iterator[StoredSteps]:
-        """Wait for a recording's features. Temporary ones are deleted after their last use."""
-        parts = self.parts(source)
-        yield StoredSteps(parts)
-        for path in parts if self._sources.count(source) == 1 else ():
-            if path.is_relative_to(self._temporary):
-                path.unlink()
+    def features(self, sources: Sequence[StepSource]) -> Iterator[list[StoredSteps]]:
+        """Wait for the features of sources. Temporary ones are deleted after their last use."""
+        yield [StoredSteps(self.parts(source)) for source in sources]
+        for source in sources:
+            for path in self._parts[source] if self._sources.count(source) == 1 else ():
+                if path.is_relative_to(self._temporary):
+                    path.unlink()
 
     def _locate(self, source: StepSource, missing: dict[Path, ExtractSteps]) -> list[Path]:
         """Return the paths of a recording's parts, and add the jobs for missing ones."""

@@ -55,6 +55,11 @@ class Events(Member):
                 "this model was trained on keypoints without video, so it can't classify clips; "
                 "give their track files to `motion find`"
             )
+        if not self.detector.scorers:
+            raise ConfigError(
+                "this fast model only searches recordings, with `motion find`; to classify clips, "
+                "use the model whose name ends in _model"
+            )
         return open_motion(path, frame_size(MOTION_HEIGHT), part_seconds)
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:

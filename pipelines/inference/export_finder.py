@@ -26,7 +26,12 @@ from pipelines.io.command import Arguments, Output, run
 from pipelines.io.scores import score_text
 from pipelines.observations.metrics import agreement
 
-DISPLAY_NAMES = {"amounts": "frame differences", "places": "position", "looks": "appearance"}
+DISPLAY_NAMES = {
+    "amounts": "frame differences",
+    "places": "position",
+    "looks": "appearance",
+    "network": "temporal network",
+}
 
 
 class ExportFinder(Arguments):
@@ -55,7 +60,7 @@ def main(args: ExportFinder) -> None:
         args.model.name,
         tested,
         "".join(f"- {fact}\n" for fact in facts),
-        detector.step_settings.uses_video,
+        detector.step_settings.uses_video and bool(detector.scorers),
     )
     if track_use := read_track_use(args.tested).lines:
         card += "\n## Tracks\n\n" + "".join(f"- {line}\n" for line in track_use)
@@ -72,8 +77,10 @@ def _facts(finder: EventDetector, member: EventsConfig, licence: str) -> Iterato
     uses_position = any(
         PLACES in one.feature_sets and one.detection_weight for one in finder.ensemble
     )
-    if uses_position and member.cutting == "whole":
+    if (uses_position or finder.video_network) and member.cutting == "whole":
         yield "**Expects** the camera positions of its training data: it uses image position."
+    if not finder.scorers:
+        yield "**Fast:** it computes no optical flow and no DINOv2, and can't classify clips."
     if finder.rescorer:
         yield "**Re-scores** each event on the video, which makes searching again slower."
     if not finder.step_settings.uses_video:
@@ -85,7 +92,7 @@ def _facts(finder: EventDetector, member: EventsConfig, licence: str) -> Iterato
         yield f"**Contains** the weights of {member.encoder} ({terms})."
 
 
-def _card(name: str, tested: Sequence[Tested], facts: str, uses_video: bool) -> str:
+def _card(name: str, tested: Sequence[Tested], facts: str, classifies_clips: bool) -> str:
     counts = Counter(event.label for one in tested for event in one.true)
     class_counts = ", ".join(f"{label} {count}" for label, count in sorted(counts.items()))
     minutes = sum(one.seconds for one in tested) / 60
@@ -111,7 +118,7 @@ Detects events in recordings: {", ".join(sorted(counts))}.
 
 ```sh
 motion find {name} recordings/ -o events.csv    # or events.boris, events.eaf
-{predict * uses_video}```
+{predict if classifies_clips else ""}```
 """
 
 

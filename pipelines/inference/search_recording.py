@@ -20,6 +20,7 @@ class SearchRecording(Arguments):
     features: Files  # outputs of `extract_steps` for this source
     model: Path  # config.json of a model folder
     out: Output
+    maps: Files = ()  # the same for the video network, if the target has one
 
 
 def main(args: SearchRecording) -> None:
@@ -40,7 +41,9 @@ def main(args: SearchRecording) -> None:
         if tracks:
             keypoints = detector.search_settings.keypoints
             read_tracks(Path(tracks), Path(video), max_rows=1, keypoints=keypoints)
-        stored = StoredSteps(args.features, Digests.of(source, model.encoder))
+        stored = [StoredSteps(args.features, Digests.of(source, model.encoder))]
+        if detector.video_network:
+            stored.append(StoredSteps(args.maps, Digests.of(source, None)))
         result.searched = search_recording(detector, stored, source)._replace(video="")
         log.info("%s: %d events", video, len(result.searched.events))
     except RECORDING_ERRORS as error:

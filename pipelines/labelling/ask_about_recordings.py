@@ -7,10 +7,12 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import CancelledError
 from contextlib import ExitStack, contextmanager, suppress
 from functools import lru_cache
+from itertools import chain
 from pathlib import Path
 from typing import Annotated, Any, Literal, NoReturn
 
 import msgspec
+import numpy as np
 from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
@@ -112,15 +114,14 @@ class Asking:
             with self._skipping(recording):
                 source = StepSource.of(video, self._tracks.get(video), model.cutting, steps)
                 self._sources[recording.path] = source
-        supply = StepSupply(
-            [*self._sources.values()], model.encoder, self._results, num_processors(), False
-        )
+        extracted = [*chain(*map(model.detector.sources_of, self._sources.values()))]
+        supply = StepSupply(extracted, model.encoder, self._results, num_processors(), False)
         with self._scanning, suppress(CancelledError):
             self._scanning.enter_context(supply)
             for recording in self._recordings:
                 if recording.path in self._sources:
-                    source = self._sources[recording.path]
-                    with self._skipping(recording), supply.features(source) as stored:
+                    sources = model.detector.sources_of(self._sources[recording.path])
+                    with self._skipping(recording), supply.features(sources) as stored:
                         self._add(recording, stored)
                 self._num_read += 1
 
@@ -137,11 +138,11 @@ class Asking:
             self.skipped = self.skipped | {recording.path: str(error)}  # Other threads read it.
             warn_of_skipped({recording.path: str(error)})
 
-    def _add(self, recording: Recording, stored: StoredSteps) -> None:
+    def _add(self, recording: Recording, stored: Sequence[StoredSteps]) -> None:
         events = [*recording.events, *(answer.event for answer in recording.answers)]
         seconds = video_seconds(self._root / recording.path)
-        for subject in stored.subjects:
-            features = stored.read(subject)
+        for subject in stored[0].subjects:
+            features = np.concatenate([*self._model.detector.blocks_of(stored, subject)])
             settled = [e for e in events if e.label == self.label and subject in ("", e.subject)]
             with self._lock:
                 self._questions.add(recording.path, subject, features, settled, seconds)
@@ -260,6 +261,11 @@ def prepare(model_path: Path, root: Path, label: str = "", table: str = "") -> A
         raise ConfigError(
             f"{model_path}: expected a model trained with videos, since `motion ask` plays them; "
             f"found one of keypoints alone. Put the videos in {root}, and train again"
+        )
+    if not model.detector.scorers:
+        raise ConfigError(
+            f"{model_path}: expected a model that can rank similar segments, found a fast model. "
+            "Use the one whose name ends in _model"
         )
     recordings = annotated_recordings(CsvOptions(root=str(root), annotations=table or USUAL_TABLE))
     if not recordings:

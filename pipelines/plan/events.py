@@ -31,6 +31,7 @@ from pipelines.plan.stage import (
     SETTINGS,
     SETTINGS_FOLDER,
     Stage,
+    addressed,
     new_input,
     scratch_file,
 )
@@ -98,10 +99,54 @@ def parts_of(plan: Plan, stage: str) -> list[str]:
     return [f"results/{FOLDER}/{stage}/part-{shard}.h5" for shard in shards]
 
 
+def has_network(plan: Plan, target: str) -> bool:
+    return bool(plan.settings.targets[target]["network"])
+
+
+def network_parts(plan: Plan, target: str, stage: str) -> list[str]:
+    """Return the video network's inputs for the recording of some features, if it is used."""
+    if not has_network(plan, target):
+        return []
+    return parts_of(plan, extract_steps(plan, source_of(plan, stage).for_network()))
+
+
+@addressed("results/video_network")
+def train_network(plan: Plan, target: str) -> Stage:
+    steps, preset = _step_settings(plan, target), plan.preset(target)
+    if not has_network(plan, target):
+        raise ConfigError(f"targets.{target}.network: expected true, found false; set it")
+    if not steps.uses_video:
+        raise ConfigError(
+            f"targets.{target}.network: expected videos, found only track files; remove that key"
+        )
+    plan.check_schedule(preset, "video_network")
+    settings = _recording_settings(plan, target, steps)
+    del settings["dataset"]
+    maps = [
+        part
+        for source in _sources(plan, target, steps)
+        for part in parts_of(plan, extract_steps(plan, source.for_network()))
+    ]
+    return Stage(settings | {"recipe": plan.setting(preset, "video_network")}, maps=maps)
+
+
+def _network_files(plan: Plan, target: str) -> Section:
+    stage = plan.stages[train_network(plan, target)]
+    folds = range(stage.settings["recipe"]["num_folds"])
+    networks = [f"{stage.folder}/fold{fold}.safetensors" for fold in folds]
+    return {"maps": stage.made_from["maps"], "networks": networks}
+
+
+def learn_fast_detector(plan: Plan, target: str) -> Stage:
+    settings = _recording_settings(plan, target, _step_settings(plan, target))
+    return Stage(settings | {"is_fast": True}, "learn_events", **_network_files(plan, target))
+
+
 def learn_events(plan: Plan, target: str) -> Stage:
     _annotated(plan, target)  # checks the target
-    is_forced = plan.rules.is_forced("learn_events")
-    finished = None if is_forced else _finished_by_earlier_release(plan, target)
+    is_forced, finished = plan.rules.is_forced("learn_events"), None
+    if not is_forced and not has_network(plan, target):
+        finished = _finished_by_earlier_release(plan, target)
     if finished and "steps" not in finished.settings:
         return finished
     stage = finished or _training(plan, target, _step_settings(plan, target), is_forced)
@@ -118,28 +163,40 @@ def _report_tracks(plan: Plan, target: str, steps: StepSettings) -> None:
             log.info("\n  ".join([f"Tracks of dataset {dataset}:", *lines]))
 
 
-def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = False) -> Stage:
-    dataset, recordings = plan.dataset(target), _annotated(plan, target)
-    root, parts, frame_counts = Path(plan.root(dataset)), [], []
+def _sources(plan: Plan, target: str, steps: StepSettings) -> list[StepSource]:
+    dataset, sources = plan.dataset(target), []
+    root = Path(plan.root(dataset))
     with blaming(f"datasets.{dataset}"):
-        for recording in recordings:
+        for recording in _annotated(plan, target):
             tracks = root / recording.tracks.path if recording.tracks else None
-            source = _source(plan, target, root / recording.path, tracks, steps)
-            _check_times(recording, source)
-            frame_counts.append(round(source.seconds * source.fps))
-            parts += parts_of(plan, extract_steps(plan, source))
-            if is_forced and not plan.datasets.is_dry:
-                _remove_outdated_parts(source)
-    settings = _training_settings(plan, target) | {
-        "recordings": scratch_file(msgspec.json.encode(recordings).decode()),
+            sources.append(_source(plan, target, root / recording.path, tracks, steps))
+            _check_times(recording, sources[-1])
+    return sources
+
+
+def _recording_settings(plan: Plan, target: str, steps: StepSettings) -> Section:
+    return _training_settings(plan, target) | {
+        "recordings": scratch_file(msgspec.json.encode(_annotated(plan, target)).decode()),
         "steps": msgspec.to_builtins(steps),
     }
+
+
+def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = False) -> Stage:
+    recordings, sources = _annotated(plan, target), _sources(plan, target, steps)
+    parts = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
+    for source in sources if is_forced and not plan.datasets.is_dry else ():
+        _remove_outdated_parts(source)
+        _remove_outdated_parts(source.for_network())
+    settings = _recording_settings(plan, target, steps)
     stage = Stage(settings, features=parts, looks_encoder=_encoder_file(plan, target))
+    if has_network(plan, target):
+        stage.made_from |= _network_files(plan, target)
     if (
         any(one.num_labels for one in recordings)
         and not is_forced
         and _stored_step_settings(target)
     ):
+        frame_counts = [round(source.seconds * source.fps) for source in sources]
         for form in earlier_forms(recordings, frame_counts):
             path = scratch_file(msgspec.json.encode(form).decode())
             legacy = Stage(settings | {"recordings": path}, **stage.made_from)

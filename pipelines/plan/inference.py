@@ -25,9 +25,7 @@ def export_model(plan: Plan, target: str) -> Stage:
     """Export the best method's model, retrained on all labels if `final_labels` is "all"."""
     model = f"results/{target}_model"
     if has_recordings(plan, target):
-        folder = f"results/events/{target}"
-        files = {"finder": f"{folder}/model.safetensors", "tested": f"{folder}/tested.parquet"}
-        return Stage(files | {"model": model}, command="export_finder", files=[*files.values()])
+        return _export_detector(f"results/events/{target}", model)
     first_runs, retrained = _first_runs(plan, target), []
     if plan.settings.targets[target]["final_labels"] == "all":
         retrained = [_model(final_run(plan, target, _best_method(plan, target)))]
@@ -38,6 +36,16 @@ def export_model(plan: Plan, target: str) -> Stage:
         {"comparison": comparison, "retrained": retrained, "runs": predictions, "model": model},
         files=[comparison, *declared(plan, target, needed)],
     )
+
+
+def export_fast_model(plan: Plan, target: str) -> Stage:
+    del plan
+    return _export_detector(f"results/events/{target}/fast", f"results/{target}_fast")
+
+
+def _export_detector(folder: str, model: str) -> Stage:
+    files = {"finder": f"{folder}/model.safetensors", "tested": f"{folder}/tested.parquet"}
+    return Stage(files | {"model": model}, command="export_finder", files=[*files.values()])
 
 
 def _model(run: RunConfig) -> str:

@@ -76,7 +76,7 @@ def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str
         "run": "(training|pretraining|evaluation)/.+",
         "role": "test|validation",
         "labelled": "labelled|unlabelled|student",
-        **dict.fromkeys(["seed", "num_clusters"], r"\d+"),
+        **dict.fromkeys(["seed", "num_clusters", "fold"], r"\d+"),
         **dict.fromkeys(
             ["sweep", "dataset", "recipe", "row", "other", "protocol", "weights"], NAME
         ),

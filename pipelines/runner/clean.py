@@ -39,7 +39,7 @@ def unused_folders() -> list[Path]:
 
 
 def _latest_step_features() -> set[Path]:
-    latest: dict[str, Path] = {}
+    latest: dict[tuple[str, bool], Path] = {}
     paths = (RESULTS / step_source.FOLDER).glob(f"*/{SETTINGS}")
     for path in sorted(paths, key=lambda path: path.parent.stat().st_mtime_ns):
         stage = Stage.read(path)
@@ -47,7 +47,7 @@ def _latest_step_features() -> set[Path]:
         is_current = stage.version == results_version(stage.command)
         digest = content.partition(" ")[0]
         if is_current and (_is_offline(video) or digest == step_source.video_digest(Path(video))):
-            latest[digest] = path.parent
+            latest[digest, "is_for_network" in stage.settings["source"]["steps"]] = path.parent
     return {*latest.values()}
 
 

@@ -6,7 +6,7 @@ import json
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -60,22 +60,28 @@ def show_results(console: Console, files: Iterable[str]) -> None:
         # A report of events is built only on request, so an existing one may be outdated.
         is_current = stem.parts[1:2] != ("events",) or pages[0] in made
         lines += [f"Open {page}" for page in pages if page.is_file() and is_current][:1]
-        model = stem.with_name(f"{stem.name}_model")
-        config = model / "config.json"
-        if config.is_file():
-            kinds = {member["type"] for member in json.loads(config.read_bytes())["members"]}
-            lines.append(
-                f"Detect events: motion find {model} RECORDINGS"
-                if "events" in kinds
-                else f"Classify new clips: motion predict {model} VIDEOS"
-            )
-        if "The student" in described.get(pages[0], ""):
-            lines.append(
-                f"With the student: motion predict {stem}_student VIDEOS. For other programs: "
-                f"{stem}_student/model.onnx"
-            )
+        lines += _next_commands(stem, described.get(pages[0], ""))
     for line in lines:
         console.print(Text(line, style="bold"), soft_wrap=True)
+
+
+def _next_commands(stem: Path, summary: str) -> Iterator[str]:
+    """Yield the commands that apply the models of the report `stem`.html."""
+    model = stem.with_name(f"{stem.name}_model")
+    config = model / "config.json"
+    if config.is_file():
+        kinds = {member["type"] for member in json.loads(config.read_bytes())["members"]}
+        if "events" in kinds:
+            yield f"Detect events: motion find {model} RECORDINGS"
+        else:
+            yield f"Classify new clips: motion predict {model} VIDEOS"
+    if "The fast model" in summary:
+        yield f"With the fast model: motion find {stem}_fast RECORDINGS"
+    if "The student" in summary:
+        yield (
+            f"With the student: motion predict {stem}_student VIDEOS. For other programs: "
+            f"{stem}_student/model.onnx"
+        )
 
 
 def _description(page: Path) -> str:

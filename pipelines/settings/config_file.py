@@ -69,6 +69,8 @@ class TargetConfig(Config):
     final_labels: Literal["train", "all"] = "train"
     student: bool = False  # Add the default model's fast student, results/{target}_student.
     student_folds: Count = 2  # The student is scored on at most this many splits.
+    # For recordings: add the video network to the detector, and write results/{target}_fast.
+    network: bool = False
     # A pretrained encoder to evaluate as a frozen baseline: a model name on huggingface.co
     # (facebook/vjepa2-vitl-fpc64-256) or a local folder.
     encoder: str = ""

@@ -21,6 +21,7 @@ from pipelines.settings.training import (
     SelfTrainingRecipe,
     SupervisedRecipe,
     ValidationConfig,
+    VideoNetworkRecipe,
 )
 from pipelines.settings.values import ENCODER_PREFIX, BackboneName, Config, Name, shorter_side
 
@@ -130,6 +131,7 @@ class Preset(Config):
     weights: dict[Name, WeightsConfig] = {}  # Published weights by name.
     evaluation: EvaluationConfig = EvaluationConfig()
     rgb_student: RgbStudentRecipe = RgbStudentRecipe()
+    video_network: VideoNetworkRecipe = VideoNetworkRecipe()
     tables: TablesConfig = TablesConfig()
     figures: FiguresConfig = FiguresConfig()
 

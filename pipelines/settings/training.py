@@ -1,5 +1,6 @@
 """Training settings: the common recipe and the additions of each stage."""
 
+import math
 from typing import Annotated, Literal
 
 from msgspec import Meta
@@ -274,3 +275,34 @@ class RgbStudentRecipe(RecipeConfig, kw_only=True):
     )
     dropout: BelowOne = 0.3
     min_epochs: NotNegative = 40  # Lengthens the schedule for large datasets.
+
+
+# The video network is trained on sequences of this many time steps, for this many epochs, but for
+# at least this share of its schedule.
+SEQUENCE_STEPS, NUM_EPOCHS, MIN_SHARE = 96, 100, 0.4
+
+
+class VideoNetworkRecipe(RecipeConfig, kw_only=True):
+    """The event detector's video network. `training.common` does not apply."""
+
+    batch_size: Count = 3  # Sequences of 96 time steps per batch.
+    optimizer: OptimizerConfig = OptimizerConfig("adamw", 0.005, weight_decay=0.05)
+    # The longest schedule; few annotations shorten it to as little as 40 %.
+    schedule: ScheduleConfig = ScheduleConfig(
+        "steps", 2500, "cosine", drops=(), warmup=250, validate_every=250
+    )
+    dropout: BelowOne = 0.3
+    # Networks to train, each with another cross-validation fold held out. The last four form the
+    # model's ensemble.
+    num_folds: Annotated[int, Meta(ge=2, le=16)] = 8
+    horizontal_flip: bool = False  # Enable it if behaviours occur in either direction.
+
+    def __post_init__(self) -> None:
+        if self.schedule.unit != "steps":
+            raise ValueError("schedule.unit: expected steps, found epochs; remove that key")
+
+    def num_updates(self, num_labelled_steps: float) -> int:
+        """Return the length of the schedule for this many labelled time steps."""
+        length = self.schedule.length
+        updates_per_epoch = num_labelled_steps / SEQUENCE_STEPS / self.videos_per_step
+        return math.ceil(min(length, max(MIN_SHARE * length, NUM_EPOCHS * updates_per_epoch)))

@@ -9,16 +9,14 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
+from pipelines.features.network_inputs import MAP_SHAPE, NOISE_LEVELS
 from pipelines.inference.student_member import GRID
 from pipelines.models.backbones import Backbone, initialise_weights
 from pipelines.models.heads import Classifier
 from pipelines.models.image_network import ImageNetwork
 from pipelines.models.tiny3d import NUM_FEATURES, patch_stages
 
-MAP_SHAPE = (24, 32, 5)  # height, width and channels of a pair's motion map
-HORIZONTAL_CHANNELS = slice(0, 4, 2)
 LUMA = (0.299, 0.587, 0.114)
-NOISE_LEVELS = 4.0  # Gradients below this, of 255, count as noise.
 # Added to a clip's RMS motion, so that the noise of a static clip is not amplified.
 MOTION_FLOOR = 0.005
 IMAGE_FRAMES = slice(4, None, 8)  # the four frames of a clip that the image network sees

@@ -21,6 +21,7 @@ from pipelines.classifiers.motion_similarity import NUM_FOLDS
 from pipelines.classifiers.unlabelled_clips import UnlabelledUse
 from pipelines.data.manifest import read_manifest
 from pipelines.evaluation import prediction_store
+from pipelines.features.network_inputs import HORIZONTAL_CHANNELS, MAP_SHAPE
 from pipelines.inference.student_member import NUM_PAIRS
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 from pipelines.io.atomic import write_bytes
@@ -31,7 +32,7 @@ from pipelines.models.heads import Classifier
 from pipelines.settings.training import RgbStudentRecipe
 from pipelines.student.extract_student_inputs import TESTED_PAIRS
 from pipelines.student.label_with_teacher import StudentTarget
-from pipelines.student.network import HORIZONTAL_CHANNELS, MAP_SHAPE, Branches
+from pipelines.student.network import Branches
 from pipelines.training import engine
 from pipelines.training.clip_sources import videos_with
 from pipelines.training.optimizer import build_optimizer, in_steps

@@ -42,6 +42,28 @@ class TimedFrame(NamedTuple):
     pixels: FrameArray
 
 
+class DeferredFrame(NamedTuple):
+    """A decoded frame that is converted only on request. The size None is `stored_size`."""
+
+    number: int  # index before subsampling
+    frame: av.VideoFrame
+    converter: Converter
+    path: Path
+
+    def grey(self, size: tuple[int, int] | None) -> GrayArray:
+        return self._picture(size, is_grey=True)
+
+    def colour(self, size: tuple[int, int] | None) -> FrameArray:
+        return self._picture(size, is_grey=False)
+
+    def _picture(self, size: tuple[int, int] | None, is_grey: bool) -> FrameArray:
+        try:
+            output_size = size or self.converter.stored_size(self.frame)
+            return self.converter.picture(self.frame, output_size, size is not None, is_grey)
+        except (av.FFmpegError, MemoryError) as error:
+            raise _unreadable(self.path, error) from error
+
+
 class VideoReader:
     """Context manager that iterates over the frames of a video, holding one at a time.
 
@@ -96,11 +118,19 @@ class VideoReader:
         self._video.close()
 
     def __iter__(self) -> Iterator[FrameArray]:
+        yield from map(self._convert, self._kept())
+
+    def deferred(self) -> Iterator[tuple[float, DeferredFrame]]:
+        """Yield frames with their times, for callers that need the pixels of only some."""
+        for frame in self._kept():
+            yield self.seconds, DeferredFrame(self.number, frame, self._converter, self._path)
+
+    def _kept(self) -> Iterator[av.VideoFrame]:
         num_kept = 0
         start = self._start_seconds
         for frame in self._thinned_from(start) if start else self._thinned(self._video.frames()):
             if self.seconds >= self._earliest:
-                yield self._convert(frame)
+                yield frame
                 num_kept += 1
             if num_kept == self._max_frames:
                 return
@@ -191,8 +221,7 @@ class VideoReader:
             is_scaled = self._requested_size is not None or self._size != self.own_size
             return self._converter.picture(frame, self._size, is_scaled)
         except (av.FFmpegError, MemoryError) as error:
-            check_memory(self._path)
-            raise UnreadableVideoError("unreadable", f"{self._path}: {error}") from error
+            raise _unreadable(self._path, error) from error
 
     def _size_of(self, height: int, width: int) -> tuple[int, int]:
         if isinstance(self._requested_size, int):
@@ -212,6 +241,11 @@ class VideoReader:
                 f"{self._path}: only {num_kept} of {num_frames} frames is used, but motion needs "
                 "at least 2",
             )
+
+
+def _unreadable(path: Path, error: Exception) -> UnreadableVideoError:
+    check_memory(path)
+    return UnreadableVideoError("unreadable", f"{path}: {error}")
 
 
 def _grey_range(path: Path) -> tuple[int, int]:

@@ -12,14 +12,17 @@ from pipelines.annotations.skipped import skipped_notes
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events.learn_events import (
     Tested,
+    Variant,
     classes_of,
     read_skipped_recordings,
     read_tested,
     read_track_use,
+    read_variants,
     tallies_of,
 )
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
+from pipelines.io.scores import score_text
 from pipelines.observations import metrics
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts, when
@@ -38,6 +41,7 @@ class BuildRecordingPage(Arguments):
     tested: Path
     out: Output
     missing: tuple[str, ...] = ()  # annotated recordings whose videos were not found
+    fast_tested: Path | None = None  # like `tested`, for the fast model
 
 
 def main(args: BuildRecordingPage) -> None:
@@ -48,7 +52,12 @@ def main(args: BuildRecordingPage) -> None:
     track_use = read_track_use(args.tested)
     skipped = dict.fromkeys(args.missing, "the video is missing")
     skipped |= read_skipped_recordings(args.tested)
+    variants = read_variants(args.tested)
+    if args.fast_tested:
+        variants += read_variants(args.fast_tested)
     content = {
+        "variants": variants,
+        "network_summary": network_summary(*variants) if args.fast_tested else "",
         "target": args.target,
         "classes": classes,
         "metrics": agreement,
@@ -69,6 +78,22 @@ def main(args: BuildRecordingPage) -> None:
     }
     write_text(args.out, rendered("recordings.html", content))
     log.info("%s: %.1f MB", args.out, args.out.stat().st_size / 1e6)
+
+
+def network_summary(plain: Variant, combined: Variant, fast: Variant) -> str:
+    before, after, alone = (
+        score_text(one.agreement.time_f1.value) for one in (plain, combined, fast)
+    )
+    verdict = "Cross-validation gave the video network no weight, so the model omits it."
+    if combined.network_weight:
+        verdict = (
+            f"The video network has a weight of {100 * combined.network_weight:.0f} %: F1 by time "
+            f"is {after} % with it and {before} % without."
+        )
+    return (
+        f"{verdict} The fast model's F1 by time is {alone} %. It takes {fast.minutes_per_hour:.1f} "
+        f"instead of {combined.minutes_per_hour:.1f} CPU minutes per hour of video."
+    )
 
 
 def notes(tested: Sequence[Tested], classes: Sequence[str], settings: Path) -> list[str]:

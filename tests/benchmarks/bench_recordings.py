@@ -3,7 +3,10 @@
 The real sets are used where the shared data is there, see `material`.
 """
 
+import json
 import os
+import subprocess
+import sys
 from functools import cache, partial
 from pathlib import Path
 from unittest.mock import patch
@@ -36,16 +39,21 @@ SETS = {
     "synthetic dish": (DRAWN / "dish", ""),
     "synthetic gym": (DRAWN / "gym", r"person\d"),
 }
+FAST = "fast"  # in place of whether a model re-scores
 SLOWEST = ("synthetic dish", True)
 # The recordings of a set that are repeated to make a long one.
 SEARCHED = {"synthetic dish": "pair0.mp4", "ut_joined": "recordings/*[12].mp4"}
 
 
-@cache
-def recordings(name):
+def draw(name):
     if SETS[name][0].parent == DRAWN and not DRAWN.exists():
         # The detector was designed with seed 0.
         drawn_recordings.draw_all(DRAWN, seed=1)
+
+
+@cache
+def recordings(name):
+    draw(name)
     return read(*SETS[name])
 
 
@@ -90,6 +98,24 @@ def model(name, rescores):
 
 
 @cache
+def fast_model(name):
+    """Train the default ensemble briefly, which changes nothing about the time of a search."""
+    draw(name)
+    dataset = {"root": str(SETS[name][0].absolute()), "annotations": "events.csv"}
+    settings = {
+        "datasets": {"bench": dataset},
+        "targets": {"bench": {"network": True}},
+        "presets": {"cpu": {"video_network": {"schedule": {"length": 500}}}},
+    }
+    project, config = Path(f"{name} fast"), "results/bench_fast/config.json"
+    project.mkdir()
+    (project / "bench.yaml").write_text(json.dumps(settings))
+    command = [sys.executable, "-m", "pipelines.cli.main", "make", config]
+    subprocess.run([*command, "--configfile", "bench.yaml"], cwd=project, check=True)
+    return (project / config).parent
+
+
+@cache
 def long_video(name, minutes):
     path = Path(f"{name} {minutes}.mp4")
     write_long(path, sorted(SETS[name][0].glob(SEARCHED[name])), minutes)
@@ -99,8 +125,8 @@ def long_video(name, minutes):
 @cache
 def search(minutes, name, rescores):
     """The processor time in seconds and the memory in MB of `motion find`, with its page."""
-    folder = model(name, rescores)
-    video, out = long_video(name, minutes), f"{folder} {minutes}.csv"
+    folder = fast_model(name) if rescores == FAST else model(name, rescores)
+    video, out = long_video(name, minutes), f"{name} {rescores} {minutes}.csv"
     started = cpu_seconds()
     megabytes = peak_mb("pipelines.cli.main", "find", folder, video, "-o", out)
     return cpu_seconds() - started, megabytes
@@ -142,6 +168,15 @@ for title, name, rescores in (
             "decoding alone",
             0.25,
         )(partial(against_decoding, name, rescores))
+
+for title, name in (("synthetic video", "synthetic dish"), ("real video", "ut_joined")):
+    if name == "synthetic dish" or REAL.is_dir():
+        benchmark(
+            f"find with the fast model, H.264 of 640 x 480 px, {title}",
+            "s of a core",
+            "decoding alone",
+            0.5,
+        )(partial(against_decoding, name, FAST))
 
 
 def errors(name):

@@ -5,6 +5,8 @@
 FOLDER has an events.csv that annotates its recordings fully: those without a row are background.
 A recording's group is the match of --group in its name, else the column `group`, else the recording
 itself. Features are stored in results/step_features, as in a project.
+
+In place of FOLDER, a project's tested.parquet scores the detections of its cross-validation.
 """
 
 import argparse
@@ -22,7 +24,7 @@ from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.events.event_volumes import with_event_volumes
 from pipelines.events.fit_detector import AnnotatedRecording, held_out_folds, learn
-from pipelines.events.learn_events import MAX_FOLDS
+from pipelines.events.learn_events import MAX_FOLDS, read_tested
 from pipelines.features import fetch_encoder
 from pipelines.features.appearance import ImageEncoder, read_encoder
 from pipelines.features.step_settings import choose_step_settings
@@ -93,6 +95,13 @@ def cross_validated(method: Method, recordings: Sequence[AnnotatedRecording]) ->
     return detections
 
 
+def stored_detections(tested: Path) -> Detections:
+    return [
+        (AnnotatedRecording(None, one.group, one.true, one.annotated), [e.event for e in one.found])
+        for one in read_tested(tested)
+    ]
+
+
 def scores(detections: Detections) -> dict[str, float]:
     """Return the metrics in percent."""
     classes = sorted({event.label for one, _ in detections for event in one.events})
@@ -145,6 +154,9 @@ if __name__ == "__main__":
     parser.add_argument("--by-group", action="store_true", help="also score each group")
     parser.add_argument("--methods", nargs="+", choices=METHODS, default=["detector", *RIVALS])
     args = parser.parse_args()
+    if args.folder.is_file():
+        print_scores(str(args.folder), stored_detections(args.folder))
+        sys.exit()
     annotated_set = read(args.folder, args.group, args.looks, args.precision)
     for method_name in args.methods:
         results = cross_validated(METHODS[method_name], annotated_set)

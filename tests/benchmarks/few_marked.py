@@ -14,7 +14,7 @@ import numpy as np
 
 from pipelines.annotations.timed_events import Event
 from pipelines.events.detector import DetectedEvent
-from pipelines.events.fit_detector import AnnotatedRecording
+from pipelines.events.fit_detector import AnnotatedRecording, learn
 from pipelines.events.learn_events import learn_and_test
 from pipelines.observations.metrics import Agreement, agreement, by_group, matches, tally
 from tests.benchmarks.event_finders import read
@@ -40,7 +40,7 @@ def main(args: argparse.Namespace) -> None:
         chosen = {*rng.choice(groups, args.marked, replace=False).tolist()}
         marked = [one for one in recordings if one.group in chosen]
         others = [one for one in recordings if one.group not in chosen]
-        detector, tested = learn_and_test(marked, seed=0)
+        detector, tested = learn_and_test(marked, lambda training: {"": learn(training)})[""]
         found = [detector.find(one.features, one.volume_of) for one in others]
         promised, true = compared(marked, tested), compared(others, found)
         for name in ("events_found", "found_right"):

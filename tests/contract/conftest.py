@@ -64,7 +64,11 @@ BASE = {
         "action_demo_smoke": {"num_shards": 1},
         "days": {"root": "days", "num_shards": 1},
     },
-    "targets": {"smoke": {"methods": ["random"], "compare": ["random", "motion_histogram"]}},
+    "targets": {
+        "smoke": {"methods": ["random"], "compare": ["random", "motion_histogram"]},
+        "days": {"network": True},
+    },
+    "presets": {"cpu": {"video_network": {"num_folds": 2, "schedule": {"length": 5}}}},
     "sweeps": {
         "rates": {
             "target": "smoke",

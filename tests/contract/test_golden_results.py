@@ -40,8 +40,11 @@ UNORDERED = (
 )
 # These depend on a few discrete decisions, which rounding can flip.
 IGNORED = ("top1", "num_iterations", "inertia", "diagnostics", "vector diagnostics")
-# Pretraining has golden curves instead, and an exported student is the bytes of an ONNX file.
-UNCOMPARED = ("pretrain", "export_student")
+# Pretraining has golden curves instead, and the others are ONNX files or their scores.
+UNCOMPARED = (
+    *("pretrain", "export_student", "train_network"),
+    *("learn_fast_detector", "export_fast_model"),
+)
 
 
 def named_arrays(file, path):
@@ -59,6 +62,7 @@ def named_arrays(file, path):
     elif file.artifact == "step features":
         # Files are named by hash, so their order changes with the version.
         parts = [StoredSteps([part]).read("") for part in path.parents[1].glob("*/part-*")]
+        parts = [part for part in parts if "amounts" in part.dtype.names]  # not the network's
         features = np.concatenate(sorted(parts, key=lambda part: part["amounts"].sum(dtype=float)))
         yield from ((name, features[name]) for name in features.dtype.names)
     elif path.suffix == ".h5":

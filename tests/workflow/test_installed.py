@@ -3,6 +3,7 @@
 import importlib.metadata
 import os
 import re
+import shutil
 import subprocess
 import sys
 import venv
@@ -15,6 +16,7 @@ from packaging.utils import canonicalize_name
 
 from pipelines.inference.model_folder import write_model
 from pipelines.io.provenance import NAME, code_version, written_by
+from tests.contract.conftest import produced  # noqa: F401 - a fixture
 from tests.encoders import write_encoder
 from tests.unit.inference.conftest import build_parts
 from tests.workflow.workspace import CODE, REPOSITORY
@@ -150,3 +152,21 @@ def test_the_small_installation_trains_and_uses_a_model(wheel, motion, make_vide
         environment(tmp_path / "all", wheel, "train"), "predict", "network", "Clips 1"
     )
     assert predicted.returncode == 0, predicted.stdout
+
+
+def test_the_small_installation_uses_a_fast_model_and_refuses_to_train_one(
+    wheel,
+    motion,
+    produced,  # noqa: F811
+    tmp_path,
+):
+    core = environment(tmp_path / "core", wheel)
+    shutil.copytree(produced / "days", "days")
+    shutil.copytree(produced / "results/days_fast", "fast")
+
+    searched = motion(core, "find", "fast", "days", "-o", "events.csv")
+    assert searched.returncode == 0, searched.stdout
+    assert Path("events.csv").read_text().startswith("video,start,end,label")
+
+    assert "[train] @ file:///" in motion(core, "train", "days", "--network").stdout
+    assert not Path("days.yaml").exists()

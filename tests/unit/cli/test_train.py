@@ -217,3 +217,12 @@ def test_a_student_whose_network_cannot_be_fetched_is_refused_at_once(folders, m
     Path("config.yaml").write_text("set: {image_teacher.network: folder}")
     write_settings(clips, None, None, student=True)
     assert read("clips").targets["clips"]["student"]
+
+
+def test_the_video_network_is_refused_for_clips_before_it_is_saved(folders):
+    (clips,) = folders("clips")
+
+    with pytest.raises(ConfigError, match=r"--network expects recordings.*--student"):
+        write_settings(clips, None, None, network=True)
+
+    assert not Path("clips.yaml").exists()

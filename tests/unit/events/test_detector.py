@@ -86,16 +86,20 @@ def test_where_nothing_happens_nothing_is_found(detector):
     assert detector.find(recording(8, []).features) == []
 
 
+def cross_validated(recordings):
+    return learn_and_test(recordings, lambda training: {"": learn(training)})[""]
+
+
 def test_recordings_without_events_are_background_training_data():
     quiet = recording(8, [])
-    detector, found = learn_and_test([marked(0), quiet], seed=0)
+    detector, found = cross_validated([marked(0), quiet])
     assert [event.label for event in detector.find(marked(7).features)] == ["rise", "sink"]
     assert found == [[], []]
 
 
 def test_recordings_of_one_animal_test_each_other():
     days = [marked(seed)._replace(group="hen") for seed in range(3)]
-    _, found = learn_and_test([*days, recording(8, [])], seed=0)
+    _, found = cross_validated([*days, recording(8, [])])
     assert [len(events) for events in found] == [2, 2, 2, 0]
 
 

@@ -40,7 +40,10 @@ def source_of(video, tracks=None, steps=StepSettings()):  # noqa: B008 - frozen
 
 def features(video, encoder=None, results=RESULTS, tracks=None):
     source = source_of(video, tracks)
-    with StepSupply([source], encoder, results, 1) as supply, supply.features(source) as stored:
+    with (
+        StepSupply([source], encoder, results, 1) as supply,
+        supply.features([source]) as (stored,),
+    ):
         return stored.read(stored.subjects[0])
 
 
@@ -83,9 +86,9 @@ def test_processes_extract_the_same_and_report_unreadable_recordings(tmp_path, m
     sources = [source_of(broken), source_of(video)]
 
     with StepSupply(sources, None, RESULTS, 2) as supply:
-        with pytest.raises(UnreadableVideoError, match="broken"), supply.features(sources[0]):
+        with pytest.raises(UnreadableVideoError, match="broken"), supply.features([sources[0]]):
             pass
-        with supply.features(sources[1]) as stored:
+        with supply.features([sources[1]]) as (stored,):
             assert stored.read("").tobytes() == features(video, results=None).tobytes()
 
 
@@ -96,7 +99,10 @@ def test_processes_get_the_encoder(tmp_path, monkeypatch):
     videos = [write(Path(name)) for name in ("b_frames.mp4", "variable.mp4")]
     sources = [*map(source_of, videos)]
 
-    with StepSupply(sources, encoder, None, 2) as supply, supply.features(sources[0]) as stored:
+    with (
+        StepSupply(sources, encoder, None, 2) as supply,
+        supply.features([sources[0]]) as (stored,),
+    ):
         assert stored.read("").tobytes() == features(videos[0], encoder, None).tobytes()
 
 

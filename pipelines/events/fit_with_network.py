@@ -1,0 +1,122 @@
+"""Fit detectors with the video network: beside the other scorers, or alone as a fast model."""
+
+from collections.abc import Mapping, Sequence
+from copy import copy
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple, Self
+
+import msgspec
+import numpy as np
+from safetensors import SafetensorError, safe_open
+
+from pipelines.events.detector import EventDetector
+from pipelines.events.fit_detector import AnnotatedRecording, Fitted, Training
+from pipelines.events.novelty import training_scenes
+from pipelines.events.video_scorer import VideoScorer, with_probabilities
+from pipelines.io.arrays import FloatArray
+from pipelines.io.atomic import write_bytes
+from pipelines.io.errors import reading_artifact
+from pipelines.io.features_store import packed
+
+# A model averages this many networks, which bounds the time of a search. It takes the last ones:
+# with few groups, those hold nothing out.
+ENSEMBLE_SIZE = 4
+# Candidates for the network's weight. The other scorers always keep some, for `motion ask`.
+WEIGHTS = (0.0, 0.25, 0.5, 0.75)
+# The network must gain this many points, divided by the square root of the number of events: about
+# one standard error of F1.
+MIN_GAIN = 30.0
+# Rarer background counts as this fraction of the event time, both in the network's calibration and
+# in the false positive rate by which thresholds are selected. Otherwise a few seconds of background
+# would raise the threshold until uncertain events are dropped.
+MIN_BACKGROUND = 1 / 3
+
+
+class FoldNetwork(NamedTuple):
+    """The video network of one fold. The graph is an array of bytes, the lists are metadata."""
+
+    graph: bytes  # ONNX, from inputs (steps, 24, 32, 8) to probabilities (steps, classes).
+    classes: Sequence[str]  # JSON; the classes of all annotated recordings.
+    held_out: Sequence[str]  # JSON; the recordings that it was not trained on.
+
+    def write(self, path: Path, stamp: Mapping[str, str]) -> None:
+        lists = {name: msgspec.json.encode(getattr(self, name)).decode() for name in _LISTS}
+        write_bytes(
+            path, packed({"graph": np.frombuffer(self.graph, np.uint8)}, {**stamp, **lists})
+        )
+
+    @classmethod
+    def read(cls, path: Path) -> Self:
+        with (
+            reading_artifact(path, "train_network", SafetensorError, KeyError),
+            safe_open(path, "numpy") as file,
+        ):
+            lists = (msgspec.json.decode(file.metadata()[name]) for name in _LISTS)
+            return cls(file.get_tensor("graph").tobytes(), *lists)
+
+
+_LISTS = FoldNetwork._fields[1:]
+
+
+def with_out_of_fold(
+    recording: AnnotatedRecording, networks: Sequence[FoldNetwork]
+) -> AnnotatedRecording:
+    """Add the probabilities of the network that held a recording out, which the fits below need."""
+    assert recording.network_inputs
+    if graphs := [one.graph for one in networks if recording.path in one.held_out]:
+        probabilities = recording.network_inputs.probabilities(graphs)
+    else:  # It has only answers to `motion ask`, and is never evaluated.
+        probabilities = np.zeros((len(recording.features), len(networks[0].classes)), np.float32)
+    return recording._replace(
+        features=next(with_probabilities([recording.features], probabilities))
+    )
+
+
+def combined(fitted: Fitted, networks: Sequence[FoldNetwork]) -> EventDetector:
+    """Add the network to a detector, unless cross-validation gives it no weight."""
+    detector, training, scores = fitted.detector, copy(fitted.training), fitted.scores
+    training.min_background = MIN_BACKGROUND
+    scorer, network_scores = _scorer(training, networks)
+    min_gain = MIN_GAIN / np.sqrt(sum(len(one.events) for one in training.recordings))
+    weight, blend = training.best_blend(scores, network_scores, WEIGHTS, min_gain)
+    if not weight:
+        return detector
+    smoothings, _ = training.best_smoothings(blend, ignores_class=detector.rescorer is not None)
+    return replace(
+        detector,
+        scorers=[one.scaled(1 - weight) for one in detector.scorers],
+        network=detector.network and detector.network.scaled(1 - weight),
+        video_network=scorer._replace(detection_weight=weight, classification_weight=weight),
+        smoothings=smoothings,
+    )
+
+
+def alone(
+    recordings: Sequence[AnnotatedRecording], networks: Sequence[FoldNetwork]
+) -> EventDetector:
+    """Return a detector with the network as its only scorer."""
+    training = Training(recordings, seed=0)
+    training.min_background = MIN_BACKGROUND
+    scorer, scores = _scorer(training, networks)
+    return EventDetector(
+        training.classes,
+        training.tiers,
+        [],
+        training.best_smoothings(scores)[0],
+        step_settings=recordings[0].step_settings,
+        scenes=training_scenes([one.features for one in training.recordings]),
+        video_network=scorer,
+    )
+
+
+def _scorer(
+    training: Training, networks: Sequence[FoldNetwork]
+) -> tuple[VideoScorer, dict[int, FloatArray]]:
+    """Return the scorer of the training's classes, and its scores of each recording."""
+    outputs = [networks[0].classes.index(name) for name in training.classes]
+    scorer = VideoScorer([one.graph for one in networks[-ENSEMBLE_SIZE:]], outputs)
+    return scorer, {
+        number: scorer.step_scores(one.features, np.arange(len(one.features)))
+        for number, one in enumerate(training.recordings)
+    }

@@ -68,7 +68,8 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 def _train(args: argparse.Namespace) -> None:
     _, options = write_settings(args.clips, args.unlabelled, args.name, args.student, args.network)
     options += ["--cores", str(num_processors())] if args.cores else []
-    launch.run_here([*options, *launch.RETRAIN * args.force], SHARED_IMPORTS)
+    options += launch.RETRAIN if args.force else []
+    launch.run_here(options, SHARED_IMPORTS)
 
 
 def train(

@@ -115,7 +115,8 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
         if pd.isna(hours):
             unmeasured |= {summary.rule} if summary.work else set()
             continue
-        gpu_seconds += 3600 * hours * is_on_gpu
+        if is_on_gpu:
+            gpu_seconds += 3600 * hours
         loading_hours = np.nan_to_num(line["loading_hours"]) * slowness()
         for job in members:
             threads = min(jobs[job].threads, num_cores)
@@ -126,8 +127,8 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
         by_rule[job.name].append(seconds[job])
     hardware = "1 core" if num_cores == 1 else f"{num_cores} cores"
     if table["gpu_hours"].notna().any():
-        gpus = f"{num_gpus} GPU{'s' * (num_gpus > 1)}, counted as {REFERENCE_GPU}"
-        hardware += f", {gpus if num_gpus else 'no GPU'}"
+        gpus = "1 GPU" if num_gpus == 1 else f"{num_gpus} GPUs"
+        hardware += f", {gpus}, counted as {REFERENCE_GPU}" if num_gpus else ", no GPU"
     results, total = Path("results"), Total.of(table)
     generated_gb = sum(_generated_gb(plan, job) for job in jobs if job.name == "generate_demo")
     return Forecast(
@@ -231,8 +232,10 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
         source = source_of(plan, job.wildcards["stage"])
         if source.steps.is_for_network:
             per_video, per_second = NETWORK_INPUT_SECONDS
+        if not source.steps.uses_video:
+            return per_video * slowness()
         seconds = source.seconds_of(job.wildcards.get("shard", "0000-of-0001"))
-        return (per_video + per_second * seconds * source.steps.uses_video) * slowness()
+        return (per_video + per_second * seconds) * slowness()
     dataset = job.wildcards.get("dataset") or job.stage.settings["dataset"]
     num_videos = len(job.stage.settings.get("ids", plan.datasets.videos(dataset).videos))
     if job.name == "extract_student_inputs":

@@ -51,7 +51,7 @@ def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
             if job.name == "pretrain" and (extra := _extra_work(plan, job.stage)):
                 groups.setdefault((job.name, extra, videos, False), []).append(job)
     return [
-        (Jobs(rule, len(same) * is_counted, work, videos, _repeats(same)), same)
+        (Jobs(rule, len(same) if is_counted else 0, work, videos, _repeats(same)), same)
         for (rule, work, videos, is_counted), same in groups.items()
     ]
 

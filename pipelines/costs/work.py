@@ -229,7 +229,9 @@ class Training(Task):
             return volume._replace(loaded_mp=loaded)
         learning = "train" if recipe.precision == "float32" else f"train {recipe.precision}"
         learning = "evaluate" if self.is_probe else learning
-        speeds = [(learning, self.backbone), *[("evaluate", self.backbone)] * self.has_teacher]
+        speeds = [(learning, self.backbone)]
+        if self.has_teacher:
+            speeds.append(("evaluate", self.backbone))
         amount = num_clips * _clip_mp(self.clips)
         volume = Volume(amount, "MP of clips", tuple(speeds), "model", ("model", size), 1)
         return volume._replace(loaded_mp=loaded)

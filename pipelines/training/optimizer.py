@@ -48,7 +48,11 @@ def _groups(
         is_decayed = config.decay_norm_and_bias or parameter.ndim > 1
         by_kind.setdefault((is_decayed, shares.get(parameter, 1.0)), []).append(parameter)
     return [
-        {"params": members, "weight_decay": config.weight_decay * is_decayed, "share": share}
+        {
+            "params": members,
+            "weight_decay": config.weight_decay if is_decayed else 0.0,
+            "share": share,
+        }
         for (is_decayed, share), members in sorted(
             by_kind.items(), key=lambda group: not group[0][0]
         )

@@ -1,4 +1,5 @@
-# A first Table 5: the paper's eight rows, with one seed. Name this file after ucf101_few_labels.yaml.
+# A first Table 5: the paper's seven rows and the RGB teacher of its text, with one seed.
+# Name this file after ucf101_few_labels.yaml.
 targets:
   ucf101:
     seeds: [0]

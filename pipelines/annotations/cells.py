@@ -1,8 +1,8 @@
 """Recognise missing values and merged cells in spreadsheet exports."""
 
 import re
-from collections.abc import Sequence
-from itertools import pairwise
+from collections.abc import Iterator, Sequence
+from itertools import accumulate, pairwise
 
 # Common notations for a missing value. `none` and `nothing` are valid classes.
 _MISSING = frozenset(
@@ -37,7 +37,5 @@ def merged(texts: Sequence[str]) -> list[str] | None:
     repeats = any(text and text == after for text, after in pairwise(texts))
     if gaps < 2 or 2 * gaps < len(texts) or not texts[0] or repeats:
         return None
-    filled: list[str] = []
-    for text in texts:
-        filled.append(text or filled[-1])
-    return filled
+    filled: Iterator[str] = accumulate(texts, lambda above, text: text or above)
+    return [*filled]

@@ -56,10 +56,13 @@ def _read(file: EventFile) -> Annotations:
     except ValueError as error:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
     tiers = [t for t in document.iterfind("TIER") if t.get(_TYPE) != _COMMENT_TIER]
-    events, remarks = [], []
+    events, remarks, categories = [], [], dict[str, dict[str, str]]()
     for tier in tiers:
-        name, subject, tier_type = tier.get("TIER_ID"), tier.get("PARTICIPANT", ""), tier.get(_TYPE)
-        num_left_out = 0
+        name, subject = tier.get("TIER_ID", ""), tier.get("PARTICIPANT", "")
+        tier_type, num_left_out = tier.get(_TYPE), 0
+        if name != "default" or len(tier):  # ELAN puts an empty tier into every new file.
+            entries = {label: label for _, label in _labels(tier) if label}
+            categories.setdefault(name.replace(subject, "").strip("@_ ()"), {}).update(entries)
         for annotation, label in _labels(tier):
             span = spans.get(annotation.get("ANNOTATION_ID", ""), (math.nan, math.nan))
             start, end = (time / 1000 for time in span)
@@ -78,9 +81,10 @@ def _read(file: EventFile) -> Annotations:
                 "within the video, and are left out"
             )
     subjects = tuple(dict.fromkeys(filter(None, (tier.get("PARTICIPANT") for tier in tiers))))
-    observation = Observation(video, events, scheme=_scheme(tiers, events), subjects=subjects)
+    scheme = _scheme(tiers, events)
+    whole = Observation(video, events, scheme=scheme, subjects=subjects, categories=categories)
     skipped = read_skipped(document.findtext(f"HEADER/PROPERTY[@NAME='{_SKIPPED}']", ""))
-    return Annotations([observation], remarks, skipped)
+    return Annotations(_by_participant(whole, tiers), remarks, skipped)
 
 
 DOCUMENT = Format({".eaf"}, _read, is_project=True)
@@ -98,6 +102,17 @@ def _scheme(tiers: Sequence[Element], events: Sequence[Event]) -> CodingScheme:
     if not events or any(event.label not in classes for event in events):
         return CodingScheme()
     return CodingScheme(classes, is_closed=True, unused=classes - {event.label for event in events})
+
+
+def _by_participant(whole: Observation, tiers: Sequence[Element]) -> list[Observation]:
+    """Split an observation if a behaviour has a tier for only some of the participants."""
+    parts, with_tier = [], whole.coded_behaviours & {*map(_class_of, tiers)}
+    for subject in dict.fromkeys([*whole.subjects, *sorted(whole.coded_subjects)]):
+        events = [event for event in whole.events if event.subject == subject]
+        own = {_class_of(tier) for tier in tiers if tier.get("PARTICIPANT", "") == subject}
+        part = whole._replace(events=events, subjects=(subject,), name=subject)
+        parts.append(part.without_behaviours(with_tier - own - part.coded_behaviours))
+    return parts if any(part.unobserved for part in parts) else [whole]
 
 
 def _labels(tier: Element) -> Iterator[tuple[Element, str]]:

@@ -33,10 +33,8 @@ class Trial(NamedTuple):
 
 def find_trial(sheet: Sheet) -> Trial | None:
     cells = [[cell.casefold() for cell in row.cells] for row in sheet.head[:-1]]
-    index = next(
-        (n for n, row in enumerate(cells) if {"trial time", "recording time"} <= {*row}), None
-    )
-    if index is None:
+    headers = (n for n, row in enumerate(cells) if {"trial time", "recording time"} <= {*row})
+    if (index := next(headers, None)) is None:
         return None
     times = cells[index].index("trial time")
     properties = {row.cells[0].casefold(): row.cells[1] for row in sheet.head[:index]}
@@ -54,9 +52,8 @@ def find_trial(sheet: Sheet) -> Trial | None:
     binary = [n for n in others if flags[n].count(None) < 0.1 * len(rows)]
     labels = [n for n in binary if not _COMPUTED.match(titles[n])]
     ignored = [titles[n] for n in flags if n not in labels]
-    layout = FrameLayout(
-        sheet, Row(header.line, titles), {"time": times}, labels, ignored, False, True
-    )
+    header = Row(header.line, titles)
+    layout = FrameLayout(sheet, header, {"time": times}, labels, ignored, is_declared=True)
     return Trial(properties, layout) if labels else None
 
 

@@ -88,19 +88,15 @@ def tidied(table: Table) -> Table:
         titles |= {name: f"{titles[name]} ({unit})" for name, unit in units.items()}
         del rows[0]
     notes: list[Values] = []
-    videos = {
-        row.values.get("video") for row in rows if row.values["label"] and end_column(row.values)
-    }
+    videos = {values.get("video") for _, values in rows if values["label"] and end_column(values)}
     while rows and _is_note(rows[-1].values, videos):
         notes.insert(0, rows.pop().values)
     # In detections, an empty label is more likely a rejected event than a merged cell.
     mergeable = {"video"} if "probability" in table.columns else {"video", "label"}
     for column in mergeable & {*table.columns}:
         if filled := merged([row.values[column] for row in rows]):
-            rows = [
-                CsvRow(row.line, {**row.values, column: text})
-                for row, text in zip(rows, filled, strict=True)
-            ]
+            pairs = zip(rows, filled, strict=True)
+            rows = [CsvRow(row.line, {**row.values, column: text}) for row, text in pairs]
     table = Table(table.columns, rows, table.form._replace(titles=titles, below=notes))
     in_seconds = [name for name, unit in time_units(table).items() if unit == "seconds"]
     return table._replace(rows=without_days(rows, in_seconds))

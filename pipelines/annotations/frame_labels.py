@@ -4,7 +4,7 @@ SimBA, DeepEthogram, A-SOiD, Solomon Coder and EthoVision write such tables.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
@@ -50,6 +50,7 @@ def read_frame_labels(layout: FrameLayout) -> Annotations:
     if not flags:
         return Annotations([], remarks)
     positions, step = _positions(layout, table)
+    remarks += _on_conventions(layout, table, positions)
     matrix = np.stack([*flags.values()], axis=1)
     has_background = flags.keys() != common.behaviours
     may_omit_background = not (layout.has_poses or layout.is_declared or has_background)
@@ -91,6 +92,16 @@ def read_frame_labels(layout: FrameLayout) -> Annotations:
 TABLE = sheet_format(find_frame_layout, read_frame_labels)._replace(
     recognise=lambda file: len(file.layouts(find_frame_layout)) == 1
 )
+
+
+def _on_conventions(layout: FrameLayout, table: FrameRows, positions: DoubleArray) -> Iterator[str]:
+    """Warn where users of R or MATLAB may mean something else."""
+    path, titles = layout.sheet.path, layout.header.cells
+    if "frame" in layout.keys and positions.min() == 1 and not layout.has_poses:
+        yield f"{path}: frames count from 0. If its frame 1 is the first, subtract 1"
+    for index in layout.labels:
+        if names_classes(titles[index]) and {*table.cells[index]} & {"NA", "NaN", "nan"}:
+            yield f"{path}: NA in {titles[index]} is background. If it is not, write unlabelled"
 
 
 def _runs(mask: BoolArray, starts: DoubleArray, ends: DoubleArray) -> list[Span]:

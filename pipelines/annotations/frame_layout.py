@@ -76,11 +76,8 @@ def frame_rows(layout: FrameLayout, lines: list[int], cells: dict[int, list[str]
     owners: dict[tuple[str, str], list[int]] = {}
     for row, owner in enumerate(zip(videos, subjects, strict=True)):
         owners.setdefault(owner, []).append(row)
-    path, titles, index = (
-        layout.sheet.path,
-        layout.header.cells,
-        keys.get("frame", keys.get("time")),
-    )
+    path, titles = layout.sheet.path, layout.header.cells
+    index = keys.get("frame", keys.get("time"))
     if index is None:
         positions = np.arange(len(lines), dtype=np.float64)
         if sum(map(bool, titles)) == 1:  # Then an empty line is a frame without a label.
@@ -140,9 +137,8 @@ def find_frame_layout(sheet: Sheet) -> FrameLayout | None:
     first = max(indexed or widths, key=widths.__getitem__, default=None)
     if first is None:
         return None
-    levels = [
-        row for row in sheet.head[: first + 5] if row.cells[0].casefold() in DEEPLABCUT_HEADER
-    ]
+    top = sheet.head[: first + 5]
+    levels = [row for row in top if row.cells[0].casefold() in DEEPLABCUT_HEADER]
     header = _flattened(levels) if levels else sheet.head[first]
     rows = [row for row in sheet.head if row.line > header.line]
     if not rows:
@@ -201,9 +197,8 @@ def _layout(sheet: Sheet, header: Row, cells: Mapping[int, Sequence[str]]) -> Fr
         )
         if not (is_plain and all(cells[keys["subject"]])):
             del keys["subject"]
-    others = [
-        n for n, text in enumerate(titles) if text not in INDEX_TITLES and n not in keys.values()
-    ]
+    named = [n for n, text in enumerate(titles) if text not in INDEX_TITLES]
+    others = [n for n in named if n not in keys.values()]
     is_deepethogram = titles[:2] == ["", "background"] and not has_poses  # only has behaviours
 
     def may_have_labels(index: int) -> bool:

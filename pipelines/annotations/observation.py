@@ -72,7 +72,7 @@ class Observation(NamedTuple):
     replaces_earlier: bool = False  # whether it supersedes the file's earlier ones of this video
     tracks: Mapping[str, str] = {}  # subject -> its name in the track file, if that differs
     trial: tuple[str, ...] = ()  # EthoVision's names of the trial, arena and subject
-    categories: Mapping[str, Mapping[str, str]] = {}  # Solomon Coder's column -> entry -> class
+    categories: Mapping[str, Mapping[str, str]] = {}  # column or tier -> entry -> class
 
     @property
     def title(self) -> str:

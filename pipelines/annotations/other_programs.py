@@ -17,12 +17,11 @@ class Unread(NamedTuple):
 
 _AS_TABLE = "save the events as a table with columns video, start, end and label"
 _NO_EVENTS = Unread("no event times", "name the columns video, start, end and label")
+_WORKBOOK = Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
 UNNAMED = Unread("unknown recording", "name the file after its recording, or add a column video")
 PREDICTED = Unread("predictions", "once they are corrected, end the name with _labels instead")
 _BY_ENDING = {
-    **dict.fromkeys(
-        WORKBOOK_ENDINGS, Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
-    ),
+    **dict.fromkeys(WORKBOOK_ENDINGS, _WORKBOOK),
     **dict.fromkeys([".ass", ".sbv", ".srt", ".ssa", ".vtt"], Unread("subtitles", _AS_TABLE)),
     ".annot": Unread("BENTO", _AS_TABLE),
     ".anvil": Unread("ANVIL", _AS_TABLE),

@@ -8,7 +8,7 @@ from pathlib import Path
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.columns import title, words_of
 from pipelines.annotations.frame_layout import names_classes
-from pipelines.annotations.observation import Observation
+from pipelines.annotations.observation import Observation, companions
 from pipelines.io.errors import DatasetError, listed
 
 Categories = Mapping[str, Mapping[str, str]]
@@ -17,7 +17,7 @@ _ACTOR = re.compile(
     "owner|human|handler|experimenter|stranger|partner|focal|mother|father|parent|dam|pup(py)?|cat|"
     "(fe)?male|resident|intruder|left|right"
 )
-_REMEDY = "To tell them apart, end the titles with a colon in all files, as in 'Rex:'"
+_REMEDY = "To tell them apart, end the titles with a colon, as in 'Rex:'; in ELAN, set participants"
 
 
 def class_names(path: Path, entries: Mapping[str, Sequence[str]]) -> Categories:
@@ -55,8 +55,12 @@ def with_common_categories(
     """Name classes alike in sheets with different columns; also return warnings.
 
     A sheet with only Dog gets `Dog sit` if another has that, and is not labelled for `Owner call`.
+    ELAN's tiers are such columns too, but are related only if some file has both.
     """
-    columns = [item for one in (*observations, *compared) for item in one.categories.items()]
+    every = [*observations, *compared]
+    columns = [item for one in every for item in one.categories.items()]
+    of_sheets = {_key(column) for one in every if one.origin for column in one.categories}
+    related = companions([of_sheets, *({*map(_key, one.categories)} for one in every)])
     prefixes, homes = dict[str, str](), defaultdict[str, set[str]](set)
     for column, names in columns:
         if any(entry != name for entry, name in names.items()):
@@ -65,9 +69,9 @@ def with_common_categories(
         for entry in names:
             homes[prefixes.get(_key(column), "") + entry].add(_key(column))
     remarks = [
-        f"{name} below {listed(sorted(keys))} in different sheets is one class. {_REMEDY}"
+        f"{name} below {listed(sorted(keys))} is one class. {_REMEDY}"
         for name, keys in homes.items()
-        if len(keys) > 1
+        if any(len(keys & related[key]) > 1 for key in keys)
     ]
 
     def aligned(sheet: Observation) -> Observation:
@@ -78,9 +82,8 @@ def with_common_categories(
             remarks.append(f"{sheet.file}: named as in the other sheets: {listed(changed, 3)}")
         sheet, keys = sheet.renamed(new_names, {}), {*map(_key, sheet.categories)}
         coded = {*map(class_key, sheet.behaviours)}
-        lacking = [
-            name for name in homes if not homes[name] & keys and class_key(name) not in coded
-        ]
-        return sheet.without_behaviours(lacking)
+        missing = {other for key in keys for other in related[key]} - keys
+        lacking = [name for name in homes if homes[name] & missing and not homes[name] & keys]
+        return sheet.without_behaviours(name for name in lacking if class_key(name) not in coded)
 
     return [aligned(one) if one.categories else one for one in observations], remarks

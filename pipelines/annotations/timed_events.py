@@ -45,10 +45,8 @@ def with_length(events: Iterable[Event]) -> list[Event]:
     """Widen point events to `POINT_SECONDS`."""
     half = POINT_SECONDS / 2
     return [
-        event
-        if event.end > event.start
-        else event._replace(start=event.start - half, end=event.end + half)
-        for event in events
+        one if one.end > one.start else one._replace(start=one.start - half, end=one.end + half)
+        for one in events
     ]
 
 
@@ -92,8 +90,7 @@ def parse_seconds(text: str, location: str) -> float:
                 "column as 0.000 and save the table again"
             )
         return float(text.replace(",", "."))
-    clock = _12_HOURS.fullmatch(text)
-    if clock:
+    if clock := _12_HOURS.fullmatch(text):
         hours = int(clock[1]) % 12
         if clock[3].lower() == "p":
             hours += 12

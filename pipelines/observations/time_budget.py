@@ -80,9 +80,9 @@ def budget_bytes(rows: Sequence[tuple[object, ...]]) -> bytes:
     """Format `budget_rows` as CSV."""
 
     def text(value: object) -> str:
-        return (
-            seconds_text(value) if isinstance(value, float) else "" if value is None else str(value)
-        )
+        if isinstance(value, float):
+            return seconds_text(value)
+        return "" if value is None else str(value)
 
     return csv_bytes(COLUMNS, (dict(zip(COLUMNS, map(text, row), strict=True)) for row in rows))
 

@@ -191,13 +191,18 @@ def _without_corrected(
 
 
 def _extend_passes(sources: Mapping[str, Source], classes: Mapping[Path, set[str]]) -> None:
-    """If groom.csv leaves a behaviour to rear.csv in one recording, let it do so in all."""
-    left: defaultdict[Path, set[str]] = defaultdict(set)
-    for one in (one for source in sources.values() for one in source.observations):
-        left[one.file] |= {label for label, gaps in one.unobserved.items() if ALWAYS in gaps}
+    """If groom.csv or groom/VIDEO.csv leaves rear to another file once, let it always do so."""
+    every = [one for source in sources.values() for one in source.observations]
+    passes = {one.file: str(one.file).replace(Path(one.video).stem, "") for one in every}
+    left, coded = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+    for one in every:
+        coded[passes[one.file]] |= classes[one.file]
+        if len(sources[one.video].files) > 1:
+            left[passes[one.file]] |= {b for b, gaps in one.unobserved.items() if ALWAYS in gaps}
     for observations, *_ in sources.values():
         for index, one in enumerate(observations):
-            observations[index] = one.without_behaviours(left[one.file] - classes[one.file])
+            name = passes[one.file]
+            observations[index] = one.without_behaviours(left[name] - coded[name])
 
 
 def _on_copied_rows(observations: Iterable[Observation]) -> Iterator[str]:

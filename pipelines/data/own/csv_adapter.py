@@ -47,10 +47,8 @@ def table_path(root: Path, options: CsvOptions) -> Path:
     path = Path(options.annotations).expanduser()
     in_root = root / path
     candidates = [in_root] if options.annotations == USUAL_TABLE else [in_root, path]
-    existing = next(
-        filter(None, (NamedFiles().find(str(candidate)) for candidate in candidates)), in_root
-    )
-    return Path(existing)
+    found = (NamedFiles().find(str(candidate)) for candidate in candidates)
+    return Path(next(filter(None, found), in_root))
 
 
 def annotated(options: CsvOptions) -> AnnotatedDataset:
@@ -65,14 +63,12 @@ def annotated_recordings(options: CsvOptions) -> Sequence[Recording]:
 
 def named_splits(columns: Sequence[str], options: CsvOptions) -> list[str]:
     """Return the configured split names, or else the columns named split1, split2 ..."""
-    return list(options.splits or ()) or [
-        name for name in columns if re.fullmatch(r"split\d*", name)
-    ]
+    numbered = [name for name in columns if re.fullmatch(r"split\d*", name)]
+    return list(options.splits or numbered)
 
 
 def split_names(options: CsvOptions) -> tuple[str, ...]:
-    root = Path(options.root)
-    path = table_path(root, options)
+    path = table_path(Path(options.root), options)
     if annotated_recordings(options):
         return (SPLIT,)
     if not path.exists():
@@ -90,8 +86,7 @@ def split_names(options: CsvOptions) -> tuple[str, ...]:
 
 def split_columns(options: CsvOptions) -> list[str]:
     """Return the table's columns that could be splits, whether configured as such or not."""
-    root = Path(options.root)
-    path = table_path(root, options)
+    path = table_path(Path(options.root), options)
     if annotated_recordings(options) or not path.exists():
         return []
     header = read_table(path, NEEDED, column_names).columns

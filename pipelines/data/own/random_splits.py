@@ -9,6 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -260,9 +261,8 @@ class _TableSync:
             self.remarks.append(f"Skipped: {_missing(table, self.gone)}")
         kept = {key: row for key, row in self.table.items() if key not in absent}
         arrived = {key: row for key, row in clips.items() if key not in self.table | recorded}
-        self.new = arrived | self._returned_clips(
-            {row.get("group") for row in kept.values()} - {""}
-        )
+        groups = {row.get("group") for row in kept.values()} - {""}
+        self.new = arrived | self._returned_clips(groups)
         self.rows = kept | self.new
         self._apply_folders()
         # Remember missing clips, in case they return.
@@ -353,24 +353,16 @@ class _TableSync:
         """Infer recordings and unedited labels from the folders again, with the new settings."""
         drawn, recorded = {*self.record.splits}, self.record.rows
         are_drawn = {*named_splits(self.columns, self.options)} <= drawn <= {*self.columns}
-        if self.splits and not (
-            are_drawn
-            and all(
-                row[name] == recorded[key][name]
-                for key, row in self.table.items()
-                if key in recorded
-                for name in drawn
-            )
-        ):
+        cells = product(self.table.keys() & recorded.keys(), drawn)
+        edits = (self.table[key][name] != recorded[key][name] for key, name in cells)
+        if self.splits and (not are_drawn or any(edits)):
             raise DatasetError(
                 f"`recording` or `class_folder` has changed since {self.path} was generated, but "
                 "its splits have been edited. Delete its split columns to regenerate them, or "
                 "restore the setting"
             )
-        previous_options = msgspec.structs.replace(
-            self.options, class_folder=self.record.class_folder
-        )
-        previous_clips = clips_in_folders(self.root, self.files, previous_options).rows
+        previous = msgspec.structs.replace(self.options, class_folder=self.record.class_folder)
+        previous_clips = clips_in_folders(self.root, self.files, previous).rows
         for key, row in self.rows.items():
             clip = self.folder.rows.get(key, {"label": row["label"], "group": ""})
             row["group"] = clip["group"]
@@ -443,9 +435,8 @@ class _TableSync:
             group_roles = {r["group"]: r[name] for r in rows.values() if r["group"] and r.get(name)}
             for row in (rows[key] for key in unassigned):
                 if not row.get(name):
-                    row[name] = (
-                        group_roles.get(row["group"], "train") if row["label"] else "unlabelled"
-                    )
+                    role = group_roles.get(row["group"], "train")
+                    row[name] = role if row["label"] else "unlabelled"
                     joined = joined or bool(row["label"])
         if not joined:
             return []
@@ -500,9 +491,8 @@ class _TableSync:
 def _assign_groups(rows: Rows, to: Iterable[str], options: CsvOptions) -> None:
     recordings = recordings_of(rows, options)
     for key in to:
-        rows[key]["group"] = (
-            named_group(rows, key) or recordings.get(key) or rows[key].get("group", "")
-        )
+        group = named_group(rows, key) or recordings.get(key)
+        rows[key]["group"] = group or rows[key].get("group", "")
 
 
 def _extend_scenes(rows: Rows, clips: Collection[str], options: CsvOptions) -> Copies:

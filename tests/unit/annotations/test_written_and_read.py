@@ -141,7 +141,7 @@ def test_a_program_may_have_a_clock_of_its_own(tmp_path, name, write, max_videos
             for video, (start, end, *names) in by_video(annotations)
         ]
         assert sorted(found) == sorted(session.events)
-        assert [one.video for one in annotations.observations] == session.videos
+        assert [*dict.fromkeys(one.video for one in annotations.observations)] == session.videos
         assert not annotations.remarks
 
     check()
@@ -194,7 +194,7 @@ def test_label_studio_counts_frames_from_1(tmp_path, name):
             for video, event in by_video(annotations)
         ]
         assert sorted(found) == sorted(in_frames(session))
-        assert [one.video for one in annotations.observations] == session.videos
+        assert [*dict.fromkeys(one.video for one in annotations.observations)] == session.videos
 
     check()
 

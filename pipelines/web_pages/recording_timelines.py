@@ -22,6 +22,8 @@ PREVIEW_SIZE = (144, 192)
 NUM_TICKS = 5
 # Minimum duration of a preview, so that point events are visible.
 MIN_PREVIEW_SECONDS = 1.0
+# Of a longer event, reports show the beginning: its few frames stay close, and less is decoded.
+MAX_PREVIEW_SECONDS = 2.0
 
 
 class Timeline(NamedTuple):
@@ -83,7 +85,8 @@ def _bar(event: Event | DetectedEvent, seconds: float, classes: Sequence[str]) -
 def film(video: Path, name: str, event: Event | DetectedEvent, caption: str) -> dict[str, str]:
     """Return an animated preview of an event, with its caption and location."""
     margin = max(0.0, MIN_PREVIEW_SECONDS - (event.end - event.start)) / 2
-    start, end = max(0.0, event.start - margin), event.end + margin
+    start = max(0.0, event.start - margin)
+    end = min(event.end + margin, start + MAX_PREVIEW_SECONDS)
     strip = b"" if is_track_file(video) else film_strip(video, PREVIEW_SIZE, start, end)
     where = ", ".join(filter(None, [name, event.subject, when(event)]))
     return {"film": encoded(strip), "what": caption, "where": where}

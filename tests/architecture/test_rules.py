@@ -9,6 +9,8 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 TEXT = "\n".join(path.read_text() for path in sorted(ROOT.glob("rules/*.smk")))
 RULES = dict(re.findall(r"^(?:rule|checkpoint) (\w+):\n((?:[ \t].*\n|\n)*)", TEXT, re.MULTILINE))
+# These run another rule's command, so that its `RESULTS_VERSION` invalidates their results too.
+SHARED_COMMANDS = {"learn_fast_detector": "learn_events", "export_fast_model": "export_finder"}
 
 
 def test_every_rule_is_found():
@@ -20,7 +22,7 @@ def test_a_rule_runs_the_command_of_its_name(name):
     (folder, command) = re.search(r"-m pipelines\.(\w+)\.(\S+)", RULES[name]).groups()
 
     assert command in (name, "{params.command}")
-    assert any((ROOT / "pipelines" / folder).glob(f"{name}*.py"))
+    assert any((ROOT / "pipelines" / folder).glob(f"{SHARED_COMMANDS.get(name, name)}*.py"))
 
 
 @pytest.mark.parametrize("name", RULES)

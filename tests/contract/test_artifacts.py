@@ -50,6 +50,7 @@ from pipelines.trajectories.track_trajectories import TRACK_INDEX_SCHEMA, TrackR
 from pipelines.trajectories.tracks import TrackBatch
 from pipelines.video.frame_store import FrameStore, read_frame_index
 from pipelines.video.probed_files import read_probed, read_problems
+from tests.architecture.test_rules import SHARED_COMMANDS
 from tests.contract.files import FILES, examples, matches, results
 from tests.contract.write_artifacts import File, arrow_type, declarations, field_types, version_of
 
@@ -260,7 +261,8 @@ def test_the_stamp_has_the_declared_fields(produced, file):
     # The artifact's description names any further fields.
     assert all(f"`{n}`" in declarations(file.artifact)[0].__doc__ for n in stamp.keys() - fields)
     # The rule pretrain has a command for each objective, and learn_classifiers reports overlaps.
-    assert stamp["module"].split(".")[-1].startswith((file.rule, "report_overlap"))
+    command = SHARED_COMMANDS.get(file.rule, file.rule)
+    assert stamp["module"].split(".")[-1].startswith((command, "report_overlap"))
     assert all(isinstance(value, str) for value in stamp.values())
 
 

@@ -109,9 +109,9 @@ def _by_participant(whole: Observation, tiers: Sequence[Element]) -> list[Observ
     parts, with_tier = [], whole.coded_behaviours & {*map(_class_of, tiers)}
     for subject in dict.fromkeys([*whole.subjects, *sorted(whole.coded_subjects)]):
         events = [event for event in whole.events if event.subject == subject]
-        own = {_class_of(tier) for tier in tiers if tier.get("PARTICIPANT", "") == subject}
+        tier_classes = {_class_of(tier) for tier in tiers if tier.get("PARTICIPANT", "") == subject}
         part = whole._replace(events=events, subjects=(subject,), name=subject)
-        parts.append(part.without_behaviours(with_tier - own - part.coded_behaviours))
+        parts.append(part.without_behaviours(with_tier - tier_classes - part.coded_behaviours))
     return parts if any(part.unobserved for part in parts) else [whole]
 
 

@@ -198,7 +198,7 @@ def _layout(sheet: Sheet, header: Row, cells: Mapping[int, Sequence[str]]) -> Fr
         if not (is_plain and all(cells[keys["subject"]])):
             del keys["subject"]
     named = [n for n, text in enumerate(titles) if text not in INDEX_TITLES]
-    others = [n for n in named if n not in keys.values()]
+    data_columns = [n for n in named if n not in keys.values()]
     is_deepethogram = titles[:2] == ["", "background"] and not has_poses  # only has behaviours
 
     def may_have_labels(index: int) -> bool:
@@ -214,14 +214,14 @@ def _layout(sheet: Sheet, header: Row, cells: Mapping[int, Sequence[str]]) -> Fr
         has_numbers = any(NUMBER.fullmatch(value) or ":" in value for value in values)
         return num_flags > 0.9 * len(cells[index]) or (any_text and not has_numbers)
 
-    data = [n for n in others if not _NOTES.match(titles[n])]
+    data = [n for n in data_columns if not _NOTES.match(titles[n])]
     labels = [*filter(may_have_labels, data)]
     has_index = keys.get("frame") == 0 and titles[0] != "frame"
     if has_index and any(f"{point}p" in titles for point in points):
         # SimBA appends behaviours after its features, some of which are 0 or 1 too.
         predicted = [n for n in labels if f"probability_{titles[n]}" in titles]
         labels = predicted or [*takewhile(labels.__contains__, data[::-1])][::-1]
-    ignored = [header.cells[n] for n in others if n not in labels and not has_poses]
+    ignored = [header.cells[n] for n in data_columns if n not in labels and not has_poses]
     return FrameLayout(sheet, header, keys, labels, ignored, has_poses)
 
 

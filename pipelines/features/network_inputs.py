@@ -38,7 +38,7 @@ RECORD = np.dtype(
 )
 BLOCK_STEPS = 32
 # Two consecutive grey frames of `GREY_SIZE`, and the second in colour, of `MAP_SIZE`.
-Pictures = tuple[GrayArray, GrayArray, FrameArray]
+FramePair = tuple[GrayArray, GrayArray, FrameArray]
 
 
 def read_network_inputs(
@@ -56,19 +56,21 @@ def read_network_inputs(
         groups = frames_of_steps(reader.deferred(), step_seconds, start)
         wanted = islice(groups, None if stop is None else stop - start)
         # Computing a block at once is faster, since the decoder would evict the caches in between.
-        for block in in_chunks((_pictures(frames, crops) for frames in wanted), BLOCK_STEPS):
+        for block in in_chunks((_frame_pairs(frames, crops) for frames in wanted), BLOCK_STEPS):
             reached(reader.seconds)
             yield np.array([[*map(_record, by_crop)] for by_crop in block], RECORD).T
 
 
-def _pictures(frames: Sequence[DeferredFrame], crops: Sequence[TrackCrop]) -> list[Pictures | None]:
-    """Return the pictures of a step's two middle frames for each crop; None without the animal."""
+def _frame_pairs(
+    frames: Sequence[DeferredFrame], crops: Sequence[TrackCrop]
+) -> list[FramePair | None]:
+    """Return a step's two middle frames, resized, for each crop; None without the animal."""
     first, second = frames[len(frames) // 2 - 1], frames[len(frames) // 2]
     if not crops:
         return [(first.grey(GREY_SIZE), second.grey(GREY_SIZE), second.colour(MAP_SIZE))]
     before, after, colour = first.grey(None), second.grey(None), second.colour(None)
 
-    def cropped(box: Box) -> Pictures:
+    def cropped(box: Box) -> FramePair:
         small_before, small_after = (resized(box.of(one), *GREY_SIZE) for one in (before, after))
         return small_before, small_after, resized(box.of(colour), *MAP_SIZE)
 
@@ -77,10 +79,10 @@ def _pictures(frames: Sequence[DeferredFrame], crops: Sequence[TrackCrop]) -> li
     return [cropped(box) if box else None for box in boxes]
 
 
-def _record(pictures: Pictures | None) -> tuple[object, ...]:
-    if pictures is None:
+def _record(pair: FramePair | None) -> tuple[object, ...]:
+    if pair is None:
         return 0, 1, 0, 0
-    first, second, colour = pictures
+    first, second, colour = pair
     motion = motion_maps(first, second)
     roots = np.rint(127 * np.copysign(np.sqrt(np.abs(motion)), motion))
     maps = cv2.merge([roots, colour - np.float32(128)])

@@ -22,7 +22,7 @@ PREVIEW_SIZE = (144, 192)
 NUM_TICKS = 5
 # Minimum duration of a preview, so that point events are visible.
 MIN_PREVIEW_SECONDS = 1.0
-# Of a longer event, reports show the beginning: its few frames stay close, and less is decoded.
+# Truncate longer previews, to keep their frame rate up and the decoding time down.
 MAX_PREVIEW_SECONDS = 2.0
 
 

@@ -47,8 +47,8 @@ def table_path(root: Path, options: CsvOptions) -> Path:
     path = Path(options.annotations).expanduser()
     in_root = root / path
     candidates = [in_root] if options.annotations == USUAL_TABLE else [in_root, path]
-    found = (NamedFiles().find(str(candidate)) for candidate in candidates)
-    return Path(next(filter(None, found), in_root))
+    paths = (NamedFiles().find(str(candidate)) for candidate in candidates)
+    return Path(next(filter(None, paths), in_root))
 
 
 def annotated(options: CsvOptions) -> AnnotatedDataset:

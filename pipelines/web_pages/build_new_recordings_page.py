@@ -19,7 +19,7 @@ from pipelines.web_pages.recording_timelines import Timeline, film, shared_parts
 
 # Only this many recordings get an ethogram; all get a time budget.
 MAX_RECORDINGS = 40
-MAX_PREVIEWS = 12
+MAX_PREVIEWS = 18
 
 
 class BuildNewRecordingsPage(SearchedRecordings, kw_only=True):

@@ -21,7 +21,11 @@ tables:
     motionfit_semi_supervised:
       <<: &no_budget {labels.groups_per_class: null}
       evaluation.methods.motionfit.trainable: last_1
-    mosi_few_shot: *no_budget
+    # MoSI's own schedule is tuned for the budget, and underfits more labels. Here it gets its baseline's.
+    mosi_few_shot:
+      <<: *no_budget
+      evaluation.finetuning.optimizer.learning_rate: 0.006
+      evaluation.finetuning.schedule: {length: 800, warmup: 80, validate_every: 100}
     mosi_frozen_4: *probe # tiny3d has four stages
     mosi_frozen_5: *probe
     # MoDist is evaluated on one, two or four times the frames of its pretraining.

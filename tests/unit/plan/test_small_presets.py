@@ -93,6 +93,18 @@ def test_a_share_of_the_labels_replaces_the_budget_of_teacher_and_student(tables
     assert (student["fraction"], student["groups_per_class"]) == (0.2, None)
 
 
+def test_mosi_and_its_baseline_are_fine_tuned_alike_where_the_labels_vary(tables_of):
+    tables = tables_of()
+
+    mosi, scratch = (
+        tables.settings(f"mosi_table3/{row}", "finetune") for row in ("mosi_full", "scratch_full")
+    )
+
+    assert mosi == scratch
+    usual = tables.settings("table5/random", "finetune")
+    assert scratch["recipe"] == usual["recipe"]
+
+
 def test_the_targets_source_replaces_a_missing_one_unless_that_is_the_rows_point(tables_of):
     tables = tables_of()
 

@@ -170,7 +170,8 @@ def _tracking(_: Plan, stage: Stage) -> Work | None:
     if "tracks" in stage.made_from:
         return None
     num_videos = stage.settings.get("sample", {}).get("num_videos")
-    return Tracking(stage.settings["max_height_px"], num_videos)
+    max_scales = stage.settings["tracks"]["max_scales"]
+    return Tracking(stage.settings["max_height_px"], num_videos, max_scales)
 
 
 def _people(_: Plan, stage: Stage) -> Work | None:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pipelines.data.manifest import ProbedVideo
 from pipelines.data.splits import videos_in_share
 from pipelines.settings.clips import ClipConfig, FramesConfig
-from pipelines.settings.motion import FLOW_NETWORKS
+from pipelines.settings.motion import FLOW_NETWORKS, TrajectoryParameters
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size, shorter_side
 
@@ -148,6 +148,7 @@ class Tracking(Task):
 
     max_height_px: int | None
     num_videos: int | None = None
+    max_scales: int = TrajectoryParameters().max_scales
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         def megapixels(video: AnyVideo) -> float:
@@ -157,7 +158,9 @@ class Tracking(Task):
         speeds = (("trajectories", ""),)
         share = min(1.0, (self.num_videos or len(videos)) / max(1, len(videos)))
         amount = share * _sum(videos, megapixels)
-        return Volume(amount, "MP of frames", speeds, "vectors", None, 0, False)
+        # The speed was measured on a whole pyramid, whose levels halve in area.
+        effort = 1 - 0.5**self.max_scales
+        return Volume(amount, "MP of frames", speeds, "vectors", None, 0, False, effort=effort)
 
 
 class PeopleDetection(Task):

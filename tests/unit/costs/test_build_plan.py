@@ -173,6 +173,16 @@ def test_a_paper_takes_gpu_days_and_what_no_gpu_does():
     assert total["jobs"] == 3
 
 
+def test_tracking_on_one_scale_takes_half_the_time_of_a_pyramid():
+    measured = MEASURED | {("trajectories", "", "cpu"): 10.0}
+    works = work.Tracking(120), work.Tracking(120, max_scales=1)
+    jobs = [Jobs("track_trajectories", 1, tracking, (ALL,)) for tracking in works]
+
+    pyramid, one_scale = estimate(jobs, {"mine": [video(0)]}, measured)["cpu_hours"]
+
+    assert one_scale == pytest.approx(pyramid / 2, rel=0.01)
+
+
 def test_loading_is_counted_apart_for_every_visit_of_a_video():
     measured = MEASURED | {("load", "frames", "cpu"): 2.0, ("load", "motion maps", "cpu"): 8.0}
     loading = work.Loading("frames", (100, 200), 16), work.Loading("motion maps", 120, 32)

@@ -29,13 +29,29 @@ def label_budget(plan: Plan, target: str, method: str) -> Iterator[str]:
 
 def unapplied_changes(preset: Section, table: TableDefinition, row: RowDefinition) -> Iterator[str]:
     """Name the values that set a row apart in the paper, but that a preset does not get."""
-    for path, change in row.changes.items():
-        is_shared = all(other.changes.get(path) == change for other in table.rows)
-        if is_shared or absolute({path: change}, preset):
+    for path, change in _own_changes(table, row).items():
+        if absolute({path: change}, preset):
             continue
         current = at_path(preset, path)
         if isinstance(current, str | int) and current != change["to"]:
             yield f"{path} stays {current} instead of becoming {change['to']}"
+
+
+def scaled_value(changed: Section, table: TableDefinition, row: RowDefinition) -> Iterator[str]:
+    """Name the first value that a row scales, since its name has the paper's: `k128` may have 4."""
+    for path, change in _own_changes(table, row).items():
+        if isinstance(change, dict) and "times" in change:
+            yield f"{path} is {at_path(changed, path)}"
+            return
+
+
+def _own_changes(table: TableDefinition, row: RowDefinition) -> Section:
+    """Return the changes of a row, without those that all rows of its table share."""
+    return {
+        path: change
+        for path, change in row.changes.items()
+        if any(other.changes.get(path) != change for other in table.rows)
+    }
 
 
 def unscaled_stride(base: Section, changed: Section, row: RowDefinition) -> Iterator[str]:

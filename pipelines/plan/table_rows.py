@@ -77,6 +77,7 @@ def row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Secti
         remarks += row_remarks.label_budget(plan, variants[0], row.method)
     if not has_papers_settings(plan, base):
         remarks += row_remarks.unapplied_changes(plan.settings.presets[base], about, row)
+        remarks += row_remarks.scaled_value(preset, about, row)
         remarks += row_remarks.unscaled_stride(plan.settings.presets[base], preset, row)
     curves = [run.initial if "pretext_top1" in row.measures else "" for run in planned]
     return {

@@ -124,6 +124,14 @@ def test_a_change_without_effect_is_named(tables_of):
     assert not any(row["unavailable"] for row in tables_of("paper").rows("idt_table7").values())
 
 
+def test_a_row_that_is_named_after_the_papers_value_says_which_it_has(tables_of):
+    tables = tables_of()
+
+    assert "num_clusters is 4" in tables.rows("table3")["k128"]["note"]
+    assert "schedule.length is 400" in tables.rows("modist_table3d")["epochs_100"]["note"]
+    assert "num_clusters" not in tables_of("paper").rows("table3")["k128"]["note"]
+
+
 def test_a_change_to_the_common_value_reaches_a_method_that_has_another(tables_of):
     presets = tables_of().plan.settings.presets
 

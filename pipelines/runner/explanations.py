@@ -56,13 +56,21 @@ def show_results(console: Console, files: Iterable[str]) -> None:
     if len(made) > MAX_FILES:
         lines.append(f"and {len(made) - MAX_FILES} more files")
     for stem in dict.fromkeys(path.with_suffix("") for path in made):
-        pages = [stem.with_suffix(suffix) for suffix in (".html", ".md")]
-        # A report of events is built only on request, so an existing one may be outdated.
-        is_current = stem.parts[1:2] != ("events",) or pages[0] in made
-        lines += [f"Open {page}" for page in pages if page.is_file() and is_current][:1]
-        lines += _next_commands(stem, described.get(pages[0], ""))
+        html, markdown = stem.with_suffix(".html"), stem.with_suffix(".md")
+        if html in made or _is_current(html, markdown):
+            lines.append(f"Open {html}")
+        elif markdown.is_file():
+            lines.append(f"Open {markdown}")
+        lines += _next_commands(stem, described.get(html, ""))
     for line in lines:
         console.print(Text(line, style="bold"), soft_wrap=True)
+
+
+def _is_current(html: Path, markdown: Path) -> bool:
+    """The pages of events and tables are built only on request, so they may be outdated."""
+    if not html.is_file() or html.parts[1:2] == ("events",):
+        return False
+    return not markdown.is_file() or html.stat().st_mtime >= markdown.stat().st_mtime
 
 
 def _next_commands(stem: Path, summary: str) -> Iterator[str]:

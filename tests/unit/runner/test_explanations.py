@@ -1,5 +1,6 @@
 import io
 import json
+import os
 import re
 from pathlib import Path
 from types import SimpleNamespace
@@ -68,6 +69,15 @@ def test_a_page_says_in_one_sentence_what_it_has_found(results):
 
     assert shown(80, "results/mine.html")[0] == ["98", "%", "of", '"mine"', "are", "right."]
     assert shown(80, "results/mine.html")[1][0] == "Open"
+
+
+@pytest.mark.parametrize(("age", "page"), [(-9, "results/mine.html"), (9, "results/mine.md")])
+def test_a_page_that_is_older_than_its_table_is_not_offered(results, age, page):
+    (results / "mine.md").touch()
+    written = (results / "mine.md").stat().st_mtime - age
+    os.utime(results / "mine.html", (written, written))
+
+    assert shown(80, "results/mine.csv")[-1] == ["Open", page]
 
 
 def test_numbers_stay_where_the_window_is_narrow(results):

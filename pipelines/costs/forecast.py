@@ -275,6 +275,6 @@ def dry_run_lines(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Ite
         if estimate.excess:
             yield f"{estimate.excess} {smaller_run(plan, jobs)}"
         if details := {f"results/{job.wildcards['target']}_plan.csv" for job in tables}:
-            yield f"For details, make {listed(sorted(details))}."
+            yield f"For details of Table 5, make {listed(sorted(details))}."
     for table_and_reason, rows in plan.missing_rows.items() if tables else ():
         yield f"Not measured in {table_and_reason} ({', '.join(rows)})"

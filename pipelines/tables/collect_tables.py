@@ -11,14 +11,16 @@ from pipelines.tables.publication import Row, remarked_grid, scope_lines, spread
 from pipelines.tables.scope import shared_remarks, without_remarks
 
 LEGEND = (
-    "Scores are in percent and gains in points, +- the standard deviation of repeated runs. Each "
-    "table's own file, `results/{target}_{{table}}.csv`, also quotes the methods that are not "
-    "implemented here."
+    "All scores are of the target {target}, even if a title names the dataset of the paper's "
+    "table. They are in percent and gains in points, +- the standard deviation over splits, or "
+    "else over seeds and random subsets of the labels. Each table's own file, "
+    "`results/{target}_{{table}}.csv`, also quotes the methods that are not implemented here."
 )
 ONE_SEED = (
     "**One seed decides nothing.** With another seed, a difference of several points between two "
     "rows can vanish or change its sign. The table `verdicts` tests the large effects with several."
 )
+SHOWN = ("row", "backbone", "frames", "resolution", "measure", "score", "published", "reason")
 
 
 class CollectTables(Arguments):
@@ -38,8 +40,7 @@ def main(args: CollectTables) -> None:
     page += scope_lines(shared)
     for title, lines in zip(args.titles, tables, strict=True):
         lines = [line | {"reason": without_remarks(line["reason"], shared)} for line in lines]
-        columns = ["row", "measure", "score", "published", "reason"]
-        filled = [column for column in columns if any(line[column] for line in lines)]
+        filled = [column for column in SHOWN if any(line[column] for line in lines)]
         page += [f"## {title}", "", *remarked_grid(lines, filled), ""]
     write_text(args.out, "\n".join([*page, written_by(), ""]))
     log.info("%s", args.out)

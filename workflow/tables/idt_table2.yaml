@@ -36,7 +36,7 @@ each:
   20: {columns: {ucf101: {top1: UCF101 split1 linear 20-shot}}, changes: {evaluation.labels.per_class: 20}}
   all: {columns: {ucf101: {top1: UCF101 split1 linear All}}, changes: {evaluation.labels.per_class: null}}
 rows:
-  - {name: scratch, method: random, printed: Scratch}
+  - {name: scratch, method: random, printed: Scratch, note: the network of scratch is untrained and frozen}
   - {name: video_ir, method: video_ir, printed: Video IR}
   - {name: video_la, method: video_la, printed: Video LA}
   - {name: video_la_idt, method: video_la_idt, printed: Video LA + IDT prior}

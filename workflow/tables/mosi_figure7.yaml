@@ -20,5 +20,5 @@ rows:
   - {name: fixed_08, method: mosi, changes: {pretraining.mosi.options.motion.mask_ratio: [0.8, 0.8]}}
   - {name: fixed_09, method: mosi, changes: {pretraining.mosi.options.motion.mask_ratio: [0.9, 0.9]}}
   - {name: fixed_10, method: mosi, changes: {pretraining.mosi.options.motion.mask_ratio: [1, 1]}}
-  - {name: random, method: mosi, changes: {pretraining.mosi.options.motion.mask_ratio: [0.3, 0.5]}}
+  - {name: random, method: mosi, note: MoSI with a random mask ratio from 0.3 to 0.5, changes: {pretraining.mosi.options.motion.mask_ratio: [0.3, 0.5]}}
   - {name: unmasked, method: mosi, changes: {pretraining.mosi.options.motion.mask_ratio: null}}

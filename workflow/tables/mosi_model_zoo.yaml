@@ -3,6 +3,7 @@
 title: the official model zoo's accuracies (MoSI)
 base: mosi_table1
 printed: Official MODEL_ZOO (TAdaConv)
+note: on UCF101, each row has its own learning rate from the model zoo
 measures: [top1, top5]
 columns: {}
 rows:

@@ -20,6 +20,7 @@ from pipelines.tables.definition import (
     ClaimDefinition,
     RowDefinition,
     TableDefinition,
+    main_measure,
     reported_datasets,
     transcript,
 )
@@ -152,11 +153,9 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
         place = f"{plan.tables[table]}: claim {number}"
         check_one_of(f"{place}, table", claim.table, plan.tables)
         about = definition(plan, claim.table, target)
-        defined, pair = about.rows_by_key(), []
+        measure, pair = _shared_measure(place, about, claim), []
         for name in (claim.row, claim.gain_over):
-            check_one_of(f"{place}, row", name, defined)
-            measures = defined[claim.row].measures[:1]
-            plain = replace(defined[name], measures=measures, gain_over="")
+            plain = replace(about.rows_by_key()[name], measures=(measure,), gain_over="")
             config = row_config(plan, target, claim.table, plain)
             pair.append(config | {"name": f"{number}/{claim.table}/{name}"})
         row, baseline = pair
@@ -167,26 +166,35 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
         yield baseline
         yield row | {
             "title": claim.text,
-            "measures": (*measures, "gain"),
+            "measures": (measure, "gain"),
             "gain_over": baseline["name"],
-            "published": {"gain": _published_effect(place, about, claim)},
+            "published": _published_gain(about, claim, measure),
             "unavailable": reason,
             "note": "; ".join(dict.fromkeys(filter(None, remarks))),
         }
 
 
-def _published_effect(place: str, table: TableDefinition, claim: ClaimDefinition) -> float:
+def _shared_measure(place: str, table: TableDefinition, claim: ClaimDefinition) -> str:
+    defined = table.rows_by_key()
+    check_one_of(f"{place}, row", claim.row, defined)
+    others = [name for name in defined if name != claim.row]
+    check_one_of(f"{place}, gain_over", claim.gain_over, others)
+    measure, baseline = main_measure(defined[claim.row].measures), defined[claim.gain_over]
+    if measure not in (*baseline.measures, main_measure(baseline.measures)):
+        raise ConfigError(
+            f"{place}: {claim.row} is scored by {measure}, and {claim.gain_over} by "
+            f"{', '.join(baseline.measures)}; compare rows that have the same measure"
+        )
+    return measure
+
+
+def _published_gain(table: TableDefinition, claim: ClaimDefinition, measure: str) -> Section:
     rows = [table.rows_by_key()[name] for name in (claim.row, claim.gain_over)]
-    cells = claim.published or [table.cells(row, "ucf101").get(rows[0].measures[0]) for row in rows]
-    values = []
-    for row, cell in zip(rows, cells, strict=True):
-        if cell is None or cell not in transcript():
-            raise ConfigError(
-                f"{place}: found no published value of {row.name} on UCF101; set `published` to "
-                "two cells of published_results.yaml, each as [paper, table, row, column]"
-            )
-        values.append(transcript()[cell])
-    return round(values[0] - values[1], 2)
+    if claim.published:
+        score, baseline = (transcript().get(cell) for cell in claim.published)
+    else:
+        score, baseline = (table.published(row, "ucf101").get(measure) for row in rows)
+    return {} if score is None or baseline is None else {"gain": round(score - baseline, 2)}
 
 
 def page_figure(plan: Plan, target: str, page: str) -> list[str]:

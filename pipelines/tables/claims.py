@@ -16,6 +16,7 @@ LEGEND = (
     "contradicted if it is below zero, and otherwise inconclusive. One seed decides nothing. The "
     "published effects are on all of UCF101, with the papers' settings."
 )
+SHOWN = ("claim", "table", "measure", "scores", "effect", "seeds", "published", "verdict", "reason")
 
 
 class ClaimLine(NamedTuple):
@@ -28,7 +29,7 @@ class ClaimLine(NamedTuple):
     measure: str  # Such as top1.
     row_mean: float  # The row's score in percent.
     baseline_mean: float  # The baseline's score.
-    published_effect: float  # The paper's difference on UCF101, in points.
+    published_effect: float  # The paper's difference on UCF101, in points; empty if it has none.
     effect: float  # The mean paired difference, in points.
     low: float  # Lower end of its 95 % interval; empty with one seed.
     high: float  # Upper end.
@@ -46,6 +47,7 @@ def claim_lines(table: TableConfig, measured: Measured) -> list[Row]:
     lines = []
     for row in (row for row in table.rows if row.gain_over):
         measure, gain = row.measures[0], cells[row.name, "gain"]
+        gain["published"] = row.published.get("gain", "")
         if gain["num_seeds"] == 1:
             gain |= {"low": "", "high": ""}  # Draws of the labels share one pretrained network.
         _, table_name, name = row.name.split("/", 2)
@@ -57,7 +59,7 @@ def claim_lines(table: TableConfig, measured: Measured) -> list[Row]:
             measure=measure,
             row_mean=cells[row.name, measure]["mean"],
             baseline_mean=cells[row.gain_over, measure]["mean"],
-            published_effect=row.published["gain"],
+            published_effect=gain["published"],
             effect=gain["mean"],
             verdict=_verdict(gain),
             **{key: gain[key] for key in ("low", "high", "num_seeds", "status", "reason")},
@@ -80,9 +82,9 @@ def markdown(lines: Sequence[Row]) -> list[str]:
         | {
             "scores": f"{line['row_mean']} against {line['baseline_mean']}",
             "effect": spread(line["effect"], "", line["low"], line["high"]),
+            "seeds": line["num_seeds"],
             "published": line["published_effect"],
         }
         for line in lines
     ]
-    columns = ["claim", "table", "scores", "effect", "published", "verdict", "reason"]
-    return [*remarked_grid(cells, columns), "", LEGEND]
+    return [*remarked_grid(cells, SHOWN), "", LEGEND]

@@ -12,7 +12,7 @@ A setup, `workflow/tables/setups/<setup>.yaml`, holds overrides that several tab
 """
 
 import itertools
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
 from typing import Annotated, Any, Literal, NamedTuple
@@ -53,6 +53,16 @@ TARGET = "target"
 # of the methods that the target selects. `claims`: the gain of one row over another.
 Layout = Literal["measures", "table5", "leaderboard", "claims"]
 BY_METHOD = ("table5", "leaderboard")
+
+
+def main_measure(measures: Sequence[str]) -> str:
+    """Return the measure in which a row is compared with another.
+
+    >>> main_measure(["pretext_top1", "top1"]), main_measure(["recall_1", "recall_5", "gain"])
+    ('top1', 'recall_1')
+    """
+    scores = [name for name in measures if name not in ("gain", "percent_of_supervised")]
+    return scores[0] if scores and "top1" not in scores else "top1"
 
 
 class Cell(NamedTuple):
@@ -114,13 +124,13 @@ class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ClaimDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A paper's claim that one row of a table scores higher than another, in its first measure."""
+    """A claim that one row of a table scores higher than another, in its `main_measure`."""
 
     text: str
     table: str
     row: str  # A row's name; in Table 5, its method.
     gain_over: str
-    # The two published values, if they are not those of the rows on UCF101.
+    # Two cells of published_results.yaml; by default those of the rows on UCF101, if any.
     published: tuple[Cell, Cell] | None = None
     note: str = ""
 
@@ -209,6 +219,9 @@ def read_definition(path: Path, skipped_setups: Mapping[str, str] | None = None)
         raise ConfigError(f"{path}: rows {', '.join(twice)} are defined twice; use unique names")
     for row in definition.rows:
         _check_row(f"{path}: row {row.name}", definition, row, names)
+    for number, claim in enumerate(definition.claims, start=1):
+        for cell in claim.published or ():
+            _check_cell(f"{path}: claim {number}, published", cell)
     if definition.figure is not None:
         _check_figure(f"{path}: figure", definition.figure, definition.rows)
     return definition
@@ -286,10 +299,17 @@ def _check_row(place: str, table: TableDefinition, row: RowDefinition, names: li
     for dataset in row.columns:
         for measure, cell in table.cells(row, dataset).items():
             check_one_of(f"{place}: measure of a column", measure, row.measures)
-            printed = [key for key in transcript() if key[:2] == cell[:2]]
-            source = f"{place}: {cell.paper}, {cell.table}"
-            check_one_of(f"{source}, row", cell.row, sorted({key[2] for key in printed}))
-            check_one_of(f"{source}, column", cell.column, sorted({key[3] for key in printed}))
+            _check_cell(place, cell)
+
+
+def _check_cell(place: str, cell: Cell) -> None:
+    check_one_of(f"{place}: paper", cell.paper, sorted({key[0] for key in transcript()}))
+    tables = {key[1] for key in transcript() if key[0] == cell.paper}
+    check_one_of(f"{place}: {cell.paper}, table", cell.table, sorted(tables))
+    printed = [key for key in transcript() if key[:2] == cell[:2]]
+    source = f"{place}: {cell.paper}, {cell.table}"
+    check_one_of(f"{source}, row", cell.row, sorted({key[2] for key in printed}))
+    check_one_of(f"{source}, column", cell.column, sorted({key[3] for key in printed}))
 
 
 def with_setups(folder: Path, setups: Iterable[str], changes: Changes) -> Changes:

@@ -17,7 +17,7 @@ from pipelines.evaluation.prediction_store import read_class_names, read_predict
 from pipelines.io.errors import ContractError
 from pipelines.settings.methods import FEATURE_METHODS, STUDENT
 from pipelines.tables import publication
-from pipelines.tables.definition import Printed
+from pipelines.tables.definition import Printed, main_measure
 from pipelines.tables.runs_store import measure
 from pipelines.tables.scope import qualify
 from pipelines.tables.table_config import RowConfig, TableConfig
@@ -140,8 +140,7 @@ def _compare(row: RowConfig, values: dict[str, dict[str, Values]]) -> None:
     row_values = values[row.name]
     top1 = row_values.get("top1", {})
     if "gain" in row.measures:
-        # The gain is in the row's first measure, usually top-1.
-        measure = next(iter(row_values), "top1")
+        measure = main_measure(row.measures)
         row_values["gain"] = gain_of(
             row_values.get(measure, {}), values[row.gain_over].get(measure, {})
         )

@@ -40,6 +40,48 @@ def test_an_edit_of_one_row_moves_that_row_alone(rows_of):
         assert len(runs(after, key) - runs(before, key)) == 1
 
 
+@pytest.fixture
+def claimed(make_plan, tmp_path):
+    """Function that gives the row of a user's claim about a user's table."""
+
+    def row(**claim):
+        rows = [
+            {"name": "plain", "method": "random"},
+            {"name": "pretext", "method": "mosi", "measures": ["pretext_top1", "top1"]},
+            {"name": "gain", "method": "mosi", "measures": ["gain"], "gain_over": "plain"},
+            {"name": "top5", "method": "mosi", "measures": ["top5"]},
+        ]
+        claims = [{"text": "it wins", "table": "mine", "gain_over": "plain"} | claim]
+        plan = make_plan()
+        tables = {"mine": {"rows": rows}, "verdicts": {"layout": "claims", "claims": claims}}
+        for name, table in tables.items():
+            plan.tables[name] = tmp_path / f"{name}.yaml"
+            plan.tables[name].write_text(json.dumps({"title": name} | table))
+        return build_table(plan, "smoke", "verdicts").settings["rows"][-1]
+
+    return row
+
+
+@pytest.mark.parametrize("name", ["pretext", "gain"])
+def test_a_claim_is_about_top1_and_needs_no_published_value(claimed, name):
+    row = claimed(row=name)
+
+    assert (row["measures"], row["published"], row["unavailable"]) == (("top1", "gain"), {}, "")
+
+
+@pytest.mark.parametrize(
+    ("claim", "message"),
+    [
+        ({"row": "top5"}, "top5 is scored by top5, and plain by top1"),
+        ({"row": "plain"}, "claim 1, gain_over: found 'plain'"),
+        ({"row": "gain", "published": [["MoSI", "Table1", "a", "b"]] * 2}, "mean 'Table 1'"),
+    ],
+)
+def test_a_claim_that_cannot_be_tested_is_refused(claimed, claim, message):
+    with pytest.raises(ConfigError, match=message):
+        claimed(**claim)
+
+
 def test_few_labels_are_drawn_several_times_and_all_labels_once(rows_of):
     rows = rows_of("demo", "mosi_table3")
 

@@ -12,7 +12,7 @@ BASELINE = (20, 50, 80)
 
 @pytest.fixture
 def claim(build, runs):
-    def built(scores, repeated="seed"):
+    def built(scores, repeated="seed", **changes):
         def records(method, values):
             return [
                 runs.record(method, [1] * score + [0] * (100 - score), **{repeated: index})
@@ -22,7 +22,7 @@ def claim(build, runs):
         gain = {"measures": ["top1", "gain"], "gain_over": "1/t/a", "published": {"gain": 7.3}}
         rows = [
             row("1/t/a", records("a", BASELINE)),
-            row("1/t/b", records("b", scores), title="b wins", **gain),
+            row("1/t/b", records("b", scores), title="b wins", **gain | changes),
         ]
         scope = {"differences": ["another preset"]}
         _, out = build(build_table, **table_config("claims", []) | {"rows": rows, "scope": scope})
@@ -52,6 +52,13 @@ def test_the_verdict_follows_from_the_paired_interval(claim, scores, verdict):
     assert [text.get_text() for text in axes.texts] == [verdict]
 
 
+def test_a_claim_without_a_published_effect_gets_its_verdict(claim):
+    table = claim((24, 55, 86), published={})
+
+    assert table["published_effect"].isna().all()
+    assert [text.get_text() for text in forest_plot(table, "").axes[0].texts] == ["confirmed"]
+
+
 def test_draws_on_one_pretrained_network_decide_nothing(claim):
     assert claim((24, 55, 86), repeated="draw")["verdict"].tolist() == ["inconclusive"]
 
@@ -65,5 +72,5 @@ def test_collected_tables_keep_their_scores_and_warn_of_one_seed(build, runs, la
     )
 
     page = (out / "all.md").read_text()
-    assert "| mosi | top1 | 50.0 |" in " ".join(page.split())
+    assert "| mosi | r2plus1d-tiny | 8 | 56 | top1 | 50.0 |" in " ".join(page.split())
     assert collect_tables.ONE_SEED in page

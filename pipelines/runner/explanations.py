@@ -28,9 +28,10 @@ from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 LONGEST_CELL = 16
 MAX_FILES = 5
 MAX_NAMED_ROWS = 8
+# The last ones are omitted first.
 MAIN_COLUMNS = (
+    *("verdict", "effect"),
     *("measure", "mean", "top1_mean", "published", "published_top1", "status"),
-    *("effect", "verdict"),
 )
 # A report's <meta> description is within this many characters of its start.
 HEAD_CHARACTERS = 2000
@@ -142,8 +143,8 @@ def _as_text(table: CsvTable, width: int) -> Table:
 
     def rank(cells: Sequence[str]) -> int:
         if cells[0] in main:
-            return 0
-        return 1 if _is_numeric(cells) else 2
+            return main.index(cells[0])
+        return len(main) if _is_numeric(cells) else len(main) + 1
 
     # The first column is always shown.
     for column in sorted(columns, key=rank):

@@ -84,6 +84,13 @@ def test_numbers_stay_where_the_window_is_narrow(results):
     assert shown(30, "results/mine.csv")[0] == ["method", "top1", "test_clips"]
 
 
+def test_a_long_claim_keeps_its_verdict(results):
+    line = f"{'x' * 51},recall_1,36.89,9.32,inconclusive"
+    (results / "mine.csv").write_text(f"claim,measure,effect,low,verdict\n{line}\n")
+
+    assert shown(80, "results/mine.csv")[0] == ["claim", "effect", "verdict"]
+
+
 def test_each_of_several_tables_is_called_by_its_file(results):
     (results / "next.csv").write_text("video,guess\na.mp4,wave\n")
 

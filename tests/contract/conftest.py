@@ -47,16 +47,16 @@ FILES = (
     f"{FIGURES}/curves/smoke/table3.png",
 )
 TABLE = {
-    "title": "one row",
+    "title": "one run",
     "paper": "MotionFit",
     "printed": "Table 3",
     "figure": {"x": "clips", "measures": ["top1"], "curves": {"random": {"random": 1}}},
-    "rows": [{"name": "random", "method": "random"}],
+    "rows": [{"name": "random", "method": "random"}, {"name": "same", "method": "random"}],
 }
 CLAIMS = {
     "title": "one claim",
     "layout": "claims",
-    "claims": [{"text": "no effect", "table": "table5", "row": "random", "gain_over": "random"}],
+    "claims": [{"text": "no effect", "table": "table3", "row": "same", "gain_over": "random"}],
 }
 BASE = {
     "datasets": {

@@ -177,8 +177,8 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
 def _shared_measure(place: str, table: TableDefinition, claim: ClaimDefinition) -> str:
     defined = table.rows_by_key()
     check_one_of(f"{place}, row", claim.row, defined)
-    others = [name for name in defined if name != claim.row]
-    check_one_of(f"{place}, gain_over", claim.gain_over, others)
+    baseline_names = [name for name in defined if name != claim.row]
+    check_one_of(f"{place}, gain_over", claim.gain_over, baseline_names)
     measure, baseline = main_measure(defined[claim.row].measures), defined[claim.gain_over]
     if measure not in (*baseline.measures, main_measure(baseline.measures)):
         raise ConfigError(

@@ -57,21 +57,21 @@ def show_results(console: Console, files: Iterable[str]) -> None:
     if len(made) > MAX_FILES:
         lines.append(f"and {len(made) - MAX_FILES} more files")
     for stem in dict.fromkeys(path.with_suffix("") for path in made):
-        html, markdown = stem.with_suffix(".html"), stem.with_suffix(".md")
-        if html in made or _is_current(html, markdown):
-            lines.append(f"Open {html}")
+        page, markdown = stem.with_suffix(".html"), stem.with_suffix(".md")
+        if page in made or _is_current(page, markdown):
+            lines.append(f"Open {page}")
         elif markdown.is_file():
             lines.append(f"Open {markdown}")
-        lines += _next_commands(stem, described.get(html, ""))
+        lines += _next_commands(stem, described.get(page, ""))
     for line in lines:
         console.print(Text(line, style="bold"), soft_wrap=True)
 
 
-def _is_current(html: Path, markdown: Path) -> bool:
-    """The pages of events and tables are built only on request, so they may be outdated."""
-    if not html.is_file() or html.parts[1:2] == ("events",):
+def _is_current(page: Path, markdown: Path) -> bool:
+    """Return whether a page is up to date. Events and tables get theirs only on request."""
+    if not page.is_file() or page.parts[1:2] == ("events",):
         return False
-    return not markdown.is_file() or html.stat().st_mtime >= markdown.stat().st_mtime
+    return not markdown.is_file() or page.stat().st_mtime >= markdown.stat().st_mtime
 
 
 def _next_commands(stem: Path, summary: str) -> Iterator[str]:

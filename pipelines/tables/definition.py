@@ -61,8 +61,10 @@ def main_measure(measures: Sequence[str]) -> str:
     >>> main_measure(["pretext_top1", "top1"]), main_measure(["recall_1", "recall_5", "gain"])
     ('top1', 'recall_1')
     """
-    scores = [name for name in measures if name not in ("gain", "percent_of_supervised")]
-    return scores[0] if scores and "top1" not in scores else "top1"
+    absolute_measures = [name for name in measures if name not in ("gain", "percent_of_supervised")]
+    if "top1" in measures or not absolute_measures:
+        return "top1"
+    return absolute_measures[0]
 
 
 class Cell(NamedTuple):

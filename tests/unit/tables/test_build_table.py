@@ -132,11 +132,13 @@ def test_recall_needs_no_predictions(build, runs, tmp_path):
 @pytest.mark.parametrize(("measures", "gain"), [(["top5"], "0.0"), (["top5", "top1"], "50.0")])
 def test_gain_is_in_top1_unless_the_row_reports_only_other_measures(build, runs, measures, gain):
     base = row("base", [runs.record("random", [1, 0])], measures=measures)
-    own = row("own", [runs.record("mosi", [1, 1])], measures=[*measures, "gain"], gain_over="base")
+    mosi = row(
+        "mosi", [runs.record("mosi", [1, 1])], measures=[*measures, "gain"], gain_over="base"
+    )
 
-    table, _ = build([base, own])
+    table, _ = build([base, mosi])
 
-    assert table["own", "gain"]["mean"] == gain
+    assert table["mosi", "gain"]["mean"] == gain
 
 
 def test_gain_is_that_of_the_recall_where_nothing_was_classified(build, runs, tmp_path):

@@ -33,18 +33,18 @@ PATTERNS = {
 LIMITS = {"ge": "of at least", "gt": "above", "le": "of at most", "lt": "below"}
 
 
-def converted(value: Any, kind: type[T], key_path: str) -> T:  # noqa: ANN401 - any value of YAML
+def converted(value: Any, kind: type[T], key_path: str, file: str = "config") -> T:  # noqa: ANN401
     """Convert a value to `kind`, parsing numbers from strings.
 
     The command line passes every value as a string, and YAML reads 1e-3 as one. `key_path` is the
-    value's dotted path in the configuration, or "" for the top level.
+    value's dotted path in `file`, or "" for the top level.
     """
     try:
         return msgspec.convert(value, kind, strict=False)
     except msgspec.ValidationError as error:
         messages = _errors(value, kind, key_path)[:MAX_REPORTED]
         raise ConfigError(
-            "config: " + "\n        ".join(messages or [f"{key_path}: {error}"])
+            f"{file}: " + "\n        ".join(messages or [f"{key_path}: {error}"])
         ) from error
 
 
@@ -69,12 +69,14 @@ def in_words(kind: Any) -> str:  # noqa: ANN401 - any annotation
             if getattr(meta, key) is not None
         ]
         if meta.pattern:
-            return PATTERNS[meta.pattern]
+            return PATTERNS.get(meta.pattern, f"text that matches {meta.pattern}")
         return in_words(inner[0]) + (f" {' and '.join(limits)}" if limits else "")
     if origin is Literal:
         return _join_with_or([str(choice) for choice in inner])
     if origin in UNIONS:
         return _join_with_or(list(dict.fromkeys(map(in_words, inner))))
+    if hasattr(kind, "_fields"):  # A named tuple.
+        return f"a list [{', '.join(kind._fields)}]"
     return TYPE_NAMES[dict if is_structure(kind) else origin or kind]
 
 
@@ -150,6 +152,8 @@ def _reason(value: Any, kind: Any, error: msgspec.ValidationError) -> str:  # no
     if choices and isinstance(value, str):
         return not_among(value, map(str, choices))
     takes_list = any(get_origin(part) is tuple for part in parts)
+    if takes_list and isinstance(value, list):  # Its length is wrong.
+        return str(error)
     is_scalar = takes_list and not isinstance(value, dict | list)
     hint = f" (for a single value, write [{value}])" if is_scalar else ""
     return f"expected {in_words(kind)}, found {value!r}{hint}"

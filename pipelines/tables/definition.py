@@ -20,6 +20,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 import msgspec
 
 from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.settings.checks import converted
 from pipelines.settings.evaluation import CurveDefinition
 from pipelines.settings.sections import Section
 
@@ -210,11 +211,10 @@ def read_definition(path: Path, skipped_setups: Mapping[str, str] | None = None)
         defaults = {key: content.pop(key) for key in {*content} - table_keys}
         for key in ("rows", "references"):
             content[key] = [*_rows(content.get(key, ()), variants, defaults, setups)]
-        definition = msgspec.convert(
-            content | {"columns": defaults.get("columns", {})}, TableDefinition
-        )
     except (msgspec.DecodeError, ConfigError) as error:
         raise ConfigError(f"{path}: {error}") from error
+    content["columns"] = defaults.get("columns", {})
+    definition = converted(content, TableDefinition, "", file=str(path))
     names = [*map(definition.key, (*definition.rows, *definition.references))]
     twice = sorted({name for name in names if names.count(name) > 1})
     if twice:

@@ -104,7 +104,7 @@ def test_rows_of_others_are_those_that_no_row_of_ours_is(tmp_path):
         ("printed: Video", "printed: Vidoe", "row: found 'Vidoe'; choices: .*Video"),
         ("UCF101 split1 top1", "UCF101 split2 top1", "column: found 'UCF101 split2 top1"),
         ("name: other", "name: video", "video .* twice"),
-        ("method: random", "way: random", "unknown field `way`"),
+        ("method: random", "way: random", "rows.1: unknown key 'way'; choices: name, method"),
         ("method: random", "method: random, measures: [gain]", "gain_over: found ''; choices"),
         ("method: random", "method: random, measures: [top2]", "table.yaml.*measures"),
         ("method: random", "method: random, setups: [fast]", "table.yaml: setup: found 'fast'"),
@@ -113,6 +113,21 @@ def test_rows_of_others_are_those_that_no_row_of_ours_is(tmp_path):
 def test_wrong_definitions_are_refused_with_the_choices(tmp_path, old, new, message):
     with pytest.raises(ConfigError, match=message):
         definition(tmp_path, TABLE.replace(old, new))
+
+
+@pytest.mark.parametrize(
+    ("keys", "message"),
+    [
+        ("baseline: b", "claims.0: unknown key 'baseline'; choices: text, .*gain_over"),
+        ("gain_over: b, published: [8, 9]", r"published.0: expected a list \[paper, table, row"),
+        ("gain_over: b, published: [[a, b, c, d]]", "published: .* of length 2"),
+    ],
+)
+def test_wrong_claims_are_refused_with_what_is_expected(tmp_path, keys, message):
+    claims = f"title: mine\nlayout: claims\nclaims: [{{text: a, table: t, row: a, {keys}}}]"
+
+    with pytest.raises(ConfigError, match=message):
+        definition(tmp_path, claims)
 
 
 PRESET = {"k": 1000, "rate": 0.5, "size": [128, 171], "net": "r2plus1d-18", "flag": True}

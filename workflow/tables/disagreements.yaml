@@ -13,7 +13,11 @@ rows:
   - {name: mosi_clips_of_every_frame, method: mosi, protocol: mosi_finetuning, note: "paper: silent on the stride of fine-tuning's clips"}
   - {name: mosi_clips_of_every_4th_frame, method: mosi, protocol: mosi_finetuning_code, note: "code: every 4th frame"}
   - {name: ir_softmax, method: video_ir, note: "paper: softmax over 4096 negatives"}
-  - {name: ir_nce, method: video_ir, changes: {pretraining.video_ir.options.form: nce}, note: "code: noise-contrastive estimation"}
+  - name: ir_nce
+    method: video_ir
+    # The code's constant normaliser suits only its temperature. At 0.2, negatives hardly count, and the embeddings collapse.
+    changes: {pretraining.video_ir.options.form: nce, pretraining.video_ir.options.temperature: 0.07}
+    note: "code: noise-contrastive estimation, at its temperature of 0.07"
   - name: ir_code_augmentation
     method: video_ir
     changes:

@@ -1,12 +1,13 @@
 # Each method against its paper's baseline, by that paper's protocol, with the target's own training videos as the
-# source. The schedules suit the preset laptop. `paper_claims` compares the same networks by retrieval.
+# source. The schedules suit the preset laptop; with a preset that has a label budget, "all labels" are those of the
+# budget. `paper_claims` compares the same networks by retrieval.
 title: each method's gain over its baseline
 source: [target]
 measures: [top1, gain]
 rows:
   # All labels, fine-tuned (MotionFit, Table 5).
   - {name: random, method: random, measures: [top1]}
-  - {name: random_longer, method: supervised, gain_over: random}
+  - {name: random_longer, method: random_equal_compute, gain_over: random}
   - {name: motionfit, method: motionfit, gain_over: random}
   - {name: motionfit_equal_compute, method: motionfit, measures: [gain], gain_over: random_longer}
   # The two teachers (MotionFit, Table 1).

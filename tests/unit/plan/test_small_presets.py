@@ -1,11 +1,13 @@
 """The papers' tables with presets and sources that are smaller than the papers'."""
 
 import pytest
+import torch
 
 from pipelines.io.errors import ConfigError
 from pipelines.plan.stage import ADDRESS
 from pipelines.plan.table_rows import definition
 from pipelines.plan.tables import build_table
+from pipelines.pretraining.pretrain_instance_recognition import nce_loss
 from pipelines.settings.relative import absolute
 from tests.workflow.workspace import write_ucf101
 
@@ -103,6 +105,28 @@ def test_mosi_and_its_baseline_are_fine_tuned_alike_where_the_labels_vary(tables
     assert mosi == scratch
     usual = tables.settings("table5/random", "finetune")
     assert scratch["recipe"] == usual["recipe"]
+
+
+def test_the_longer_baseline_has_the_same_labels_as_motionfit(tables_of):
+    tables = tables_of()
+
+    longer, motionfit = (
+        tables.settings(f"paper_gains/{row}", "finetune") for row in ("random_longer", "motionfit")
+    )
+
+    assert longer["labels"] == motionfit["labels"]
+    assert tables.rows("paper_gains")["random_longer"]["source"] == ""
+
+
+def test_the_nce_row_has_a_loss_that_penalises_a_collapse(tables_of):
+    recipe = tables_of().settings("disagreements/ir_nce", "pretrain_instance_recognition")["recipe"]
+    options = recipe["options"]
+
+    def loss(positive, negative):
+        negatives = torch.full((1, options["num_negatives"]), negative)
+        return nce_loss(torch.tensor([positive]), negatives, options["temperature"], num_videos=873)
+
+    assert loss(positive=1.0, negative=1.0) > loss(positive=0.8, negative=0.0)
 
 
 def test_the_targets_source_replaces_a_missing_one_unless_that_is_the_rows_point(tables_of):

@@ -23,17 +23,20 @@ tables:
       evaluation.methods.motionfit.trainable: last_1
     # MoSI's own schedule is tuned for the budget, and underfits more labels. Here it gets its baseline's.
     mosi_few_shot:
-      <<: *no_budget
-      evaluation.finetuning.optimizer.learning_rate: 0.006
-      evaluation.finetuning.schedule: {length: 800, warmup: 80, validate_every: 100}
+      <<:
+        - *no_budget
+        - &as_from_scratch
+          evaluation.finetuning.optimizer.learning_rate: 0.006
+          evaluation.finetuning.schedule: {length: 800, warmup: 80, validate_every: 100}
     mosi_frozen_4: *probe # tiny3d has four stages
     mosi_frozen_5: *probe
     # MoDist is evaluated on one, two or four times the frames of its pretraining.
     modist_linear_8x8: *probe
     modist_ssv2_full: &twice {evaluation.clips.num_frames: {times: 2}}
     modist_ssv2_linear: {<<: [*twice, *probe]}
-    modist_full: &four_times {evaluation.clips.num_frames: {times: 4}}
-    modist_linear: {<<: [*four_times, *probe]}
+    modist_linear: {<<: [&four_times {evaluation.clips.num_frames: {times: 4}}, *probe]}
+    # The preset's schedule is tuned for the last stage alone. On all layers, MoDist gets its baseline's.
+    modist_full: {<<: [*four_times, *as_from_scratch]}
     modist_low_shot: {<<: [*four_times, *no_budget]}
     idt_few_shot: &few_shot {<<: [*probe, *no_budget]}
     idt_few_shot_code: *few_shot

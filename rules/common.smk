@@ -80,30 +80,30 @@ TRAINING_THREADS = NETWORK_THREADS * COMPUTE["num_processes"]
 LOADERS_MB = 1000 * COMPUTE["num_workers"]
 
 
-def growing(mem_mb, runtime, gpus=0, processes=1, vectors_mb=lambda wildcards: 0):
-    """Return resources whose memory grows with each retry.
+def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0):
+    """Return the resource `mem_mb`, which grows with each retry.
 
-    `gpus` is a number or a function of the wildcards. `vectors_mb` is what each process needs in
-    addition to `mem_mb`.
+    `vectors_mb` is what each process needs in addition to `mem_mb`.
     """
+    return lambda wildcards, attempt: processes * (mem_mb + vectors_mb(wildcards)) * attempt
 
-    def memory(wildcards, attempt):
-        return processes * (mem_mb + vectors_mb(wildcards)) * attempt
 
-    return {"mem_mb": memory, **session.cluster.resources(runtime, gpus)}
+def growing(mem_mb, runtime, gpus=0, **more):
+    """Return a job's resources; `gpus` is a number or a function of the wildcards."""
+    return {"mem_mb": memory(mem_mb, **more), **session.cluster.resources(runtime, gpus)}
 
 
 def torchrun(wildcards, output):
-    """Return Python's options that start a training's processes. Changes re-run nothing."""
+    """Return Python's options that start a node's training processes. Changes re-run nothing."""
     count = COMPUTE["num_processes"]
     options = ["-m", "torch.distributed.run", "--standalone", "--nproc-per-node", count]
-    return options if count > 1 else []
+    return options if count * COMPUTE["num_nodes"] > 1 else []
 
 
 def on_gpus(**more):
-    """Return a training's resources: one GPU per process, on one node."""
-    processes = COMPUTE["num_processes"]
-    return {"nodes": 1} | growing(8000 + LOADERS_MB, 2880, processes, processes, **more)
+    """Return a training's resources. Its memory is per node."""
+    mem_mb = memory(8000 + LOADERS_MB, COMPUTE["num_processes"], **more)
+    return {"mem_mb": mem_mb, **session.cluster.training_resources(minutes=2880)}
 
 
 QUICK, SHARD, LONG = growing(4000, 60), growing(2000, 720), growing(8000, 720)

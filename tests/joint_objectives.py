@@ -105,6 +105,7 @@ def found_by(
     device: torch.device = CPU,
     precision: Precision = "float32",
     killed_before: int | None = None,
+    num_micro_batches: int = 1,
 ) -> dict[str, Any]:
     """History and whole state, banks, queues and clusters included, after four steps.
 
@@ -114,6 +115,7 @@ def found_by(
         device: Where to train.
         precision: Of the network's arithmetic.
         killed_before: The step that a `KilledError` ends the run at; the next run goes on there.
+        num_micro_batches: Parts of each batch.
     """
     torch.manual_seed(0)
     command, options, changes = OBJECTIVES[objective]
@@ -127,6 +129,7 @@ def found_by(
     recipe = msgspec.structs.replace(recipe, schedule=schedule, precision=precision)
     task = training.task.to(device)
     run = Run(task, build_optimizer(task.parameters(), recipe.optimizer), recipe)
+    run.num_micro_batches = num_micro_batches
     checkpoints = CheckpointFolder(folder / f"state-{objective}-{rank()}", IDENTITY, [])
 
     def batches(first: int, last: int) -> Iterator[Batch]:

@@ -22,6 +22,7 @@ from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleC
 from pipelines.training.distributed import (
     FirstError,
     broadcast,
+    data_parallel,
     gather_lists,
     gather_rows,
     join,
@@ -29,7 +30,6 @@ from pipelines.training.distributed import (
     local_slice,
     num_processes,
     rank,
-    sum_gradients,
     summed,
 )
 from pipelines.training.engine import CheckpointFolder, Run, mean_score, train
@@ -154,10 +154,10 @@ def collectives() -> dict[str, Any]:
     layer = nn.Linear(2, 1, bias=False)
     nn.init.constant_(layer.weight, rank() + 5.0)
     broadcast([layer.weight])
-    partly = [nn.Parameter(torch.zeros(size)) for size in (2, 1, 1)]
-    partly[0].grad = (rank() + 1) * torch.tensor([1.0, 2.0])
-    partly[1].grad = torch.tensor([rank() + 1.0])
-    sum_gradients(partly)
+    partly = nn.Linear(2, 1)
+    partly.unused = nn.Parameter(torch.zeros(1))
+    network = data_parallel(partly)
+    network((rank() + 1) * torch.tensor([1.0, 2.0])).sum().backward()
     return {
         "who": (rank(), num_processes()),
         "part": (own.start, own.stop),
@@ -166,7 +166,7 @@ def collectives() -> dict[str, Any]:
         "sum": summed(torch.tensor([1.0, rank()])),
         "lists": gather_lists([f"from {rank()}"] * rank()),
         "broadcast": layer.weight.detach(),
-        "gradients": [parameter.grad for parameter in partly],
+        "gradients": [parameter.grad for parameter in partly.parameters()],
     }
 
 

@@ -48,7 +48,7 @@ def widen_last_stage(backbone: Backbone) -> None:
     This doubles the feature map's resolution. Temporal strides and weight shapes are unchanged.
     """
     name = backbone.stage_names[-1]
-    stage = backbone.get_submodule(name)
+    stage = backbone.stage(name)
     layers = [layer for layer in stage.modules() if isinstance(layer, nn.Conv3d)]
     if not any(layer.stride[1:] == (2, 2) for layer in layers):
         raise ConfigError(

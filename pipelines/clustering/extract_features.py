@@ -19,6 +19,7 @@ from pipelines.io.features_store import VideoFeatures, write_features
 from pipelines.io.progress import counted
 from pipelines.models.device import device
 from pipelines.models.heads import Classifier
+from pipelines.models.memory import forward_in_parts
 from pipelines.models.weights import load_classifier
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.clustering import SamplingConfig
@@ -66,7 +67,7 @@ def _video(
     for at in range(0, len(starts), size):
         batch = starts[at : at + size]
         item = reader.read(video_id, batch, [reader.centre(video_id)] * len(batch))
-        features.append(model.features(item[args.modality].to(device())).float().cpu().numpy())
+        features.append(forward_in_parts(model.backbone, item[args.modality]).float().cpu().numpy())
         first_frame.append(item["first_frame"].numpy())
         last_frame.append(item["last_frame"].numpy())
     return VideoFeatures(

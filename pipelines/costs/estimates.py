@@ -13,7 +13,8 @@ from pipelines.costs.work import AnyVideo, Jobs, Manifests, TypicalVideo, Videos
 
 MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 # A key is (work, variant, device). The variant is a network or method, or "" if there is only one.
-# The device is "cpu" (one core), "gpu" or "disk". Values are units per hour, or bytes per unit.
+# The device is "cpu" (one core), "gpu", "disk" or "memory". Values are units per hour, or bytes
+# per unit.
 Measured = Mapping[tuple[str, str, str], float]
 # GPU speeds of other networks are extrapolated from this one by their operation counts.
 KNOWN_ON_GPU, REFERENCE_GPU = "r2plus1d-18", "NVIDIA H200"
@@ -70,10 +71,13 @@ def _estimate(
 
 
 def estimate_from_samples(
-    jobs: Iterable[Jobs], samples: Mapping[str, Sequence[TypicalVideo]]
+    jobs: Iterable[Jobs],
+    samples: Mapping[str, Sequence[TypicalVideo]],
+    measured: Measured | None = None,
 ) -> pd.DataFrame:
     """Estimate as `estimate` does, from a few videos of each dataset in place of its manifest."""
-    table = _estimate(jobs, lambda part: part.like(samples[part.dataset]), measured_throughputs())
+    measured = measured or measured_throughputs()
+    table = _estimate(jobs, lambda part: part.like(samples[part.dataset]), measured)
     return table.astype(dict.fromkeys(SUMS, float))
 
 

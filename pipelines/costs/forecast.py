@@ -2,7 +2,6 @@
 
 import functools
 import shutil
-import timeit
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
@@ -13,8 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
-from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
+from pipelines.costs.device_memory import describe_memory, known_budget_gb, memory_needs
 from pipelines.costs.durations import duration, with_start
 from pipelines.costs.estimates import (
     REFERENCE_GPU,
@@ -24,6 +23,7 @@ from pipelines.costs.estimates import (
     estimate_from_samples,
     measured_throughputs,
 )
+from pipelines.costs.hardware import Throughputs, local_throughputs, slowness
 from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.costs.work import OTHER_VIDEO, TYPICAL_VIDEOS, TypicalVideo
 from pipelines.features.step_settings import STEP_SECONDS
@@ -77,10 +77,15 @@ class Forecast(NamedTuple):
     seconds_by_rule: Mapping[str, float]  # Mean duration of a job, without start-up.
     unmeasured: Sequence[str]  # Rules without a time estimate, not counted in `seconds`.
     hardware: str
-    total: Total  # Compute hours and disk space if the reference GPU were used.
+    total: Total  # Compute hours and disk space if a GPU were used.
     free_gb: float
+    gpu: str = REFERENCE_GPU  # The GPU that `total` is for.
+    remarks: Sequence[str] = ()  # On memory, and on measured speeds.
 
     def __str__(self) -> str:
+        return "\n".join([self._time_and_disk(), *self.remarks])
+
+    def _time_and_disk(self) -> str:
         time = f"{self.seconds / 60:.0f} min" if 90 < self.seconds < 600 else duration(self.seconds)
         bound = "more than" if self.unmeasured else "about"
         text = f"This will take {bound} {time} on this machine ({self.hardware})"
@@ -104,7 +109,8 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
     groups = job_groups(plan, jobs)
     summaries = [summary for summary, _ in groups]
     samples = {name: sample_videos(plan, name) for name in datasets_of(summaries)}
-    table = estimate_from_samples(summaries, samples)
+    throughputs = local_throughputs()
+    table = estimate_from_samples(summaries, samples, throughputs.values)
     seconds = {job: _seconds_by_video(plan, job) for job in jobs}
     unmeasured = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
     unmeasured -= {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
@@ -128,7 +134,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
     hardware = "1 core" if num_cores == 1 else f"{num_cores} cores"
     if table["gpu_hours"].notna().any():
         gpus = "1 GPU" if num_gpus == 1 else f"{num_gpus} GPUs"
-        hardware += f", {gpus}, counted as {REFERENCE_GPU}" if num_gpus else ", no GPU"
+        hardware += f", {gpus}, counted as {throughputs.gpu}" if num_gpus else ", no GPU"
     results, total = Path("results"), Total.of(table)
     generated_gb = sum(_generated_gb(plan, job) for job in jobs if job.name == "generate_demo")
     return Forecast(
@@ -138,7 +144,18 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Forecast
         hardware,
         total._replace(disk_gb=total.disk_gb + generated_gb),
         shutil.disk_usage(results if results.exists() else ".").free / 1e9,
+        throughputs.gpu,
+        [*_remarks(plan, jobs, throughputs)],
     )
+
+
+def _remarks(plan: Plan, jobs: Collection[Job], throughputs: Throughputs) -> Iterator[str]:
+    if not (needs := memory_needs(plan, jobs)):
+        return
+    if memory := describe_memory(needs, known_budget_gb(plan.settings.compute, is_local=True)):
+        yield memory
+        if throughputs.measured_on:
+            yield f"Training speeds were measured here, on {listed(throughputs.measured_on)}."
 
 
 def _generated_gb(plan: Plan, job: Job) -> float:
@@ -170,20 +187,6 @@ def makespan(jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], num_cores
         finished_at[job] = start + with_start(seconds[job])
     busy = sum(with_start(seconds[job]) * min(jobs[job].threads, num_cores) for job in jobs)
     return max([busy / num_cores, *finished_at.values()])
-
-
-@functools.cache
-def slowness() -> float:
-    """Return this CPU's slowdown (at least 1) on a matrix product, against the reference CPU.
-
-    A speed-up is ignored, because units such as Apple's AMX speed up little else.
-    """
-    size = 512
-    matrix = np.ones((size, size), np.float32)
-    with threadpool_limits(1):
-        seconds = min(timeit.repeat(lambda: matrix @ matrix, number=1, repeat=10))
-    per_hour = 3600 * 2 * size**3 / 1e12 / seconds
-    return max(1.0, measured_throughputs()["matrix product", "", "cpu"] / per_hour)
 
 
 @functools.cache
@@ -271,7 +274,7 @@ def dry_run_lines(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Ite
         if estimate.unmeasured:
             yield f"The time of {', '.join(estimate.unmeasured)} is unknown here and not counted."
         if estimate.total.gpu_hours:
-            yield f"With an {REFERENCE_GPU}: {estimate.total.times()}."
+            yield f"With an {estimate.gpu}: {estimate.total.times()}."
         if estimate.excess:
             yield f"{estimate.excess} {smaller_run(plan, jobs)}"
         if details := {f"results/{job.wildcards['target']}_plan.csv" for job in tables}:

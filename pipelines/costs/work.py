@@ -230,12 +230,11 @@ class Training(Task):
             operations = (1 if self.is_probe else 3) * num_clips * self.tera_operations
             volume = _operations(operations, "model", ("model", size), 1)
             return volume._replace(loaded_mp=loaded)
-        learning = "train" if recipe.precision == "float32" else f"train {recipe.precision}"
-        learning = "evaluate" if self.is_probe else learning
+        learning = "evaluate" if self.is_probe else training_work(recipe.precision)
         speeds = [(learning, self.backbone)]
         if self.has_teacher:
             speeds.append(("evaluate", self.backbone))
-        amount = num_clips * _clip_mp(self.clips)
+        amount = num_clips * clip_mp(self.clips)
         volume = Volume(amount, "MP of clips", tuple(speeds), "model", ("model", size), 1)
         return volume._replace(loaded_mp=loaded)
 
@@ -254,7 +253,7 @@ class Testing(Task):
         if self.tera_operations is not None:
             operations = len(videos) * self.num_clips * self.tera_operations
             return _operations(operations, "predictions")._replace(loaded_mp=loaded)
-        amount = len(videos) * self.num_clips * _clip_mp(self.clips)
+        amount = len(videos) * self.num_clips * clip_mp(self.clips)
         speeds = (("evaluate", self.backbone),)
         return Volume(amount, "MP of clips", speeds, "predictions", None, 0, loaded_mp=loaded)
 
@@ -272,7 +271,7 @@ class FeatureExtraction(Task):
         step = self.step or span
         num_clips = _sum(videos, lambda v: max(0, stored_frames(v, self.frames) - span) // step + 1)
         speeds = (("evaluate", self.backbone),)
-        amount = num_clips * _clip_mp(self.clips)
+        amount = num_clips * clip_mp(self.clips)
         volume = Volume(amount, "MP of clips", speeds, "features", ("feature", ""), num_clips)
         # Frames and flow load equally fast.
         return volume._replace(loaded_mp=(("frames", _stored_mp(videos, self.frames)),))
@@ -330,6 +329,11 @@ class Jobs(Config):
     rows: tuple[str, ...] = ()  # Table rows that need these jobs.
 
 
+def training_work(precision: str) -> str:
+    """Return the name of training among the measured throughputs."""
+    return "train" if precision == "float32" else f"train {precision}"
+
+
 def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:
     """Count a video's stored frames, after subsampling and truncation."""
     step = 1 if frames.target_fps is None else max(1, round(video.fps / frames.target_fps))
@@ -358,5 +362,5 @@ def _operations(
     return Volume(amount, "10^12 operations", (("encode", ""),), artifact, size, num_stored)
 
 
-def _clip_mp(clips: ClipConfig) -> float:
+def clip_mp(clips: ClipConfig) -> float:
     return clips.num_frames * clips.crop_px**2 / 1e6

@@ -8,6 +8,7 @@ in The Wild", CRCV-TR-12-01, 2012.
 """
 
 import re
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -52,9 +53,21 @@ def list_videos(root: Path, options: Ucf101Options) -> listing.Listing:
         for role in ("train", "test")
         for location, (name, *numbers) in listing.read_lines(lists / f"{role}list0{number}.txt")
     ]
+    if options.videos_per_class:
+        names = _spaced_names(lines, options.videos_per_class)
+        lines = [line for line in lines if line[1][0] in names]
     files = DatasetFiles(root, options.prefer)
     files.expect((video_stem(words[0]) for _, words, _ in lines), classes.values())
     return files.merge([_entry(*line, files, classes) for line in lines])
+
+
+def _spaced_names(lines: Sequence[tuple[str, list[str], dict[str, str]]], count: int) -> set[str]:
+    """Select up to `count` videos for each class and role of the first split."""
+    groups = defaultdict(list)
+    for _, (name, *_), roles in lines:
+        if role := roles.get(SPLITS[0]):
+            groups[name.partition("/")[0], role].append(name)
+    return {names[len(names) * n // count] for names in groups.values() for n in range(count)}
 
 
 def _entry(

@@ -33,6 +33,7 @@ from pipelines.io.progress import counted
 from pipelines.io.scores import score_text
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import Classifier, build_classifier
+from pipelines.models.memory import forward_in_parts
 from pipelines.models.weights import load_classifier
 from pipelines.settings.evaluation import Distance, RetrievalConfig
 from pipelines.training.clip_sources import (
@@ -110,14 +111,14 @@ def _features(
     description: str,
 ) -> Iterator[tuple[list[Item], FloatArray]]:
     """Yield each video's retrieval items (the video or its N clips) and their features (N, D)."""
-    config, device = args.retrieval, next(model.parameters()).device
+    config = args.retrieval
     dataset = ViewDataset(video_ids, source.frames, None, args.clips, num_clips=config.num_clips)
     for item in counted(build_view_loader(dataset, num_workers()), len(video_ids), description):
-        views = item["rgb"].to(device)
         if config.pooling == "gap":
-            vectors = model.features(views).float()
+            vectors = forward_in_parts(model.backbone, item["rgb"]).float()
         else:
-            vectors = pool_map(model.backbone.forward_map(views), config.pooling).float()
+            maps = forward_in_parts(model.backbone, item["rgb"], model.backbone.forward_map)
+            vectors = pool_map(maps, config.pooling).float()
         if config.unit == "video":
             vectors = vectors.mean(dim=0, keepdim=True)
         items = [Item(item["video_id"], clip) for clip in range(len(vectors))]

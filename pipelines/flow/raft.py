@@ -29,6 +29,7 @@ from torch.nn import functional
 
 from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, ContractError
+from pipelines.models.memory import inference_batch_size
 from pipelines.models.weights import read_state_of
 from pipelines.settings.motion import RaftParameters
 from pipelines.settings.values import short_side_size
@@ -55,7 +56,7 @@ _LICENCES = {
 }
 
 
-class RaftNetwork:
+class RaftNetwork(nn.Module):
     """Randomly initialised RAFT in evaluation mode on the CPU.
 
     `module.fnet` is the feature encoder and `module.cnet` the context encoder. Both return
@@ -63,12 +64,19 @@ class RaftNetwork:
     """
 
     def __init__(self, variant: str) -> None:
+        super().__init__()
         library = import_ptlflow()
         from ptlflow.models.raft import corr, utils
 
         raft = library.get_model_reference(MODELS[variant])()
         self._correlate, self._enlarge = corr.CorrBlock, utils.upflow8
         self.module: Any = raft.eval().requires_grad_(False)
+
+    def forward(self, pairs: Tensor) -> Tensor:
+        """Run one update on images ``(N, 2, 3, H, W)``; further ones need no more memory."""
+        first, second = pairs.unbind(1)
+        raft = self.module
+        return self.flow(raft.fnet(first), raft.fnet(second), raft.cnet(first), num_updates=1)
 
     def flow(self, first: Tensor, second: Tensor, context: Tensor, num_updates: int) -> Tensor:
         """Estimate flow ``(N, 2, H, W)`` from both images' features and the first one's context.
@@ -193,7 +201,7 @@ class RaftFlow:
         remaining, num_pairs = iter(frames), 1
         while block := list(itertools.islice(remaining, num_pairs)):
             # The batch size depends on the frame size, known once the first frame is read.
-            num_pairs = pairs_at_a_time(self._parameters, block[0].shape, self._device.type)
+            num_pairs = self._batch_size(block[0].shape)
             pairs = []
             for current in self._encoded(block):
                 if len(recent) == abs(offset):
@@ -202,6 +210,13 @@ class RaftFlow:
                 recent.append(current)
             if pairs:
                 yield from self._flows(pairs, (block[0].shape[0], block[0].shape[1]))
+
+    def _batch_size(self, shape: tuple[int, ...]) -> int:
+        height, width = _input_size((shape[0], shape[1]), self._parameters.short_side_px)
+        left, right, top, bottom = padding_of(height, width)
+        pair_shape = 2, 3, top + height + bottom, left + width + right
+        wanted = pairs_at_a_time(self._parameters, shape, self._device.type)
+        return min(wanted, inference_batch_size(self._network, pair_shape))
 
     def _encoded(self, frames: Sequence[FrameArray]) -> list[_Encoded]:
         height, width, _ = frames[0].shape

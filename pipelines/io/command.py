@@ -16,6 +16,7 @@ import msgspec
 from pipelines.io.atomic import explained_full_disk
 from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, PipelineError, listed
 from pipelines.io.exiting import exit_quickly
+from pipelines.io.memory_budget import explained_full_gpu
 from pipelines.io.provenance import git_revision, library_versions, module_of, results_version
 from pipelines.io.system import end_with, stop_at_once_on_interrupt
 
@@ -168,8 +169,8 @@ def run(
     if opencv := sys.modules.get("cv2"):
         # Disable OpenCV's threads, because the pipeline runs several processes in parallel.
         opencv.setNumThreads(1)
-    if WORKFLOW_VARIABLE in os.environ:
-        end_with(int(os.environ[WORKFLOW_VARIABLE]))
+    if workflow_id := os.environ.get(WORKFLOW_VARIABLE):
+        end_with(int(workflow_id))
         stop_at_once_on_interrupt()
     num_processes = int(os.environ.get("WORLD_SIZE", "1"))
     rank = int(os.environ.get("RANK", "0")) if num_processes > 1 else 0
@@ -182,7 +183,7 @@ def run(
         datefmt="%H:%M:%S",
     )
     try:
-        with explained_full_disk():
+        with explained_full_disk(), explained_full_gpu():
             if isinstance(takes, argparse.ArgumentParser):
                 main(takes.parse_args())
             else:

@@ -20,6 +20,9 @@ _TAIL_BYTES = 4096
 # "train: 30 of 50 steps, 2.0 steps/s, 10 s left" or "train: 50 of 50 steps in 25.0 s, 2.0 steps/s".
 _LINE = re.compile(r": (\d+) of (\d+) (\w+)(?: in [\d.]+ s)?, [\d.]+ \3/s(?:, (\d+) s left)?")
 
+# Messages of a training that the workflow looks for in its log; a step follows each.
+CHECKPOINT_SAVED, RESUMED = "saved a checkpoint after step", "resumed after step"
+
 log = logging.getLogger(__name__)
 
 

@@ -72,7 +72,7 @@ def _is_mps_usable() -> bool:
     return (
         torch.backends.mps.is_available()
         and is_single_process
-        and not is_chosen()
+        and not is_compilation_enabled()
         and _agrees_with_cpu("mps")
     )
 
@@ -146,8 +146,7 @@ VARIABLE = "PIPELINE_COMPILE_NETWORKS"
 COMPILERS = ("gcc", "clang", "cc")
 
 
-def is_chosen() -> bool:
-    """Return whether compilation is enabled."""
+def is_compilation_enabled() -> bool:
     return os.environ.get(VARIABLE, "False") == "True"
 
 
@@ -157,7 +156,7 @@ def compile_backbones(task: nn.Module) -> None:
     Parameter names do not change. Shapes are static, because training uses one input shape and
     dynamic kernels are slower.
     """
-    if not is_chosen():
+    if not is_compilation_enabled():
         return
     if not os.environ.get("CC") and not any(map(shutil.which, COMPILERS)):
         raise ConfigError(
@@ -176,6 +175,6 @@ def uncompiled() -> AbstractContextManager[object]:
 
     Validation videos differ in their number of clips, and each new shape takes seconds to compile.
     """
-    if not is_chosen():
+    if not is_compilation_enabled():
         return nullcontext()
     return torch.compiler.set_stance("force_eager")

@@ -13,6 +13,7 @@ from torch.nn.utils import parametrize
 
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import Backbone, build_backbone, initialise_weights
+from pipelines.models.memory import forward_in_parts
 from pipelines.settings.training import Trainable
 
 HEAD = "fc"
@@ -52,7 +53,7 @@ class Classifier(nn.Module):
         return self.fc.out_features if isinstance(self.fc, nn.Linear) else 0
 
     def stage(self, name: str) -> nn.Module:
-        return self.fc if name == HEAD else self.backbone.get_submodule(name)
+        return self.fc if name == HEAD else self.backbone.stage(name)
 
     def features(self, clips: torch.Tensor) -> torch.Tensor:
         """Return pooled features before dropout, (N, C, T, H, W) -> (N, D)."""
@@ -247,8 +248,8 @@ class VideoScore(NamedTuple):
 @torch.inference_mode()
 def score_video(model: Classifier, views: Tensor, average: str) -> VideoScore:
     """Average the predictions for a video's views (R, C, T, S, S); needs evaluation mode."""
-    device = next(model.parameters()).device
-    features = [model.features(part.to(device)) for part in torch.split(views, VIEW_BATCH_SIZE)]
+    batches = torch.split(views, VIEW_BATCH_SIZE)
+    features = [forward_in_parts(model, batch, model.features) for batch in batches]
     logits = torch.cat([model.classify(part) for part in features]).float().cpu()
     mean = torch.cat(features).float().mean(dim=0).cpu()
     return VideoScore(average_clips(logits, average), functional.normalize(mean, dim=0))

@@ -142,12 +142,15 @@ class Backbone(nn.Module):
         for name, stage in stages.items():
             self.add_module(name, stage)
 
+    def stage(self, name: str) -> nn.Module:
+        return self.get_submodule(name)
+
     def forward_map(self, clips: torch.Tensor) -> torch.Tensor:
         """Return the last stage's feature map, (N, C, T, H, W) -> (N, D, T', H', W')."""
         self.check_clip(*clips.shape[2:])
         features = clips
         for name in self.stage_names:
-            features = self.get_submodule(name)(features)
+            features = self.stage(name)(features)
         return features
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:

@@ -48,8 +48,8 @@ class ModelMeta(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     num_classes: int  # Number of outputs; 0 for a backbone without a head.
     dropout: float = 0.0  # Dropout before the classifier, in training.
     classes: tuple[str, ...] = ()  # Class name of each output; empty if the outputs are clusters.
-    # Free-form strings. Training records step, num_videos and best_validation_score; imported
-    # weights have layout, file_sha256 and skipped (keys).
+    # Free-form strings. Training records step, num_videos, best_validation_score and, if it split
+    # its batches, num_micro_batches; imported weights have layout, file_sha256 and skipped (keys).
     notes: dict[str, str] = {}
 
 

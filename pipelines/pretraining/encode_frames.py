@@ -18,6 +18,7 @@ from pipelines.io.features_store import FeatureStore, VideoFeatures, write_featu
 from pipelines.io.threads import in_chunks
 from pipelines.models.device import device
 from pipelines.models.image_network import ImageNetwork
+from pipelines.models.memory import forward_in_parts
 from pipelines.settings.clips import FramesConfig
 from pipelines.video.decoding import open_video
 from pipelines.video.probed_files import (
@@ -50,8 +51,9 @@ def main(args: EncodeFrames) -> None:
         batches = []
         with open_video(args.root / video.path, args.frames, min_frames=1) as reader:
             for frames in in_chunks(islice(reader, 0, None, args.frame_step), BATCH_SIZE):
-                images = torch.from_numpy(np.stack(frames)).permute(0, 3, 1, 2).to(device())
-                batches.append(network(center_crop(images, min(images.shape[2:]))).cpu())
+                images = torch.from_numpy(np.stack(frames)).permute(0, 3, 1, 2)
+                crops = center_crop(images, min(images.shape[2:]))
+                batches.append(forward_in_parts(network, crops).cpu())
         features = torch.cat(batches).numpy()
         indices = args.frame_step * np.arange(len(features))
         return VideoFeatures(video.video_id, indices, indices, features)

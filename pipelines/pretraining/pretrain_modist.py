@@ -16,6 +16,7 @@ from pipelines.clips.colour import network_input
 from pipelines.io.command import log, run
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import Classifier, build_classifier
+from pipelines.models.memory import Pass
 from pipelines.pretraining.method import (
     Context,
     PretrainArguments,
@@ -58,24 +59,21 @@ class Pathway(nn.Module):
         self.online, self.slow = online, copy.deepcopy(online).requires_grad_(requires_grad=False)
         self.memory = MemoryQueue(queue_size, online.embedding_dim)
 
-    def embed(
-        self, clips: Tensor, video_index: Tensor, num_groups: int, order: Tensor | None
-    ) -> Embeddings:
-        """Embed the queries and keys of clips ``(B, 2, C, T, S, S)``.
+    @torch.no_grad()
+    def keys(self, clips: Tensor, num_groups: int, order: Tensor | None) -> Tensor:
+        """Embed key clips ``(B, C, T, S, S)`` in `num_groups` batch norm groups on this process.
 
-        `num_groups` is the number of batch norm groups on this process. `order`, if given, shuffles
-        the keys across all processes.
+        `order`, if given, shuffles them across all processes.
         """
-        query = forward_in_groups(self.online, clips[:, 0], num_groups)
-        with torch.no_grad():
-            if order is None:
-                key = forward_in_groups(self.slow, clips[:, 1], num_groups)
-            else:
-                local = local_slice(len(order))
-                key = forward_shuffled(
-                    self.slow, clips[:, 1], num_groups, order, local, gather_rows
-                )
-        return Embeddings(query, key, self.memory.rows, self.memory.is_excluded(video_index))
+        if order is None:
+            return forward_in_groups(self.slow, clips, num_groups)
+        local = local_slice(len(order))
+        return forward_shuffled(self.slow, clips, num_groups, order, local, gather_rows)
+
+    def embed(self, clips: Tensor, keys: Tensor, index: Tensor, num_groups: int) -> Embeddings:
+        """Embed query clips ``(B, C, T, S, S)`` of the videos `index`, and add their negatives."""
+        query = forward_in_groups(self.online, clips, num_groups)
+        return Embeddings(query, keys, self.memory.rows, self.memory.is_excluded(index))
 
 
 class MotionDistillation(Task):
@@ -104,10 +102,13 @@ class MotionDistillation(Task):
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the loss, its terms, the contrastive top-1 accuracy and the embedding spread."""
-        visual = self._embed(self.visual, self._rgb(batch), batch)
+        if "rgb_keys" not in batch:
+            batch = self._with_keys(batch)
+        index, num_groups = batch["index"], len({*batch["norm_group"]})
+        visual = self.visual.embed(batch["rgb"], batch["rgb_keys"], index, num_groups)
         motion = None
         if self.motion is not None:
-            motion = self._embed(self.motion, self._maps(batch), batch)
+            motion = self.motion.embed(batch["motion"], batch["motion_keys"], index, num_groups)
         options = self.options
         logits = contrast_logits(visual, options.temperature)
         terms = modist_terms(visual, motion, options.temperature, options.terms, options.negatives)
@@ -121,7 +122,8 @@ class MotionDistillation(Task):
     def score(self, batch: Batch) -> Tensor:
         """Return 1 for each video whose visual key outranks all negatives, else 0."""
         no_video = torch.full_like(batch["index"], NO_VIDEO)
-        embeddings = self.visual.embed(self._rgb(batch), no_video, 1, None)
+        queries, keys = self._rgb(batch).unbind(1)
+        embeddings = self.visual.embed(queries, self.visual.keys(keys, 1, None), no_video, 1)
         logits = contrast_logits(embeddings, self.options.temperature)
         return (logits.argmax(dim=1) == 0).float()
 
@@ -133,17 +135,48 @@ class MotionDistillation(Task):
         for modality in filter(None, (self.visual, self.motion)):
             follow(modality.slow, modality.online, self.options.momentum)
 
-    def _embed(self, pathway: Pathway, clips: Tensor, batch: Batch) -> Embeddings:
-        """Embed a training batch and store its keys for `after_step`."""
-        num_groups, order = 1, None
-        if self.options.num_groups > 1:
-            num_groups = self.options.num_groups // num_processes()
+    def norm_group_size(self, batch: Batch) -> int:
+        return len(batch["index"]) // self._num_local_groups if self.has_norm_groups else 1
+
+    def micro_batches(self, batch: Batch, num_parts: int) -> list[Batch]:
+        """Split only the queries: keys are shuffled over the whole batch and need little memory.
+
+        With batch norm groups, the step therefore equals that of the whole batch.
+        """
+        return super().micro_batches(self._with_keys(batch), num_parts)
+
+    def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
+        inputs = {self.visual: batch["rgb"].to("meta", torch.float32)}
+        if self.motion is not None:
+            inputs[self.motion] = self._maps({"motion": batch["motion"].to("meta")})
+        size = len(batch["index"]) // self._num_local_groups
+        # Loaders pass integers, of which the whole batch gets a normalised copy.
+        passes = [Pass(nn.ReLU(), clips) for clips in inputs.values()]
+        passes += [Pass(pathway.slow, clips[:size, 1]) for pathway, clips in inputs.items()]
+        for pathway, clips in inputs.items():
+            passes += [Pass(pathway.online, group) for group in clips[:num_videos, 0].split(size)]
+        return passes
+
+    @property
+    def _num_local_groups(self) -> int:
+        return max(1, self.options.num_groups // num_processes())
+
+    def _with_keys(self, batch: Batch) -> Batch:
+        """Return the normalised query clips and their keys, which are stored for `after_step`."""
+        index, num_groups, order = batch["index"], self._num_local_groups, None
+        if self.has_norm_groups:
             seeds = gather_rows(batch["seed"])
             generator = torch.Generator().manual_seed(int(seeds[0]))
-            order = torch.randperm(len(seeds), generator=generator).to(clips.device)
-        embeddings = pathway.embed(clips, batch["index"], num_groups, order)
-        self._pending_keys.append((pathway, embeddings.key, batch["index"]))
-        return embeddings
+            order = torch.randperm(len(seeds), generator=generator).to(seeds.device)
+        groups = [row * num_groups // len(index) for row in range(len(index))]
+        queries = {**batch, "norm_group": groups}
+        pathways = ("rgb", self.visual, self._rgb), ("motion", self.motion, self._maps)
+        for name, pathway, normalised in pathways:
+            if pathway is not None:
+                queries[name], key_clips = normalised(batch).unbind(1)
+                queries[f"{name}_keys"] = keys = pathway.keys(key_clips, num_groups, order)
+                self._pending_keys.append((pathway, keys, index))
+        return queries
 
     def _rgb(self, batch: Batch) -> Tensor:
         """Return normalised clips ``(B, 2, 3, T, S, S)``, colour-jittered in training."""

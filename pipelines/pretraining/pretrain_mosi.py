@@ -24,6 +24,7 @@ from pipelines.io.arrays import IntArray
 from pipelines.io.command import log, run
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import Classifier
+from pipelines.models.memory import Pass
 from pipelines.pretraining.method import Context, PretrainArguments, build_model, pretrain
 from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.pretraining import MosiRecipe, PseudoMotionConfig
@@ -324,6 +325,11 @@ class MotionClassification(Task):
         """Return 1 for each clip whose pseudo motion is classified correctly, else 0."""
         logits, labels = self._predict(batch)
         return (logits.argmax(-1) == labels).float()
+
+    def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
+        clips, num_clips = self.motion.clips, num_videos * self.motion.num_labels
+        shape = num_clips, 3, clips.num_frames, clips.crop_px, clips.crop_px
+        return [Pass(self.model, torch.empty(shape, device="meta"))]
 
     def _predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
         with torch.no_grad():

@@ -104,7 +104,7 @@ def _labels(context: method.Context, options: PseudoLabelOptions) -> tuple[dict[
     method.check_at_most("kmeans.num_clusters", kmeans.num_clusters, len(videos))
     log.info("computing features of the centre clips of %d videos", len(videos))
     model = context.init_from.eval().to(context.device)
-    features = centre_features(model.features, videos, context.source.frames, context.clips).numpy()
+    features = centre_features(model.backbone, videos, context.source.frames, context.clips).numpy()
     clustering = fit_kmeans(
         features, kmeans.num_clusters, kmeans, context.seed, kmeans.num_restarts
     )

@@ -47,6 +47,8 @@ class Failures(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         fields, event = vars(record), getattr(record, "event", None)
+        if "continues_after" in fields:
+            return  # See `TimeLimits`.
         if event == "job_info":
             rule, logs = fields["rule_name"], [*fields["log"]]
             job = Attempts(rule, job_name(rule, fields["wildcards"]))

@@ -6,6 +6,7 @@ quoted paths, and does not start in a folder on a network share.
 
 import os
 import shlex
+import socket
 import subprocess
 import sys
 import time
@@ -27,6 +28,7 @@ from pipelines.io.system import IS_WINDOWS
 from pipelines.plan.job import Snakemake
 
 COMMAND_FAILED = "the command ended with exit code"
+STANDALONE = "--standalone"  # torchrun's option for one node.
 # Longer commands, such as those that list hundreds of shards, get their arguments from a file.
 MAX_COMMAND_LENGTH = 8000
 # Libraries whose thread count is the job's, as in Snakemake's own shell.
@@ -42,7 +44,13 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
     if "SLURM_JOB_ID" in os.environ and not requests_gpu(job["resources"]):
         # The node of a job that asked for no GPU may have none.
         variables["PIPELINE_DEVICE"] = variables["PIPELINE_DEVICE"].replace("cuda", "auto")
-    if job["conda_env"] or job["container_img"] or job["env_modules"]:
+    has_environment = job["conda_env"] or job["container_img"] or job["env_modules"]
+    if not has_environment:
+        words[0] = sys.executable
+    if job["resources"].get("mpi") and STANDALONE in words:
+        words = on_all_nodes(words, job["resources"].get("nodes"), job["threads"])
+        variables[WORKFLOW_VARIABLE] = ""  # A process id means nothing on the other nodes.
+    if has_environment:
         # Only a shell can activate these.
         words = ["env", *(f"{name}={value}" for name, value in variables.items()), *words]
         shell("{words:q} > {log:q} 2>&1", words=words, **job)
@@ -55,13 +63,23 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
     except OSError as error:
         raise RuleException(f"cannot write {log}: {error.strerror}", rule=rule) from None
     with output:
-        process = subprocess.Popen(
-            [sys.executable, *words[1:]], stdout=output, stderr=output, env=os.environ | variables
-        )
+        process = subprocess.Popen(words, stdout=output, stderr=output, env=os.environ | variables)
     with measured(process.pid, job["bench_record"]):
         process.wait()
     if process.returncode:
         raise RuleException(f"{COMMAND_FAILED} {process.returncode}", rule=rule)
+
+
+def on_all_nodes(words: Sequence[str], num_nodes: int, num_threads: int) -> list[str]:
+    """Turn a standalone torchrun command into one on each node of this Slurm job."""
+    with socket.socket() as probe:
+        probe.bind(("", 0))
+        endpoint = f"{socket.gethostname()}:{probe.getsockname()[1]}"
+    srun = ["srun", f"--nodes={num_nodes}", f"--ntasks={num_nodes}", "--kill-on-bad-exit=1"]
+    srun += [f"--cpus-per-task={num_threads}", "--export=ALL"]
+    rendezvous = [f"--nnodes={num_nodes}", "--rdzv-backend=c10d", f"--rdzv-endpoint={endpoint}"]
+    index = words.index(STANDALONE)
+    return [*srun, *words[:index], *rendezvous, *words[index + 1 :]]
 
 
 def requests_gpu(resources: Mapping[str, Any]) -> bool:

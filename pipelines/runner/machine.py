@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
+from pipelines.io import memory_budget
 from pipelines.io.atomic import remove_partial_files
 from pipelines.io.errors import MachineError, PipelineError
 from pipelines.io.provenance import is_installed
@@ -39,6 +40,7 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         "OPENBLAS_NUM_THREADS": compute["num_threads"],
         "PIPELINE_NUM_WORKERS": compute["num_workers"],
         "PIPELINE_DEVICE": compute["device"],
+        memory_budget.VARIABLE: compute["device_memory_gb"] or "",
         "PIPELINE_CHECKPOINT_SECONDS": compute["checkpoint_seconds"],
         "PIPELINE_JOBS_PER_GPU": compute["jobs_per_gpu"],
         "PIPELINE_TENSORBOARD": int(compute["tensorboard"]),

@@ -107,6 +107,21 @@ class Cluster:
                 resources[name] = if_gpu(value, account if name == "slurm_account" else None)
         return resources
 
+    def training_resources(self, minutes: int) -> dict[str, Any]:
+        """Return `resources` for one GPU per process, on each of `compute.num_nodes` nodes."""
+        compute = self._compute
+        num_nodes, num_gpus = compute["num_nodes"], compute["num_processes"]
+        resources = {"nodes": num_nodes} | self.resources(minutes, num_gpus)
+        if num_nodes == 1:
+            return resources
+        if resources.pop("gpu", None):
+            # `gres` counts per node. The plugin's `gpu` is a total, which may be spread unevenly.
+            model = compute["gpu_resources"].get("gpu_model")
+            resources.pop("gpu_model", None)
+            resources.setdefault("gres", f"gpu:{model}:{num_gpus}" if model else f"gpu:{num_gpus}")
+        # With `mpi`, the plugin starts a job once, and leaves `srun` to it.
+        return resources | {"mpi": "srun", "tasks": num_nodes, "tasks_per_gpu": 0}
+
     def _listed(self, names: object) -> list[Partition]:
         parts = str(names).strip("'\"").split(",")
         return [self._partitions[name] for name in parts if name in self._partitions]
@@ -181,10 +196,19 @@ class Cluster:
         )
 
 
+def check_nodes(jobs: Iterable[Snakemake], is_local: bool) -> None:
+    """Raise a ConfigError if a job needs several nodes in a run without a cluster."""
+    if is_local and any(job.resources.get("mpi") for job in jobs):
+        raise ConfigError(
+            "compute.num_nodes: expected 1 without Slurm; add --workflow-profile slurm, or use "
+            "compute.num_processes for the GPUs of this machine"
+        )
+
+
 # What to do about a message of Slurm; the first match applies.
 ADVICE = {
     r"\bTIMEOUT\.|DUE TO TIME LIMIT": (
-        "A training resumes from its checkpoint in the next run. For more time, add "
+        "Only a training that saves a checkpoint within the limit continues. For more time, add "
         "--set-resources {rule}:runtime=MINUTES, or choose a partition that allows it."
     ),
     r"OUT_OF_MEMORY|oom.kill|Out Of Memory|exceeded.*memory": (

@@ -22,7 +22,7 @@ from snakemake.io import strip_wildcard_constraints
 from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
-from pipelines.costs import forecast
+from pipelines.costs import device_memory, forecast
 from pipelines.io import shared_imports
 from pipelines.io.atomic import check_closed, check_path_length, explained_full_disk
 from pipelines.io.exiting import exit_quickly
@@ -42,10 +42,11 @@ from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.jobs import run_job
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
-from pipelines.runner.slurm import Cluster
+from pipelines.runner.slurm import Cluster, check_nodes
 from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
 from pipelines.runner.terminal import Terminal
+from pipelines.runner.time_limits import TimeLimits
 
 # The time estimate is printed only for runs of at least this many seconds.
 MIN_FORECAST_SECONDS = 10
@@ -146,6 +147,7 @@ class SnakemakeRun:
             stack.enter_context(self._configuration.snapshot(workflow))
             if executor == "slurm":
                 self.cluster.connect(settings)
+                self._log.listeners.insert(0, TimeLimits(workflow))
                 self._log.listeners.append(queue := Queue(workflow, settings))
                 self._while_jobs_run.enter_context(queue.watching())
             # A module's `onstart` and `onerror` are not called, which the terminal needs.
@@ -202,6 +204,9 @@ class SnakemakeRun:
         if IS_WINDOWS:
             check_outputs(waiting)
         self.cluster.check_gpus(waiting)
+        if not self._workflow.touch:
+            check_nodes(waiting, self._workflow.local_exec)
+            self._check_memory()
         if self._workflow.local_exec and not self._workflow.deployment_settings.deployment_method:
             commands = {job.rule: job for job in waiting if job.is_shell}.values()
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
@@ -215,6 +220,12 @@ class SnakemakeRun:
         # On a signal, Snakemake would wait for running jobs, and training can take days.
         for number in stop_signals():
             signal.signal(number, self._end_quietly)
+
+    def _check_memory(self) -> None:
+        compute = self._plan.settings.compute
+        if budget_gb := device_memory.known_budget_gb(compute, self._workflow.local_exec):
+            needs = device_memory.memory_needs(self._plan, self._waiting_jobs())
+            device_memory.check_fit(needs, budget_gb)
 
     def _announce(self) -> None:
         """Print the forecast of time and disk space, and ask before starting an oversized run."""

@@ -339,6 +339,9 @@ class Terminal(logging.Handler):
         if job is None:
             return
         self._failed.add(fields["jobid"])
+        if step := fields.get("continues_after"):
+            self.say(f"{self._ending('paused', job)}: time limit; it continues after step {step}")
+            return
         reason = " ".join(self._reason(fields["jobid"]).splitlines())
         # Truncate the error here; the summary at the end of the run prints it in full.
         self.say(f"{self._ending('failed', job)}: {reason}", "red", truncate=True)

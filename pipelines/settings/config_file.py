@@ -137,8 +137,9 @@ class LimitsConfig(Config):
 class ComputeConfig(Config):
     """Compute resources. Changing them reruns no finished job."""
 
-    # Processes per training job, started by torchrun. With GPUs, use one per GPU.
+    # Processes of a training on each node, started by torchrun. With GPUs, use one per GPU.
     num_processes: Count = 1
+    num_nodes: Count = 1  # Slurm nodes per training.
     # Threads per process. Results are bit-identical on the same machine with the same numbers of
     # threads and processes.
     num_threads: Count = 1
@@ -147,6 +148,9 @@ class ComputeConfig(Config):
     # `auto` uses a GPU if available: CUDA, or MPS on Apple silicon. With `cpu`, no job asks a
     # cluster for a GPU.
     device: Literal["auto", "cpu", "cuda"] = "auto"
+    # Memory that each process may use on its device, in 10^9 bytes; null means the GPU's memory,
+    # and no limit on a CPU. docs/gpu.md explains how jobs keep to it.
+    device_memory_gb: Positive | None = None
     # Jobs that share one GPU when running without Slurm; 2 suits small jobs.
     jobs_per_gpu: Count = 1
     # Slurm partition of the jobs without a GPU; "" means the cluster's default.

@@ -129,6 +129,10 @@ class PublicOptions(DatasetOptions, kw_only=True):
 class Ucf101Options(PublicOptions, kw_only=True, tag_field="adapter", tag="ucf101"):
     """UCF101 with its official split files."""
 
+    # Use only this many training and test videos of each class, evenly spaced in the lists of
+    # split 1, as a rehearsal does; null means all.
+    videos_per_class: Count | None = None
+
 
 class Hmdb51Options(PublicOptions, kw_only=True, tag_field="adapter", tag="hmdb51"):
     """HMDB51 with its official split files."""

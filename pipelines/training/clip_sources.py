@@ -28,6 +28,7 @@ from pipelines.flow.extract_flow import FlowStore
 from pipelines.io.command import Arguments, Files, Output
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.models.device import device
+from pipelines.models.memory import forward_in_parts
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import RecipeConfig
 from pipelines.training.distributed import local_slice
@@ -189,7 +190,7 @@ def sampled_score(
 
 @torch.inference_mode()
 def centre_features(
-    network: Callable[[torch.Tensor], torch.Tensor],
+    network: torch.nn.Module,
     videos: Sequence[str],
     frames: FrameStore | None,
     clips: ClipConfig,
@@ -198,7 +199,7 @@ def centre_features(
     views, batches = ViewDataset(videos, frames, None, clips, num_clips=1), []
     for items in in_groups(build_view_loader(views, num_workers()), CENTRE_CLIPS):
         batch = torch.cat([item["rgb"] for item in items])
-        batches.append(network(batch.to(device())).float().cpu())
+        batches.append(forward_in_parts(network, batch).float().cpu())
     return torch.cat(batches)
 
 

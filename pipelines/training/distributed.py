@@ -10,16 +10,19 @@ group, the collectives are no-ops.
 - If one process fails, torchrun terminates the others and reports the first error.
 """
 
+import inspect
 import logging
 import os
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 import numpy as np
 import torch
 from torch import Tensor, distributed, nn
 from torch.distributed.elastic.multiprocessing.errors import ErrorHandler
+from torch.nn.parallel import DistributedDataParallel
 
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.models.device import device
@@ -152,16 +155,23 @@ def broadcast(tensors: Iterable[Tensor]) -> None:
         tensor.copy_(values)
 
 
-@torch.no_grad()
-def sum_gradients(parameters: Iterable[nn.Parameter]) -> None:
-    """Sum the gradients over all processes with a single all-reduce; they must share a dtype."""
+def data_parallel(task: Task) -> nn.Module:
+    """Wrap a task so that its backward pass averages the gradients over all processes."""
     if not is_distributed():
-        return
-    gradients = [parameter.grad for parameter in parameters if parameter.grad is not None]
-    flat = summed(torch.cat([gradient.reshape(-1) for gradient in gradients]))
-    totals = torch.split(flat, [gradient.numel() for gradient in gradients])
-    for gradient, total in zip(gradients, totals, strict=True):
-        gradient.copy_(total.view(gradient.shape))
+        return task
+    # The engine broadcasts buffers itself, and rarely: a memory bank is large. PyTorch 2.13 renamed
+    # the option.
+    is_renamed = "forward_sync_buffers" in inspect.signature(DistributedDataParallel).parameters
+    options: dict[str, Any] = {"forward_sync_buffers" if is_renamed else "broadcast_buffers": False}
+    # A head may be unused, such as the classifier with `class_weight: 0`.
+    return DistributedDataParallel(task, find_unused_parameters=True, **options)
+
+
+def accumulating(network: nn.Module, is_last: bool) -> AbstractContextManager[object]:
+    """Return the context of a forward and backward pass; only a step's last one communicates."""
+    if isinstance(network, DistributedDataParallel) and not is_last:
+        return network.no_sync()
+    return nullcontext()
 
 
 def seed_step(seed: int, step: int, process: int = -1) -> None:

@@ -8,6 +8,7 @@ import math
 import shutil
 import time
 import zipfile
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
@@ -22,16 +23,18 @@ from torch.utils.data import default_collate
 
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import PipelineError, raise_machine_error
-from pipelines.io.progress import Progress
+from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
 from pipelines.models.device import arithmetic, uncompiled
 from pipelines.settings.training import RecipeConfig
 from pipelines.training.distributed import (
+    accumulating,
     broadcast,
+    data_parallel,
     gather_lists,
     is_distributed,
+    num_processes,
     rank,
     seed_step,
-    sum_gradients,
     summed,
     weighted_means,
 )
@@ -95,6 +98,8 @@ def _parsed(content: bytes) -> dict[str, Any]:
     return torch.load(io.BytesIO(content), weights_only=True, map_location="cpu")
 
 
+# History column: the most parts into which a batch of the interval was split, if any was.
+MICRO_BATCHES = "num_micro_batches"
 # Data source: (start, stop) -> the batches in that range, deterministically. Each step uses
 # `grad_accum_steps` batches, and each process gets its own part of every batch.
 Batches = Callable[[int, int], Iterable[Batch]]
@@ -108,7 +113,7 @@ def ignore_row(row: Mapping[str, float]) -> None:
 
 @dataclass
 class Run:
-    """State of a training run; everything but the recipe is checkpointed."""
+    """State of a training run; `state` returns what is checkpointed."""
 
     task: Task
     optimizer: Optimizer
@@ -121,6 +126,9 @@ class Run:
     best_step: int = 0
     # Weights of `task.model` at `best_step`.
     best_state: dict[str, Tensor] = field(default_factory=dict)
+    num_micro_batches: int = 1  # parts of each batch, see `pipelines.training.fitting`
+    # Durations of the latest steps, without waiting for data.
+    step_seconds: deque[float] = field(default_factory=lambda: deque(maxlen=100))
 
     def state(self) -> dict[str, Any]:
         """Return the state needed to resume bit-identically on the same device."""
@@ -160,11 +168,15 @@ class Run:
         """Accumulate the logged scalars of one step."""
         for name, value in {**values, "num_steps": 1.0}.items():
             self.sums[name] = self.sums.get(name, 0.0) + value
+        if self.num_micro_batches > self.sums.get(MICRO_BATCHES, 1):
+            self.sums[MICRO_BATCHES] = float(self.num_micro_batches)
 
     def means(self) -> dict[str, float]:
         """Return the step and the mean of each logged value since the last call; reset the sums."""
         count = self.sums.pop("num_steps")
         row = {name: total / count for name, total in self.sums.items()}
+        if MICRO_BATCHES in row:
+            row[MICRO_BATCHES] = self.sums[MICRO_BATCHES]
         self.sums.clear()
         return row | {"step": float(self.step)}
 
@@ -209,7 +221,7 @@ def train(
         report(row)
     task, recipe, schedule = run.task.train(), run.recipe, run.recipe.schedule
     num_steps, count = schedule.length, recipe.grad_accum_steps
-    saved = time.monotonic()
+    network, saved = data_parallel(task), time.monotonic()
     groups = in_groups(batches(run.step * count, num_steps * count), count)
     group, threads = next(groups, None), torch.get_num_threads()
     with (
@@ -232,10 +244,10 @@ def train(
             # Prefetch only during the step itself: task hooks and validation read the same stores,
             # which are not thread-safe.
             upcoming = prefetcher.submit(next, groups, None)
+            started = time.monotonic()
             with captured_features(task, is_validated) as features:
-                values = take_step(
-                    task, run.optimizer, group, recipe, device, step_info, checkpoints.folder
-                )
+                values = take_step(run, network, group, device, step_info, checkpoints.folder)
+            run.step_seconds.append(time.monotonic() - started)
             wait([upcoming])
             task.after_step()
             run.step += 1
@@ -246,7 +258,7 @@ def train(
             if is_validated:
                 # Batch norm's running statistics differ between processes; use those of rank 0.
                 broadcast(task.buffers())
-                row = run.means() | feature_health(features)
+                row = run.means() | feature_health(features[-run.num_micro_batches :])
                 with uncompiled(), arithmetic(recipe.precision, device):
                     row |= {name: measure(task) for name, measure in measures.items()}
                     if validate is not None:
@@ -259,6 +271,7 @@ def train(
             if not is_last and time.monotonic() - saved >= checkpoint_seconds:
                 if rank() == 0:
                     checkpoints.save(run.state())
+                    log.info("%s %d", CHECKPOINT_SAVED, run.step)
                 saved = time.monotonic()
             progress.advance()
             group = upcoming.result()
@@ -273,37 +286,39 @@ def _share_settings(num_threads: int, device: torch.device) -> None:
 
 
 def take_step(
-    task: Task,
-    optimizer: Optimizer,
+    run: Run,
+    network: nn.Module,
     batches: Sequence[Batch],
-    recipe: RecipeConfig,
     device: torch.device,
     facts: Mapping[str, object],
     folder: Path,
 ) -> dict[str, float]:
     """Take one optimiser step and return the mean loss and logged scalars over its samples.
 
-    Accumulating over batches and processes of any size gives the gradient of one large batch,
-    provided that the loss is a mean over samples and there is no batch norm.
+    `network` is the run's task, wrapped by `data_parallel`. Accumulating over batches and processes
+    of any size gives the gradient of one large batch, provided that the loss is a mean over samples
+    and there is no batch norm.
 
     If the loss or a gradient is not finite, all processes raise `non_finite_error` (with `facts`
     and `folder`) before the weights change.
     """
+    task, optimizer, recipe = run.task, run.optimizer, run.recipe
     videos = [video_id for batch in batches for video_id in batch["video_id"]]
     num_samples = float(summed(torch.tensor([len(videos)], dtype=torch.float64)))
     optimizer.zero_grad(set_to_none=True)
     values: dict[str, float] = {}
-    for batch in batches:
+    for number, batch in enumerate(_micro_batches(run, batches, device), start=1):
         share = len(batch["video_id"]) / num_samples
-        with arithmetic(recipe.precision, device):
-            outputs = task(on_device(batch, device))
-        numbers = {name: float(value.detach()) for name, value in outputs.items()}
-        for name, value in weighted_means(numbers, share).items():
-            values[name] = values.get(name, 0.0) + value
-        if not math.isfinite(values["loss"]):
-            raise non_finite_error(values["loss"], task, videos, facts, folder)
-        (outputs["loss"] * share).backward()
-    sum_gradients(task.parameters())
+        with accumulating(network, is_last=number == len(batches) * run.num_micro_batches):
+            with arithmetic(recipe.precision, device):
+                outputs = network(batch)
+            numbers = {name: float(value.detach()) for name, value in outputs.items()}
+            for name, value in weighted_means(numbers, share).items():
+                values[name] = values.get(name, 0.0) + value
+            if not math.isfinite(values["loss"]):
+                raise non_finite_error(values["loss"], task, videos, facts, folder)
+            # The shares of all processes add up to 1, but their gradients are averaged.
+            (outputs["loss"] * (share * num_processes())).backward()
     optimised = (value for group in optimizer.param_groups for value in group["params"])
     gradients = [value.grad for value in optimised if value.grad is not None]
     # A sum is finite only if every entry is.
@@ -313,6 +328,16 @@ def take_step(
         nn.utils.clip_grad_norm_(task.parameters(), recipe.clip_grad_norm)
     optimizer.step()
     return values
+
+
+def _micro_batches(run: Run, batches: Sequence[Batch], device: torch.device) -> Iterator[Batch]:
+    for batch in batches:
+        if run.num_micro_batches == 1:
+            yield on_device(batch, device)
+            continue
+        with arithmetic(run.recipe.precision, device):
+            parts = run.task.micro_batches(on_device(batch, device), run.num_micro_batches)
+        yield from parts
 
 
 def on_device(batch: Batch, device: torch.device) -> dict[str, Any]:
@@ -358,7 +383,7 @@ def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:
             )
     if state is not None:
         run.resume(state)
-        log.info("%s: resumed after step %d of %d", label, run.step, run.recipe.schedule.length)
+        log.info("%s: %s %d of %d", label, RESUMED, run.step, run.recipe.schedule.length)
     broadcast((*run.task.parameters(), *run.task.buffers()))
 
 

@@ -52,13 +52,13 @@ def _unit(features: Tensor) -> Tensor:
 def captured_features(task: Task, is_wanted: bool = True) -> Iterator[list[Tensor]]:
     """Capture the backbone's output with a forward hook, if `is_wanted`.
 
-    Yields a list that holds the latest detached output (N, D), or is empty.
+    Yields a list that collects the detached outputs (N, D).
     """
     backbone = getattr(getattr(task, "model", None), "backbone", None)
     captured: list[Tensor] = []
 
     def keep(module: nn.Module, arguments: object, output: Tensor) -> None:
-        captured[:] = [output.detach()]
+        captured.append(output.detach())
 
     if not is_wanted or not isinstance(backbone, nn.Module):
         yield captured
@@ -71,7 +71,7 @@ def feature_health(captured: list[Tensor]) -> dict[str, float]:
     """Return the standard deviation and effective rank of the captured features; {} if none."""
     if not captured:
         return {}
-    features = gather_rows(captured[0].float())[:MAX_ROWS]
+    features = gather_rows(torch.cat(captured).float())[:MAX_ROWS]
     if len(features) < 2 or not bool(features.isfinite().all()):
         return {}
     return {"feature_spread": embedding_spread(features), "feature_rank": effective_rank(features)}

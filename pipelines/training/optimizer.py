@@ -67,7 +67,7 @@ def shares_by_depth(backbone: Backbone, decay: float) -> dict[nn.Parameter, floa
     """
     blocks: list[list[nn.Parameter]] = []
     for name in backbone.stage_names:
-        stage = backbone.get_submodule(name)
+        stage = backbone.stage(name)
         blocks += [list(block.parameters()) for block in getattr(stage, "blocks", [stage])]
         in_blocks = {parameter for block in blocks for parameter in block}
         # The final norm belongs to the last block.

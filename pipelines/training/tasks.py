@@ -16,6 +16,7 @@ from pipelines.clips.colour import ClipColours
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import Backbone
 from pipelines.models.heads import Classifier, OrderHead
+from pipelines.models.memory import Pass
 
 # Labels are class or cluster indices from 0. All clips of a video share its class, while
 # pseudo-labels may differ between clips. Losses are in nats.
@@ -67,6 +68,8 @@ class Task(nn.Module):
     model: Classifier
     # Whether the task splits batches into its own batch norm groups.
     has_norm_groups: bool = False
+    # The entry of a batch that holds the model's input.
+    modality: str = "rgb"
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the loss and logged scalars of one batch."""
@@ -88,6 +91,28 @@ class Task(nn.Module):
         In distributed training, combine the samples with
         `pipelines.training.distributed.gather_rows`, so that all processes keep the same state.
         """
+
+    def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
+        """Return the network calls for `num_videos` of a batch, to estimate their memory."""
+        batch = videos_of(batch, slice(num_videos))
+        clips = batch[self.modality].flatten(0, -5)  # (N, C, T, H, W)
+        teachers = [child for child in self.children() if isinstance(child, FrozenTeacher)]
+        return [Pass(self.model.backbone, clips), *(Pass(teacher, batch) for teacher in teachers)]
+
+    def norm_group_size(self, batch: Batch) -> int:
+        """Return the number of consecutive videos that must share a micro-batch."""
+        return 1
+
+    def micro_batches(self, batch: Batch, num_parts: int) -> list[Batch]:
+        """Split a batch into nearly equal parts, whose gradients are accumulated."""
+        group_size = self.norm_group_size(batch)
+        num_groups = len(batch["video_id"]) // group_size
+        bounds = [group_size * (num_groups * part // num_parts) for part in range(num_parts + 1)]
+        return [videos_of(batch, slice(*span)) for span in itertools.pairwise(bounds)]
+
+
+def videos_of(batch: Batch, rows: slice) -> Batch:
+    return {name: values[rows] for name, values in batch.items()}
 
 
 class Classification(Task):

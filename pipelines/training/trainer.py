@@ -6,6 +6,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 import msgspec
@@ -15,20 +16,35 @@ from torch.distributed.elastic.multiprocessing.errors import record
 from pipelines.clips.clip_dataset import DrawStarts, LabelFunction
 from pipelines.clips.sampling import random_starts
 from pipelines.io.command import Output
+from pipelines.io.device_speeds import Speed, cpu_name, write_speed
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import module_of
 from pipelines.models.backbones import Backbone
 from pipelines.models.device import channels_last, check_precision, compile_backbones, device
 from pipelines.models.heads import merged
+from pipelines.models.memory import budget_gb
+from pipelines.models.recomputation import recompute_activations
 from pipelines.models.weights import ModelMeta, save_model
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import RecipeConfig, ValidationConfig
 from pipelines.training import clip_sources, distributed
-from pipelines.training.engine import Batches, CheckpointFolder, Measure, Run, ignore_row, train
+from pipelines.training.engine import (
+    MICRO_BATCHES,
+    Batches,
+    CheckpointFolder,
+    Measure,
+    Run,
+    ignore_row,
+    train,
+)
+from pipelines.training.fitting import Fit, choose_fit
 from pipelines.training.history_store import write_history
 from pipelines.training.live_curves import LiveCurves
 from pipelines.training.optimizer import build_optimizer, in_steps, shares_by_depth
-from pipelines.training.tasks import Task
+from pipelines.training.tasks import Classification, Task
+
+# The speed of smaller batches says more about Python's overhead than about the device.
+MIN_TIMED_MEGAPIXELS = 4
 
 
 def prepare(seed: int) -> torch.device:
@@ -90,7 +106,7 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
     _check(recipe, training)
     identity = args.stamp()
     checkpoints = CheckpointFolder(args.state, identity, args.inputs())
-    run = _new_run(task, recipe, training.num_videos)
+    run = _new_run(task, recipe, training.num_videos, _fit(training, recipe))
     # Config key compute.tensorboard.
     has_tensorboard = os.environ.get("PIPELINE_TENSORBOARD") == "1"
     is_first = distributed.rank() == 0
@@ -109,6 +125,7 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
         )
         if distributed.rank() == 0:
             _publish(run, args, training, identity)
+            _record_speed(run, args, training.clips)
             checkpoints.clear()
     distributed.leave()
 
@@ -153,8 +170,17 @@ def _check(recipe: RecipeConfig, training: Training) -> None:
         )
 
 
-def _new_run(task: Task, recipe: RecipeConfig, num_videos: int) -> Run:
+def _fit(training: Training, recipe: RecipeConfig) -> Fit:
+    if (budget := budget_gb(device())) is None:
+        return Fit()
+    (batch,) = training.batches(0, 1)
+    return choose_fit(training.task, batch, recipe, device(), budget)
+
+
+def _new_run(task: Task, recipe: RecipeConfig, num_videos: int, fit: Fit) -> Run:
     distributed.convert_batch_norm(task, device())
+    if fit.is_recomputed:
+        recompute_activations(task)
     if recipe.precision == "bfloat16":
         channels_last(task)
     compile_backbones(task)
@@ -164,7 +190,8 @@ def _new_run(task: Task, recipe: RecipeConfig, num_videos: int) -> Run:
         shares = shares_by_depth(backbone, recipe.optimizer.layer_decay)
     optimizer = build_optimizer(task.parameters(), recipe.optimizer, shares)
     schedule = in_steps(recipe.schedule, num_videos, recipe.videos_per_step)
-    return Run(task, optimizer, msgspec.structs.replace(recipe, schedule=schedule))
+    recipe = msgspec.structs.replace(recipe, schedule=schedule)
+    return Run(task, optimizer, recipe, num_micro_batches=fit.num_micro_batches)
 
 
 def _publish(
@@ -174,6 +201,8 @@ def _publish(
     notes = {"step": str(step), "num_videos": str(training.num_videos)}
     if training.validate is not None:
         notes["best_validation_score"] = f"{run.best_score:.6f}"
+    if (num_parts := max(row.get(MICRO_BATCHES, 1) for row in run.history)) > 1:
+        notes[MICRO_BATCHES] = f"{num_parts:g}"
     model = training.task.model
     meta = ModelMeta(
         args.backbone,
@@ -185,3 +214,20 @@ def _publish(
     )
     write_history(args.history, run.history, identity)
     save_model(args.out, meta, merged(state), identity)
+
+
+def _record_speed(run: Run, args: TrainingArguments, clips: ClipConfig) -> None:
+    """Store the throughput of a classifier without frozen parts, from which forecasts scale."""
+    recipe, seconds = run.recipe, [*run.step_seconds][1:]  # The first step warms up.
+    num_pixels = (
+        recipe.videos_per_step * recipe.clips_per_video * clips.num_frames * clips.crop_px**2
+    )
+    is_whole = all(weight.requires_grad for weight in run.task.parameters())
+    is_typical = is_whole and isinstance(run.task, Classification)
+    if not is_typical or not seconds or num_pixels / 1e6 < MIN_TIMED_MEGAPIXELS:
+        return
+    is_gpu = device().type == "cuda"
+    num_devices = distributed.num_processes() * (1 if is_gpu else torch.get_num_threads())
+    name = torch.cuda.get_device_name(device()) if is_gpu else cpu_name()
+    mp_per_hour = num_pixels / 1e6 * 3600 / median(seconds) / num_devices
+    write_speed(Speed(name, is_gpu, module_of(args), args.backbone, recipe.precision, mp_per_hour))

@@ -10,6 +10,7 @@ import torch
 from torch.utils.flop_counter import FlopCounterMode
 
 from pipelines.models.backbones import build_backbone
+from pipelines.models.memory import Pass, peak_bytes
 
 
 def giga_operations(network):
@@ -17,6 +18,15 @@ def giga_operations(network):
     with FlopCounterMode(display=False) as counter:
         network.eval().to("meta")(torch.empty(1, 3, 16, 112, 112, device="meta"))
     return counter.get_total_flops() / 1e9 / (16 * 112**2 / 1e6)
+
+
+def bytes_per_megapixel(network, kind):
+    """Return the peak of activations on a GPU, to train, recompute or evaluate."""
+    clips = torch.empty(256, 3, 16, 112, 112, device="meta")
+    passes = [Pass(network.train(kind != "evaluate"), clips)]
+    with torch.set_grad_enabled(kind != "evaluate"):
+        peak = peak_bytes(passes, torch.device("cuda"), is_recomputed=kind == "recompute")
+    return peak / (clips[:, 0].numel() / 1e6)
 
 
 if __name__ == "__main__":
@@ -29,3 +39,8 @@ if __name__ == "__main__":
             f"operations,{name},any,{giga_operations(network):.4g},10^9 a MP of clips,any,{today},"
             '"counted by PyTorch, forward, 1 clip of 16 x 112 x 112"\n'
         )
+        for kind in ("train", "recompute", "evaluate"):
+            sys.stdout.write(
+                f"{kind},{name},memory,{bytes_per_megapixel(network, kind):.4g},"
+                f'bytes a MP of clips,any,{today},"meta device, 256 clips of 16 x 112 x 112"\n'
+            )

@@ -120,18 +120,35 @@ class Cluster:
         lines = self.ask("sinfo", "-h", "-N", "-p", "batch,accel", "-o", "%N %T").splitlines()
         return dict(line.split() for line in lines)
 
-    def suspend(self, node: str, module: str) -> None:
-        """SIGSTOP the processes that run a Python module on a node."""
+    def processes(self, node: str, module: str) -> list[psutil.Process]:
+        """The processes that run a Python module on a node."""
+        processes = []
         for process in psutil.process_iter():
             with suppress(psutil.Error):
                 if process.environ().get("SLURMD_NODENAME") == node and module in process.cmdline():
-                    process.suspend()
+                    processes.append(process)
+        return processes
+
+    def suspend(self, node: str, module: str) -> None:
+        for process in self.processes(node, module):
+            process.suspend()
 
     def preempt(self, node: str) -> None:
         """Preempt the jobs on a node. This opens a second partition with GPUs."""
         self.ask("scontrol", "update", "PartitionName=urgent", "State=UP")
         options = "--partition=urgent", f"--nodelist={node}", "--exclusive", "--output=/dev/null"
         self.ask("sbatch", *options, "--wrap=true")
+
+    def end_time(self, job: str) -> None:
+        """Move a job's time limit to now, and wait for Slurm, which checks twice a minute."""
+        self.ask("scontrol", "update", f"JobId={job}", "EndTime=now+2")
+        state = "squeue", "-h", "-t", "all", "-j", job, "-o", "%T"
+        wait_until(lambda: "TIMEOUT" in self.ask(*state), "the time limit", 120)
+
+    def trainings(self) -> list[list[str]]:
+        """[state, memory, nodes, GPUs per node] of all fine-tuning jobs so far, in order."""
+        text = self.ask("squeue", "-h", "-t", "all", "-S", "i", "-o", "%T|%m|%D|%b|%k")
+        return [line.split("|")[:4] for line in text.splitlines() if "rule_finetune" in line]
 
     def jobs(self) -> list[tuple[str, str, str]]:
         """(rule, partition, time limit) of all jobs of workflows so far."""

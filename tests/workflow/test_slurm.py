@@ -1,4 +1,4 @@
-"""The unedited profile on a real Slurm: same table, also after a preemption and a dead node."""
+"""The unedited profile on a real Slurm: time limits, two nodes, a preemption and a dead node."""
 
 import csv
 import json
@@ -6,11 +6,14 @@ import re
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED
 from tests.workflow.conftest import once
 from tests.workflow.slurm_cluster import obstacle, running_cluster, wait_until
 from tests.workflow.test_recordings import write_days
@@ -18,6 +21,7 @@ from tests.workflow.workspace import REPOSITORY, TIMEOUT_SECONDS, Workspace, env
 
 TABLE = "results/smoke_table5.csv"
 EVENTS = "results/events/days/new.csv"
+FINETUNE = "pipelines.training.finetune"
 PROFILE = REPOSITORY / "workflow/profiles/slurm"
 SNAKEMAKE = (sys.executable, str(REPOSITORY / "tests/workflow/asking_often.py"))
 OPTIONS = (
@@ -63,6 +67,7 @@ def run_on_cluster(work, folder):
     for table in (work.folder / "results").glob("smoke_table5.*"):
         table.unlink()
     with running_cluster(folder / "cluster") as cluster:
+        limited = run_into_time_limits(work.copy(folder / "limited"), cluster)
         killed, log = run_and_kill(work, cluster)
         states = cluster.states()
         searched = search_recordings(folder / "recordings", work.code)
@@ -74,6 +79,7 @@ def run_on_cluster(work, folder):
         failed = run(work, part, "--retries", "0", *config)
         refused = run(work, part, *config, "--set-resources", "extract_flow:mem_mb=99000")
     return {
+        "limited": limited,
         "killed": killed,
         "log": log,
         "states": states,
@@ -116,7 +122,7 @@ def run_and_kill(work, cluster):
             wait_until(lambda: process.poll() is not None or has_steps(work), "training", 600.0)
             assert process.poll() is None, log_path.read_text()
             ((_, node),) = cluster.running("rule_finetune")
-            cluster.suspend(node, "pipelines.training.finetune")  # It must not finish meanwhile.
+            cluster.suspend(node, FINETUNE)  # It must not finish meanwhile.
             # An edit is for the next run: the job that is tried again knows nothing of it.
             Path(config).write_text("datasets: {smoke: nothing}")
             cluster.preempt(node)
@@ -129,6 +135,33 @@ def run_and_kill(work, cluster):
             process.kill()
     assert code == 0, log_path.read_text()
     return node, log_path.read_text()
+
+
+def run_into_time_limits(work, cluster):
+    """Without retries, end two attempts after a checkpoint and one before; finish on two nodes."""
+    model, ended = "results/evaluation/smoke/random/split1/seed0/model.pt", set()
+
+    def log():
+        return "".join(path.read_text() for path in work.folder.glob("logs/*/finetune/*"))
+
+    def new_jobs():
+        assert not answer.done(), answer.result().stdout
+        return {*cluster.running("rule_finetune")} - ended
+
+    with ThreadPoolExecutor() as background:
+        answer = background.submit(run, work, model, "--retries", "0")
+        for has_progress in (True, True, False):
+            wait_until(new_jobs, "the next attempt", 300)
+            ((job, node),) = new_jobs()
+            ended.add((job, node))
+            wait_until(partial(cluster.processes, node, FINETUNE), "the command", 300)
+            if has_progress:
+                wait_until(lambda: CHECKPOINT_SAVED in log(), "a checkpoint", 300)
+            cluster.suspend(node, FINETUNE)
+            cluster.end_time(job)
+    spread = run(work, model, "--retries", "0", "--config", "set=compute.num_nodes=2")
+    assert spread.returncode == 0, spread.stdout
+    return {"output": answer.result().stdout, "jobs": cluster.trainings(), "log": log()}
 
 
 def has_steps(work):
@@ -192,3 +225,23 @@ def test_each_recording_is_a_job_and_the_new_one_is_searched(finished):
     (log,) = folder.glob(".snakemake/log/*")
     submitted = re.findall(r"submitted with SLURM jobid .*/rule_(\w+)/", log.read_text())
     assert (submitted.count("extract_steps"), submitted.count("search_recording")) == (3, 1)
+
+
+@needs_slurm
+@pytest.mark.slow
+def test_time_limits_use_no_retry_and_no_more_memory_while_a_training_progresses(finished):
+    *attempts, _ = finished.limited["jobs"]
+
+    assert [attempt[:2] for attempt in attempts] == [["TIMEOUT", "8000M"]] * 3
+    assert finished.limited["output"].count("paused") == 2
+    assert "1 job failed" in finished.limited["output"]
+
+
+@needs_slurm
+@pytest.mark.slow
+def test_a_training_of_one_process_resumes_on_two_nodes(finished):
+    state, _, num_nodes, gpus = finished.limited["jobs"][-1]
+
+    assert (state, num_nodes) == ("COMPLETED", "2")
+    assert gpus.endswith("gpu:1")
+    assert f"process 0 of 2: finetune: {RESUMED}" in finished.limited["log"]

@@ -11,7 +11,7 @@ from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.models.backbones import BACKBONES, build_backbone
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.training import RecipeConfig, ScheduleConfig
-from tests.benchmarks.backbone_sizes import giga_operations
+from tests.benchmarks.backbone_sizes import bytes_per_megapixel, giga_operations
 from tests.commands import run_command
 
 
@@ -155,6 +155,14 @@ def test_operations_are_those_that_pytorch_counts(name):
     assert estimates.measured_throughputs()["operations", name, "any"] == pytest.approx(
         counted, 1e-2
     )
+
+
+@pytest.mark.parametrize("kind", ["train", "recompute", "evaluate"])
+def test_memory_is_that_on_the_meta_device(kind):
+    stored = {name: estimates.measured_throughputs()[kind, name, "memory"] for name in BACKBONES}
+    counted = bytes_per_megapixel(build_backbone("r2plus1d-10", 3), kind)
+
+    assert stored["r2plus1d-10"] == pytest.approx(counted, 0.05)
 
 
 def test_a_paper_takes_gpu_days_and_what_no_gpu_does():

@@ -2,9 +2,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from pipelines.costs import hardware
 from pipelines.costs.durations import with_start
 from pipelines.costs.forecast import Demand, forecast, makespan, sample_videos
 from pipelines.costs.planned_work import job_groups
+from pipelines.io.device_speeds import Speed, cpu_name, write_speed
 from pipelines.plan.evaluation import finetune
 from pipelines.plan.video import decode_frames
 
@@ -84,3 +86,39 @@ def test_lengths_come_from_the_files_that_open(make_plan, make_video, tmp_path):
     plan = make_plan(datasets={"pool": {"root": "pool", "labels": "none"}})
 
     assert [video.num_frames for video in sample_videos(plan, "pool")] == [12]
+
+
+LARGE = "backbones.appearance=r2plus1d-18"
+
+
+@pytest.fixture
+def rtx_3090(monkeypatch):
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "0,1")
+    printed = "NVIDIA RTX A6000, 49140\nNVIDIA GeForce RTX 3090, 24576\n"
+    monkeypatch.setattr(hardware.subprocess, "check_output", lambda *_, **__: printed)
+
+
+def test_the_speed_and_memory_of_this_gpu_are_used(training, rtx_3090):
+    before = training("backbones.appearance=slow-r50", "cuda")
+    for name, share in (("NVIDIA GeForce RTX 3090", 0.25), ("another GPU", 0.5)):
+        write_speed(Speed(name, True, "self_train", "r2plus1d-18", "float32", share * 150_100))
+
+    after = training("backbones.appearance=slow-r50", "cuda")
+
+    assert after.total.gpu_hours == pytest.approx(4 * before.total.gpu_hours, rel=0.02)
+    assert "RTX 3090" in after.hardware
+    assert "25.8 GB" in str(after)
+
+
+def test_a_login_node_forecasts_the_gpu_of_the_last_training(training):
+    write_speed(Speed("NVIDIA A30", True, "self_train", "r2plus1d-18", "bfloat16", 50_000))
+
+    assert training(LARGE).gpu == "NVIDIA A30"
+
+
+def test_the_speed_of_this_processor_is_used(training, monkeypatch):
+    monkeypatch.setattr(hardware, "slowness", lambda: 1.0)
+    write_speed(Speed(cpu_name(), False, "self_train", "r2plus1d-18", "float32", 100.0))
+    megapixels = 2000 * 16 * 8 * 56**2 / 1e6
+
+    assert training(LARGE).seconds == pytest.approx(3600 * megapixels / 100, rel=0.02)

@@ -30,7 +30,8 @@ class Marked(RaftNetwork):
     """Gives flow that names the two frames: their mean grey level, right and down."""
 
     def __init__(self) -> None:
-        self.module, self.num_encoded = nn.Module(), 0
+        nn.Module.__init__(self)
+        self.module, self.num_encoded = nn.Linear(1, 1), 0
         self.module.fnet, self.module.cnet = self.features, self.context
 
     def features(self, images):
@@ -228,3 +229,13 @@ def test_a_download_is_kept_and_used_again(tmp_path, monkeypatch, small, saved):
     assert len(downloads) == 1
     assert records[0] == records[1]
     assert "raft_small-things-b7d9f997.ckpt" in records[0]
+
+
+def test_a_batch_has_no_more_pairs_than_fit_the_budget(monkeypatch):
+    monkeypatch.setenv("PIPELINE_DEVICE_MEMORY_GB", "0.015")
+    network, sizes = RaftNetwork("small"), []
+    network.module.cnet.register_forward_hook(lambda *call: sizes.append(len(call[-1])))
+    raft = RaftFlow(network, RaftParameters(batch_pairs=8, num_updates=1), CPU)
+
+    assert len([*raft.stream(sliding(9))]) == 8
+    assert 1 < max(sizes) < 8

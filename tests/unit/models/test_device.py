@@ -47,7 +47,7 @@ COMPILE = torch.compile
 
 
 @pytest.fixture
-def is_chosen(monkeypatch):
+def is_compilation_enabled(monkeypatch):
     monkeypatch.setenv(VARIABLE, "True")
 
 
@@ -72,7 +72,7 @@ def test_nothing_is_compiled_unless_it_is_chosen(monkeypatch):
         assert context is None
 
 
-def test_without_a_compiler_it_is_refused(is_chosen, monkeypatch):
+def test_without_a_compiler_it_is_refused(is_compilation_enabled, monkeypatch):
     monkeypatch.setenv("PATH", "")
     monkeypatch.delenv("CC", raising=False)
 
@@ -80,7 +80,7 @@ def test_without_a_compiler_it_is_refused(is_chosen, monkeypatch):
         compile_backbones(small_task())
 
 
-def test_other_shapes_run_as_written(is_chosen, monkeypatch):
+def test_other_shapes_run_as_written(is_compilation_enabled, monkeypatch):
     task, graphs = small_task(), []
     # Nothing is compiled to machine code here.
     monkeypatch.setenv("CC", "any")
@@ -104,7 +104,7 @@ def test_other_shapes_run_as_written(is_chosen, monkeypatch):
 
 @pytest.mark.gpu
 @pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU in this machine")
-def test_on_a_gpu_compiled_networks_agree(is_chosen):
+def test_on_a_gpu_compiled_networks_agree(is_compilation_enabled):
     task = Classification(build_classifier("r2plus1d-tiny", 3, 2, 0.0, seed=0), "rgb").to(GPU)
     clips = torch.randn(4, 3, 8, 48, 48, device=GPU)
     found = []

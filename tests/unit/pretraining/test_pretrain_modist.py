@@ -6,6 +6,7 @@ import torch
 from torch import nn
 
 from pipelines.flow.edge_store import EdgeSettings, EdgeShardWriter
+from pipelines.io import memory_budget
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.models.backbones import Backbone
 from pipelines.models.heads import Classifier, build_classifier
@@ -15,6 +16,8 @@ from pipelines.pretraining.momentum_contrast import EMPTY, Embedder, Embeddings,
 from pipelines.pretraining.pretrain_modist import MotionDistillation, take_subset
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import ModistOptions, MotionOptions, SourceSubset
+from pipelines.training import trainer
+from pipelines.training.fitting import Fit
 from pipelines.training.history_store import read_history
 from tests.tiny_dataset import NUM_FRAMES, RECIPE, SIZE, TEST, TRAIN
 
@@ -244,3 +247,17 @@ def test_larger_subsets_hold_smaller_ones_and_all_is_all():
     assert all(small < large for small, large in itertools.pairwise(nested))
     assert nested[-1] == set(VIDEOS)
     assert take_subset(VIDEOS[::-1], None) == VIDEOS
+
+
+def test_micro_batches_keep_shuffled_batch_norm_and_the_queues(train, monkeypatch, caplog):
+    caplog.set_level("INFO")
+    recipe = {"batch_size": 12, "optimizer": {"name": "sgd", "learning_rate": 1e-5}}
+    monkeypatch.setenv(memory_budget.VARIABLE, "1")
+    whole, whole_history = train({"num_groups": 3}, **recipe)
+    assert str(Fit()) in caplog.text
+    monkeypatch.setattr(trainer, "choose_fit", lambda *_: Fit(True, 2))
+
+    split, split_history = train({"num_groups": 3}, name="split", **recipe)
+
+    torch.testing.assert_close(split.state, whole.state, rtol=1e-4, atol=1e-6)
+    np.testing.assert_allclose(split_history["loss"], whole_history["loss"], rtol=1e-4)

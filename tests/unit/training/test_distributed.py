@@ -20,7 +20,6 @@ from pipelines.training.distributed import (
     num_processes,
     rank,
     seed_step,
-    sum_gradients,
     summed,
 )
 from pipelines.training.monitors import FILE_NAME
@@ -38,7 +37,6 @@ def test_a_single_process_sends_nothing():
     assert summed(rows) is rows
     assert gather_lists(["a"]) == ["a"]
     broadcast([rows])
-    sum_gradients([torch.nn.Parameter(torch.ones(2))])
     leave()
 
 
@@ -96,12 +94,12 @@ def test_rows_and_numbers_are_joined_by_rank(joint):
 
 
 @pytest.mark.distributed
-def test_gradients_are_summed_and_absent_ones_stay_absent(joint):
+def test_gradients_are_averaged_and_absent_ones_stay_absent(joint):
     for found in joint[0]:
-        one, other, neither = found["collectives"]["gradients"]
-        assert one.tolist() == [3.0, 6.0]
-        assert other.tolist() == [3.0]
-        assert neither is None
+        weight, bias, unused = found["collectives"]["gradients"]
+        assert weight.tolist() == [[1.5, 3.0]]
+        assert bias.tolist() == [1.0]
+        assert unused is None
 
 
 @pytest.mark.distributed

@@ -8,7 +8,7 @@ from torch.nn import functional
 from torch.optim import SGD
 
 from pipelines.settings.training import RecipeConfig
-from pipelines.training.engine import take_step
+from pipelines.training.engine import Run, take_step
 from pipelines.training.monitors import NonFiniteError
 from pipelines.training.tasks import Task
 
@@ -52,7 +52,9 @@ def batch_of(first, last):
 
 def stepped(task, batches, folder, **recipe):
     optimizer = SGD(task.parameters(), lr=0.5)
-    return take_step(task, optimizer, batches, RecipeConfig(**recipe), CPU, FACTS, folder)
+    return take_step(
+        Run(task, optimizer, RecipeConfig(**recipe)), task, batches, CPU, FACTS, folder
+    )
 
 
 @pytest.mark.parametrize("places", [(0, 6, 12), (0, 4, 8, 12), (0, 3, 12), (0, 1, 2, 12)])

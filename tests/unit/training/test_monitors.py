@@ -56,9 +56,9 @@ def test_the_last_output_of_the_published_backbone_is_seen(task):
         expected = task.model.features(clips)
     task.model(clips[:2])
 
-    assert torch.equal(seen[0], expected)
+    assert torch.equal(seen[-1], expected)
     assert not seen[0].requires_grad
-    assert feature_health(seen) == {
+    assert feature_health(seen[-1:]) == {
         "feature_spread": embedding_spread(expected),
         "feature_rank": effective_rank(expected),
     }

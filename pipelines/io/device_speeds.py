@@ -1,0 +1,43 @@
+"""Training speeds that jobs have measured in this working folder, for later forecasts."""
+
+import platform
+import re
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from pipelines.io.atomic import digest_of, write_bytes
+
+FOLDER = Path("benchmarks/speeds")
+
+
+class Speed(msgspec.Struct, frozen=True):
+    device: str  # A GPU's name as nvidia-smi prints it, or `cpu_name()`.
+    is_gpu: bool
+    command: str
+    backbone: str
+    precision: str
+    mp_per_hour: float  # Megapixels of clips, on one GPU or one core.
+
+
+def cpu_name() -> str:
+    with suppress(OSError):
+        if match := re.search(r"model name\s*: (.+)", Path("/proc/cpuinfo").read_text("utf-8")):
+            return match[1]
+    return platform.processor()
+
+
+def write_speed(speed: Speed) -> None:
+    """Store a measurement in place of the last one of its kind."""
+    kind = f"{speed.device} {speed.command} {speed.backbone} {speed.precision}"
+    write_bytes(FOLDER / f"{digest_of(kind.encode())[:12]}.json", msgspec.json.encode(speed))
+
+
+def read_speeds() -> list[Speed]:
+    """Return the measurements, oldest first. A damaged one only makes a forecast less exact."""
+    speeds = []
+    for path in sorted(FOLDER.glob("[!.]*.json"), key=lambda path: path.stat().st_mtime):
+        with suppress(msgspec.DecodeError):
+            speeds.append(msgspec.json.decode(path.read_bytes(), type=Speed))
+    return speeds

@@ -1,0 +1,61 @@
+"""Activation checkpointing: keep each block's input, and recompute the rest in the backward pass.
+
+Chen et al., "Training Deep Nets with Sublinear Memory Cost", 2016. Results do not change.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
+from functools import partial
+
+import torch
+from torch import nn
+from torch.utils.checkpoint import checkpoint
+
+from pipelines.models.stages import Backbone, Blocks
+
+
+def recompute_activations(network: nn.Module) -> None:
+    """Checkpoint the blocks of all backbones in a network, in place. No parameter is renamed."""
+    for backbone in network.modules():
+        if isinstance(backbone, Backbone):
+            for name in backbone.stage_names:
+                for block in _blocks(backbone.stage(name)):
+                    block.forward = partial(_checkpointed, block, block.forward)
+
+
+def _blocks(module: nn.Module) -> list[nn.Module]:
+    """Return the blocks in a container. A sequence of plain layers, such as a stem, is one."""
+    nested = [child for child in module.children() if [*child.children()]]
+    if nested and isinstance(module, nn.Sequential | nn.ModuleList | Blocks):
+        return [block for child in nested for block in _blocks(child)]
+    return [module]
+
+
+def _checkpointed(
+    block: nn.Module, forward: Callable[..., object], *args: object, **kwargs: object
+) -> object:
+    if not torch.is_grad_enabled():
+        return forward(*args, **kwargs)
+    forward = partial(forward, **kwargs)
+    if torch.compiler.is_compiling():
+        # A compiled graph updates its buffers once, and accepts no context like the one below.
+        return checkpoint(forward, *args, use_reentrant=False)
+    contexts = nullcontext(), _temporary_buffers(block)
+    return checkpoint(forward, *args, use_reentrant=False, context_fn=lambda: contexts)
+
+
+@contextmanager
+def _temporary_buffers(block: nn.Module) -> Iterator[None]:
+    """Let a block work on copies of its buffers, so that batch norm counts each batch once."""
+    originals = [
+        (layer, name, buffer)
+        for layer in block.modules()
+        for name, buffer in layer.named_buffers(recurse=False)
+    ]
+    for layer, name, buffer in originals:
+        setattr(layer, name, buffer.clone())
+    try:
+        yield
+    finally:
+        for layer, name, buffer in originals:
+            setattr(layer, name, buffer)

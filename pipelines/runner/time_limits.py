@@ -1,0 +1,45 @@
+"""Continue a training that Slurm has stopped at its time limit, if it has made progress."""
+
+import logging
+import re
+from contextlib import suppress
+from pathlib import Path
+
+from pipelines.io.progress import CHECKPOINT_SAVED
+from pipelines.plan.job import Snakemake
+
+# How the Slurm plugin reports a job that has reached its time limit.
+TIMEOUT = "SLURM status is: 'TIMEOUT'"
+
+
+class TimeLimits(logging.Handler):
+    """Log handler that keeps such an attempt from counting, for retries and for memory.
+
+    Snakemake then submits the job again, which also works where Slurm does not requeue jobs.
+    """
+
+    def __init__(self, workflow: Snakemake) -> None:
+        super().__init__()
+        self._workflow = workflow
+        self._steps: dict[int, int] = {}  # The step of each job's checkpoint at its last timeout.
+
+    def emit(self, record: logging.LogRecord) -> None:
+        fields = vars(record)
+        if fields.get("event") != "job_error" or TIMEOUT not in (fields.get("rule_msg") or ""):
+            return
+        for job in [*self._workflow.scheduler.running]:
+            if job.jobid != fields["jobid"] or not job.log:
+                continue
+            step = _checkpoint_step(Path(job.log[0]))
+            if step > self._steps.get(job.jobid, 0):
+                # The other handlers don't report a record with `continues_after` as a failure.
+                self._steps[job.jobid] = fields["continues_after"] = step
+                job.attempt -= 1  # The scheduler adds 1 after this message.
+
+
+def _checkpoint_step(log: Path) -> int:
+    """Return the step of the last checkpoint that an attempt has logged, or 0."""
+    with suppress(OSError):
+        steps = re.findall(rf"{CHECKPOINT_SAVED} (\d+)", log.read_text("utf-8", errors="replace"))
+        return max(map(int, steps), default=0)
+    return 0

@@ -68,3 +68,9 @@ def output_file(endings: str = "") -> Callable[[str], Path]:
 def print_line(line: str) -> None:
     sys.stdout.write(f"{line}\n")
     sys.stdout.flush()
+
+
+def add_backbone_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--backbone", metavar="FILE.py:NAME", help="code to run, for a model with your own backbone"
+    )

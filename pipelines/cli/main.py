@@ -17,6 +17,7 @@ motion export results/clips_model --format onnx           a network, or the mode
 motion export model.pt --format torchvision -o net.pth    a pretrained backbone
 motion download ucf101                                    a dataset used in the papers
 motion make results/demo.html                             any other result of the workflow
+motion runs                                               stored runs, their scores and settings
 """
 
 import argparse
@@ -31,6 +32,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from pipelines.cli import download, make, recordings, train
 from pipelines.cli.arguments import (
+    add_backbone_option,
     add_machine_options,
     apply_machine_options,
     output_file,
@@ -146,6 +148,7 @@ def build_parser() -> argparse.ArgumentParser:
         "model.pt, including pretrained ones: a state dict for that library, or pt2 (torch.export)",
     )
     export.add_argument("-o", "--out", type=Path, help="output folder or file")
+    add_backbone_option(export)
 
     label = commands.add_parser("label", help="label videos in the browser, or import labels")
     label.set_defaults(command=_label)
@@ -178,6 +181,7 @@ def build_parser() -> argparse.ArgumentParser:
 def _add_model(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("model", metavar="MODEL", help="model folder, or model.pt of a trained run")
     parser.add_argument("--device", choices=["cpu", "cuda"], help="default: a GPU if available")
+    add_backbone_option(parser)
 
 
 def _add_videos(parser: argparse.ArgumentParser) -> None:
@@ -226,7 +230,7 @@ def _predict(args: argparse.Namespace) -> None:
     from pipelines.inference.model_folder import load_model
 
     if args.out is None:
-        model = load_model(args.model, args.device)
+        model = load_model(args.model, args.device, args.backbone)
         _results(model, args.videos, args.every, args.shown, is_printing=True)
         return
     from pipelines.inference.predict_videos import class_table, write_class_table
@@ -259,7 +263,7 @@ def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Pred
     from pipelines.io.unfinished import Unfinished
 
     with Unfinished(args.out, Prediction) as unfinished:
-        model = load_model(args.model, args.device)
+        model = load_model(args.model, args.device, args.backbone)
         predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
         yield model, predictions
 
@@ -270,7 +274,7 @@ def _search(args: argparse.Namespace) -> None:
     from pipelines.inference.search import caption, nearest, search_page
 
     query_paths = {os.path.abspath(video): video for video in args.videos}  # noqa: PTH100
-    model = load_model(args.model, args.device)
+    model = load_model(args.model, args.device, args.backbone)
     indexed = read_results(args.index, model)
     indexed_by_path = {
         os.path.abspath(entry.video): entry  # noqa: PTH100 - normalises ".."
@@ -299,7 +303,7 @@ def _export_backbone(args: argparse.Namespace) -> None:
         )
     from pipelines.inference.export_backbone import export_backbone
 
-    description = export_backbone(path, args.format, args.out)
+    description = export_backbone(path, args.format, args.out, args.backbone)
     print_line(f"{args.out}: {description} describes the architecture and its input")
 
 
@@ -311,7 +315,7 @@ def _export_onnx(args: argparse.Namespace) -> None:
     if len(args.models) > 1:
         raise ConfigError("expected one model for an ONNX file; it cannot average several")
     path = Path(args.models[0])
-    model = load_model(path, "cpu")
+    model = load_model(path, "cpu", args.backbone)
     if isinstance(model.members[0], Events):
         raise ConfigError(f"{path}: expected a classifier of clips for ONNX, found a detector")
     if not isinstance(model.config.members[0], NetworkConfig):

@@ -1,8 +1,9 @@
-"""`motion make` builds results with Snakemake; `motion clean` removes unused ones."""
+"""`motion make` builds results with Snakemake, `runs` lists them, and `clean` removes some."""
 
 import argparse
 import sys
 
+from pipelines.cli.arguments import print_line
 from pipelines.runner.launch import run_here
 
 HELP = """\
@@ -32,6 +33,18 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     clean = commands.add_parser("clean", help="list or remove unused results")
     clean.set_defaults(command=_clean)
     clean.add_argument("--remove", action="store_true", help="delete the listed folders")
+    runs = commands.add_parser("runs", help="list stored runs with their scores and settings")
+    runs.set_defaults(command=_runs)
+    runs.add_argument(
+        "methods", nargs="*", metavar="METHOD", help="such as motionfit; default: all"
+    )
+
+
+def _runs(args: argparse.Namespace) -> None:
+    from pipelines.runner.stored_runs import list_runs
+
+    for line in list_runs(args.methods):
+        print_line(line)
 
 
 def _clean(args: argparse.Namespace) -> None:

@@ -5,7 +5,13 @@ import math
 from contextlib import suppress
 from pathlib import Path
 
-from pipelines.cli.arguments import add_machine_options, output_file, print_line, seconds
+from pipelines.cli.arguments import (
+    add_backbone_option,
+    add_machine_options,
+    output_file,
+    print_line,
+    seconds,
+)
 from pipelines.inference.paths import check_model
 from pipelines.io.errors import ConfigError, as_command
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
@@ -15,6 +21,7 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
     find = commands.add_parser("find", help="detect events in recordings")
     find.set_defaults(command=_find)
     find.add_argument("model", metavar="MODEL", help="model folder")
+    add_backbone_option(find)
     find.add_argument("recordings", nargs="+", metavar="VIDEO", help="files or folders")
     find.add_argument(
         "-o",
@@ -133,10 +140,10 @@ def _positive(text: str) -> float:
 
 @as_command()
 def _find(args: argparse.Namespace) -> None:
-    from pipelines import find_events
+    from pipelines import find_events, load_model
 
     events = find_events(
-        args.model,
+        load_model(args.model, "cpu", args.backbone) if args.backbone else args.model,
         args.recordings,
         args.out,
         sensitivity=args.sensitivity,

@@ -6,11 +6,12 @@ An item is a dict with:
 
 - ``video_id``;
 - ``rgb`` ``(R, 3, T, S, S)`` and/or ``flow`` ``(R, 2, T, S, S)``, float32;
+- ``edges`` ``(R, C, T, S, S)`` float32, if there is a store of motion maps;
 - ``first_frame`` and ``last_frame`` (inclusive), ``(R,)`` int64;
 - ``label`` ``(R,)`` int64, if there is a label function;
 - in training, the video's ``index`` and a per-sample ``seed`` for later augmentation.
 
-The RGB and flow of a clip share frames, crop and flip. Flow fields start at the clip's frames.
+All modalities of a clip share frames, crop and flip. Flow fields start at the clip's frames.
 """
 
 import functools
@@ -34,8 +35,9 @@ from pipelines.clips.transforms import (
     spread_crops,
     training_crop,
 )
+from pipelines.flow.edge_store import MAP_KINDS, EdgeStore
 from pipelines.flow.extract_flow import UNITS_PER_PX, FlowStore
-from pipelines.io.arrays import IntArray
+from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.video.frame_store import FrameReader, FrameStore
@@ -79,7 +81,9 @@ class ClipReader:
         config: ClipConfig,
         label: LabelFunction | None,
         videos: Sequence[str] = (),  # video ids that the stores must contain
+        edges: EdgeStore | None = None,
     ) -> None:
+        self._edges = edges
         self._stores = [store for store in (frames, flow) if store is not None]
         sizes = {store.size for store in self._stores}
         if len(sizes) != 1:
@@ -137,12 +141,42 @@ class ClipReader:
             standardise = config.standardise_flow
             scale = UNITS_PER_PX * (1 if standardise else config.flow_scale_px)
             item["flow"] = torch.from_numpy(flow_input(fields, crops, scale, standardise))
+        if self._edges is not None:
+            pairs = zip(np.split(indices, len(crops)), crops, strict=True)
+            maps = [self._motion_maps(self._edges, video_id, *pair) for pair in pairs]
+            item["edges"] = torch.from_numpy(np.stack(maps))
         # `torch.tensor` takes several times as long as `from_numpy`.
         item["first_frame"], item["last_frame"] = map(torch.from_numpy, np.array(spans).T.copy())
         if self.label is not None:
             labels = [self.label(video_id, *span) for span in spans]
             item["label"] = torch.from_numpy(np.array(labels, np.int64))
         return item
+
+    def _motion_maps(
+        self, store: EdgeStore, video_id: str, indices: IntArray, crop: Crop
+    ) -> FloatArray:
+        """Return one clip's maps (C, T, S, S), which may be stored at another size than frames."""
+        maps = store.read(video_id, np.maximum(indices, store.first_frame)).swapaxes(0, 1)
+        scale = np.divide(maps.shape[2:], self.size(video_id))
+        top, left = np.floor(scale * (crop.top, crop.left)).astype(int)
+        height, width = np.ceil(scale * crop.side).astype(int)
+        windows, size = (
+            maps[..., top : top + height, left : left + width],
+            (self.config.crop_px,) * 2,
+        )
+        clip = np.array(
+            [
+                [cv2.resize(one, size, interpolation=cv2.INTER_AREA) for one in row]
+                for row in windows
+            ]
+        )
+        is_flow = store.kind == "raw-flow"
+        if crop.is_flipped:
+            clip = clip[..., ::-1]
+            if is_flow:
+                clip[0] *= -1
+        limit = self.config.flow_scale_px if is_flow else MAP_KINDS[store.kind].limit
+        return np.clip(clip / limit, -1, 1).astype(np.float32)
 
 
 class ClipDataset(Dataset[Item]):
@@ -162,16 +196,19 @@ class ClipDataset(Dataset[Item]):
         label: LabelFunction | None = None,
         draw_starts: DrawStarts = random_starts,
         raw: bool = False,
+        edges: EdgeStore | None = None,
     ) -> None:
-        self._reader = ClipReader(frames, flow, config, label, videos)
+        self._reader = ClipReader(frames, flow, config, label, videos, edges)
         self._videos, self._config = list(videos), config
         self._num_clips, self._draw_starts, self._raw = num_clips, draw_starts, raw
 
     def __len__(self) -> int:
         return len(self._videos)
 
-    def __getitem__(self, key: SampleKey) -> Item:
+    def __getitem__(self, key: SampleKey | int) -> Item:
         """Sample and augment the clips of one video; the same key always gives the same clips."""
+        if not isinstance(key, SampleKey):  # An index from a plain DataLoader.
+            key = SampleKey(key, int(torch.randint(2**62, ())))
         config, reader = self._config, self._reader
         video_id = self._videos[key.index]
         rng = np.random.default_rng([key.seed, key.index])

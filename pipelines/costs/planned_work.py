@@ -108,11 +108,16 @@ def _training(plan: Plan, stage: Stage) -> Training:
     )
 
 
+def _motion_pathway(stage: Stage) -> Section | None:
+    recipe = stage.settings["recipe"]
+    return recipe["options"]["motion"] if recipe["objective"] == "modist" else None
+
+
 def _extra_work(plan: Plan, stage: Stage) -> Work | None:
     """Return the additional work of a pretraining job: MoDist's motion network, or K-means."""
     if "edges" not in stage.made_from:
         return _clustering(plan, stage)
-    if not (motion := stage.settings["recipe"]["options"].get("motion")):
+    if not (motion := _motion_pathway(stage)):
         return None
     training, clips = _training(plan, stage), motion["clips"]
     shape = replace(training.clips, num_frames=clips["num_frames"], crop_px=clips["crop_px"])
@@ -125,7 +130,7 @@ def _loading(plan: Plan, stage: Stage, num_frames: int) -> tuple[Loading, ...]:
     """Return the data loaded per video when sampling `num_frames` frames."""
     size = _frames(_earlier(plan, stage, "index")).size
     loading = [Loading(s, size, num_frames) for s in ("frames", "flow") if s in stage.made_from]
-    if "edges" in stage.made_from and (motion := stage.settings["recipe"]["options"].get("motion")):
+    if "edges" in stage.made_from and (motion := _motion_pathway(stage)):
         size = _frames_of_maps(plan, _earlier(plan, stage, "edges")).size
         loading.append(Loading("motion maps", size, 2 * motion["clips"]["num_frames"]))
     return tuple(loading)

@@ -43,7 +43,7 @@ def grad_cam(model: Classifier, clips: torch.Tensor, outputs: torch.Tensor) -> F
     Selvaraju et al., ICCV 2017. The last stage's map is upsampled trilinearly and divided by its
     maximum per clip, giving values in [0, 1]. A map without positive evidence is all zeros.
     """
-    last = model.backbone.get_submodule(model.backbone.stage_names[-1])
+    last = model.backbone.last_layer()
     maps = LayerGradCam(model, last).attribute(clips, outputs, relu_attributions=True)
     enlarged = functional.interpolate(
         maps.detach().float(), clips.shape[2:], mode="trilinear", align_corners=False

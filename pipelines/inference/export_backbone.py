@@ -10,6 +10,7 @@ import msgspec
 import torch
 
 from pipelines.io.atomic import write_bytes, write_text
+from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.frameworks import COUNTERPARTS
@@ -21,7 +22,7 @@ PROGRAM = "pt2"
 RULE = "that trained it"
 
 
-def export_backbone(path: Path, library: str, out: Path) -> Path:
+def export_backbone(path: Path, library: str, out: Path, code: str | None = None) -> Path:
     """Write a network without its classifier to `out`; return the JSON file that describes it."""
     description_path = out.with_suffix(".json")
     suffixes = (".pt2",) if library == PROGRAM else (".pth", ".pyth", ".pt")
@@ -36,7 +37,9 @@ def export_backbone(path: Path, library: str, out: Path) -> Path:
             f"{modality}; use --format {' or '.join([*libraries, PROGRAM])}. The format {PROGRAM} "
             "needs only PyTorch to load"
         )
-    backbone, clips = load_classifier(path, RULE)[0].backbone, _training_clips(stored)
+    clips = _training_clips(stored)
+    with allowing_backbone(code, {name: (clips.num_frames, clips.crop_px) if clips else None}):
+        backbone = load_classifier(path, RULE)[0].backbone
     description = {
         "format": library,
         "backbone": name,

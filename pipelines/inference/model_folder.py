@@ -15,11 +15,13 @@ import numpy as np
 import safetensors.numpy
 from numpy.typing import NDArray
 
+from pipelines.inference.members import NetworkConfig
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.paths import MODEL_CONFIG, check_model
 from pipelines.inference.student_member import StudentMember
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.provenance import written_by
 
@@ -30,12 +32,14 @@ CONFIG, WEIGHTS, CARD = MODEL_CONFIG, "model.safetensors", "README.md"
 ONNX = "model.onnx"  # default output of `motion export --format onnx`
 
 
-def load_model(path: str | Path, device: str | None = None) -> Model:
+def load_model(path: str | Path, device: str | None = None, backbone: str | None = None) -> Model:
     """Load a trained model.
 
     Args:
         path: A model folder, or a `model.pt` that is still in the project that trained it.
         device: "cpu" or "cuda". Defaults to a GPU if one is available, including Apple's (MPS).
+        backbone: For a model with [your own backbone](own_code.md#a-backbone), its code as
+            `FILE.py:NAME`. The name that the model records is never run.
 
     Raises:
         ConfigError: If there is no model at `path`.
@@ -54,7 +58,10 @@ def load_model(path: str | Path, device: str | None = None) -> Model:
         from pipelines.inference.trained_run import read_run
 
         config, arrays = joined([read_run(folder)])
-    return Model(config, arrays, device)
+    networks = [member for member in config.members if isinstance(member, NetworkConfig)]
+    shapes = {one.backbone: (one.clips.num_frames, one.clips.crop_px) for one in networks}
+    with allowing_backbone(backbone, shapes):
+        return Model(config, arrays, device)
 
 
 def student_of(model: Model, path: Path) -> tuple[Path, StudentMember]:

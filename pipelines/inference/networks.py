@@ -23,7 +23,7 @@ from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.device import device as device_named
 from pipelines.models.device import exclusive
 from pipelines.models.encoder_files import EncoderInput
-from pipelines.models.heads import Classifier, build_classifier, score_video
+from pipelines.models.heads import Classifier, build_classifier, load_state, score_video
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.video.decoding import FrameArray, VideoReader, open_video
 from pipelines.video.frame_store import JpegFrames, to_jpeg
@@ -41,8 +41,9 @@ class Network(Member):
         self.network: Classifier = build_classifier(
             backbone, NUM_CHANNELS["rgb"], num_classes, 0.0, seed=0
         )
-        self.network.load_state_dict(
-            {name: torch.from_numpy(np.array(array)) for name, array in arrays.items()}
+        load_state(
+            self.network,
+            {name: torch.from_numpy(np.array(array)) for name, array in arrays.items()},
         )
         self._device = device_named(device)
         self.network.eval().to(self._device)

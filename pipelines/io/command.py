@@ -13,7 +13,9 @@ from typing import Annotated, Any, TypeVar, get_args
 
 import msgspec
 
+from pipelines.io import code_loading
 from pipelines.io.atomic import explained_full_disk
+from pipelines.io.code_files import Code
 from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, PipelineError, listed
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.memory_budget import explained_full_gpu
@@ -90,6 +92,7 @@ def read_arguments(kind: type[A], given: Sequence[str]) -> A:
     values = json.loads(path.read_bytes()) if path else {}
     types = {field.name: field.type for field in msgspec.structs.fields(kind)}
     if "made_from" in values:
+        code_loading.allowed.update(msgspec.convert(values.get("code", {}), dict[str, Code]))
         # Several commands may share a stage; each takes only the settings that it declares.
         values = {name: value for name, value in values["settings"].items() if name in types}
     for name, text in options.items():

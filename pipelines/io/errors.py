@@ -243,3 +243,8 @@ def error_number(error: BaseException) -> int | None:
         return error.errno
     match = re.search(r"errno = (\d+)", str(error))
     return int(match[1]) or None if match else None
+
+
+def refuse_breakpoint(*args: object, **kwargs: object) -> None:
+    """Replace `breakpoint()` in jobs, where it would wait with its prompt in the log."""
+    raise ConfigError("breakpoint() needs a terminal, which jobs lack; run this job under pdb")

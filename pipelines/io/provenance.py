@@ -23,7 +23,8 @@ class Stamp(TypedDict):
 
     It is JSON, stored in an HDF5 attribute, Parquet metadata, a model's key or a PNG text chunk.
     The outputs of probe_videos and list_action_boxes record only `module`, `code` and `config`, so
-    that reruns give byte-identical files.
+    that reruns give byte-identical files. A training that ran a user's code adds `own_code`, with
+    the text of its files as JSON.
     """
 
     module: str  # The command that wrote the file.

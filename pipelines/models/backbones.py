@@ -11,8 +11,10 @@ from functools import partial
 import torch
 from torch import nn
 
+from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
 from pipelines.models.factorised import r2plus1d_10, r2plus1d_18, r2plus1d_tiny, s3d
+from pipelines.models.own_backbone import build_own_backbone
 from pipelines.models.published_encoder import build_encoder
 from pipelines.models.resnet3d import motion_r50, r2d3d_18, r3d_18, slow_r18, slow_r50
 from pipelines.models.stages import RGB_CHANNELS, Backbone, he_fan_out
@@ -46,11 +48,16 @@ BACKBONES: dict[str, Callable[[int], Backbone]] = {
 }
 
 
-def build_backbone(name: str, in_channels: int) -> Backbone:
+def build_backbone(name: str, in_channels: int, seed: int = 0) -> Backbone:
     """Build a backbone; call `initialise_weights` or load a state dict afterwards.
 
-    `name` is a key of `BACKBONES`, or `encoder:NAME` for a pretrained encoder.
+    `name` is a key of `BACKBONES`, `encoder:NAME` for a pretrained encoder, or `FILE.py:NAME` for a
+    user's code. Only that initialises itself, from `seed`.
     """
+    if is_reference(name):
+        with torch.random.fork_rng(devices=[]):
+            torch.default_generator.manual_seed(seed)
+            return build_own_backbone(name, in_channels)
     is_published = name.startswith(ENCODER_PREFIX) and in_channels == RGB_CHANNELS
     if name not in BACKBONES and not is_published:
         raise ConfigError(f"unknown backbone {name!r}; choose one of {', '.join(BACKBONES)}")

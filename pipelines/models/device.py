@@ -18,6 +18,7 @@ from torch.nn import functional
 from pipelines.io.errors import ConfigError, MissingGpuError
 from pipelines.io.gpu_slots import reserve_gpu
 from pipelines.models.backbones import Backbone
+from pipelines.models.own_backbone import OwnBackbone
 from pipelines.settings.training import Precision
 
 log = logging.getLogger(__name__)
@@ -164,7 +165,9 @@ def compile_backbones(task: nn.Module) -> None:
             f"{', '.join(COMPILERS)} is on PATH and CC names none; install one or set it to false"
         )
     for part in task.modules():
-        if isinstance(part, Backbone):
+        if isinstance(part, OwnBackbone):
+            part.network.compile(dynamic=False)
+        elif isinstance(part, Backbone):
             part.forward_map = torch.compile(  # type: ignore[method-assign]
                 part.forward_map, dynamic=False
             )

@@ -2,6 +2,7 @@
 
 import itertools
 import math
+import textwrap
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
@@ -87,11 +88,22 @@ def build_classifier(
     backbone: str, in_channels: int, num_classes: int, dropout: float, seed: int
 ) -> Classifier:
     """Build a classifier whose initial weights depend only on `seed`."""
-    network = build_backbone(backbone, in_channels)
+    network = build_backbone(backbone, in_channels, seed)
     with torch.random.fork_rng(devices=[]):
         model = Classifier(network, num_classes, dropout)
     initialise_weights(model, torch.Generator().manual_seed(seed))
     return model
+
+
+def load_state(model: Classifier, state: Mapping[str, Tensor]) -> None:
+    """Load stored weights, which a user's backbone may no longer fit."""
+    try:
+        model.load_state_dict(state)
+    except RuntimeError as error:
+        raise ConfigError(
+            "the stored weights do not fit the backbone; use the code that they were trained "
+            f"with. {textwrap.shorten(str(error), 400)}"
+        ) from error
 
 
 def take_backbone(model: Classifier, trained: Classifier) -> None:

@@ -109,7 +109,9 @@ def peak_bytes(
             outputs = [network(one) for network, one in zip(networks, inputs, strict=True)]
             if losses := [output.sum() for output in _tensors(outputs) if output.requires_grad]:
                 torch.autograd.backward(losses)
-    except (RuntimeError, TypeError) as error:
+    except PipelineError:
+        raise
+    except Exception as error:  # A user's code can raise anything.
         raise NoEstimateError(
             f"memory can't be estimated on the meta device, so batches may not fit: {error}"
         ) from error

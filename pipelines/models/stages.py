@@ -36,7 +36,8 @@ def he_fan_out(layer: nn.Module, generator: torch.Generator) -> None:
         nn.init.zeros_(layer.bias)
     elif isinstance(layer, nn.Linear):
         nn.init.normal_(layer.weight, 0.0, 0.01, generator=generator)
-        nn.init.zeros_(layer.bias)
+        if layer.bias is not None:
+            nn.init.zeros_(layer.bias)
 
 
 def he_fan_in(layer: nn.Module, generator: torch.Generator) -> None:
@@ -144,6 +145,10 @@ class Backbone(nn.Module):
 
     def stage(self, name: str) -> nn.Module:
         return self.get_submodule(name)
+
+    def last_layer(self) -> nn.Module:
+        """Return the module that makes the last feature map."""
+        return self.stage(self.stage_names[-1])
 
     def forward_map(self, clips: torch.Tensor) -> torch.Tensor:
         """Return the last stage's feature map, (N, C, T, H, W) -> (N, D, T', H', W')."""

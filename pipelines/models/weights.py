@@ -18,7 +18,7 @@ import torch
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ContractError, listed, raise_machine_error, remedy
 from pipelines.models.backbones import NUM_CHANNELS
-from pipelines.models.heads import Classifier, build_classifier
+from pipelines.models.heads import Classifier, build_classifier, load_state
 
 ARTIFACT = "model"
 VERSION = 1
@@ -118,7 +118,7 @@ def load_classifier(path: Path, rule: str) -> tuple[Classifier, ModelMeta]:
     meta = stored.meta
     channels = NUM_CHANNELS[meta.modality]
     model = build_classifier(meta.backbone, channels, meta.num_classes, meta.dropout, seed=0)
-    model.load_state_dict(stored.state)
+    load_state(model, stored.state)
     model.eval()
     return model, meta
 

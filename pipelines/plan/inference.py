@@ -4,6 +4,7 @@ import json
 from contextlib import suppress
 from pathlib import Path
 
+from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import MOTION, described, features_folder, looks_folder
 from pipelines.plan.datasets import MODEL_SUBSETS, STUDENT_SUBSETS
@@ -94,5 +95,8 @@ def predict_videos(plan: Plan, target: str, dataset: str, shard: str) -> Stage:
         for name, folder in folders.items():
             paths = described(plan, dataset, folder=folder, subsets=subsets)
             stored[name] = [path for path in paths if f"/shard-{shard}." in path]
+    if is_reference(plan.setting(plan.preset(target), "backbones.appearance")):
+        # A stage may run the backbones of the models that it is made from.
+        stored["networks"] = [run.model for run in _first_runs(plan, target).values()]
     root = plan.root(dataset)  # Predictions contain file paths.
     return Stage({"model": f"results/{target}_model", "root": root}, content=root, **stored)

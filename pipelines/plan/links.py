@@ -8,7 +8,7 @@ from pathlib import Path
 from pipelines.io.errors import PipelineError
 from pipelines.io.link_result import leads_to, link
 from pipelines.plan.plan import Plan
-from pipelines.plan.stage import SETTINGS, Stages, new_input
+from pipelines.plan.stage import CODE_FOLDER, SETTINGS, Stages, new_input
 
 # Without symlinks, larger files are copied only if their documented path is requested.
 MAX_COPIED_BYTES = 10_000_000
@@ -29,11 +29,24 @@ def link_all(stages: Stages, addresses: Iterable[str]) -> None:
     """Link the finished files of some stages and of their upstream stages."""
     for address in stages.with_earlier(addresses):
         for file in Path(stages[address].folder).rglob("[!.]*"):
-            if file.is_file() and file.name != SETTINGS:
+            is_code = (
+                file.is_relative_to(Path(stages[address].folder, CODE_FOLDER))
+                and file.suffix == ".py"
+            )
+            if file.is_file() and file.name != SETTINGS and not is_code:
                 # The folder may be read-only, or a copy open in another program.
                 with suppress(OSError, PipelineError):
                     for path in documented(stages, address, file):
                         link(path, file, may_copy=file.stat().st_size <= MAX_COPIED_BYTES)
+                        if file.name == "steps.csv":
+                            _unlink_other_events(path.parent, file.parent)
+
+
+def _unlink_other_events(named: Path, hashed: Path) -> None:
+    """Remove the links to an earlier training's events, which TensorBoard would join to these."""
+    for path in named.glob("tensorboard/events.out.tfevents.*"):
+        if not (hashed / path.relative_to(named)).exists():
+            path.unlink()
 
 
 def linked_file(plan: Plan, folder: str, preset: str, file: str) -> list[str]:

@@ -3,6 +3,8 @@
 import os
 from pathlib import Path
 
+from pipelines.io.atomic import digest_of
+from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.models.encoder_files import check_name, local_digests
 from pipelines.plan.flow import clip_stores
@@ -10,7 +12,7 @@ from pipelines.plan.plan import Plan, file_digest
 from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.trajectories import cluster_vectors, vectors_of
 from pipelines.plan.video import frames_for
-from pipelines.settings.sections import Section, as_given
+from pipelines.settings.sections import Section, as_given, canonical
 
 
 @addressed("results/pretraining")
@@ -35,6 +37,11 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
         made_from["watched_frames"] = frames_for(plan, preset, f"{place}.clips")
     backbone = plan.setting(preset, "backbones.appearance")
     settings = {"backbone": backbone, "recipe": as_given(values), "seed": seed}
+    if "code" in values:
+        # Only the user's code knows what these mean, even if one is called `frame_size` or `root`.
+        settings["recipe"]["options"] = values["options"]
+        made_from["content"] = digest_of(canonical(values["options"]).encode())
+        return Stage(settings, command="pretrain_own", **made_from)
     return Stage(settings, command=f"pretrain_{values['objective']}", **made_from)
 
 
@@ -80,6 +87,8 @@ def import_weights(plan: Plan, preset: str, weights: str) -> Stage:
         raise ConfigError(f"{place}: no weights {weights!r}; choices: {choices}")
     path, layout = os.path.expanduser(entries[weights]["path"]), entries[weights]["layout"]  # noqa: PTH111
     settings = {"backbone": plan.setting(preset, "backbones.appearance"), "layout": layout}
+    if is_reference(settings["backbone"]):
+        settings |= plan.sections(preset, "clips")
     if layout == "transformers":
         return Stage(settings | {"encoder": path}, content=local_digests(path))
     if not Path(path).is_file():

@@ -180,6 +180,7 @@ class Rules:
             return Stage.read(folder / SETTINGS)
         stage: Stage = self._call(function, *arguments)
         stage.name_command(function.__name__)
+        self._plan.stages.add_code(stage)
         stage.folder = slashed(folder)
         return stage
 

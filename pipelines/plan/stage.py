@@ -10,12 +10,15 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from functools import wraps
+from functools import cache, wraps
 from pathlib import Path
 from typing import Any, Protocol, TypeVar, TypeVarTuple
 
+import msgspec
+
 from pipelines.features import step_source
 from pipelines.io.atomic import digest_of, write_text
+from pipelines.io.code_files import is_reference, read_code
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import results_version
 from pipelines.settings.sections import Section, canonical
@@ -23,7 +26,7 @@ from pipelines.settings.training import LabelsConfig
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 ADDRESS = re.compile(r"(?<![0-9a-f])[0-9a-f]{12}(?![0-9a-f])")
-SETTINGS = "settings.json"
+SETTINGS, CODE_FOLDER = "settings.json", "code"
 # Settings of results with a fixed path, such as tables.
 SETTINGS_FOLDER = Path("results/settings")
 LAST_ADDRESSES = SETTINGS_FOLDER / "addresses.json"
@@ -86,12 +89,14 @@ class Stage:
 
     def __init__(self, settings: Section, command: str = "", **made_from: Any) -> None:  # noqa: ANN401
         self.settings, self.command, self.made_from = settings, command, made_from
+        self.code: Section = {}  # The user's code that its jobs may run, see `Stages.add_code`.
 
     @classmethod
     def read(cls, path: Path) -> "Stage":
         stored = json.loads(path.read_bytes())
         stage = cls(stored["settings"], stored["version"].split()[0], **stored["made_from"])
         stage.version, stage.folder = stored["version"], path.parent.as_posix()
+        stage.code = stored.get("code", {})
         return stage
 
     @property
@@ -104,11 +109,22 @@ class Stage:
         self.version = results_version(self.command)
 
     def _described(self) -> Section:
-        return {"version": self.version, "made_from": self.made_from, "settings": self.settings}
+        values = {"version": self.version, "made_from": self.made_from, "settings": self.settings}
+        return values | ({"code": self.code} if self.code else {})
 
     def text(self) -> str:
         """Return the content of the settings file."""
         return json.dumps(self._described(), indent=1, sort_keys=True)
+
+    def copy_code(self) -> None:
+        """Write the user's code beside the settings, for people to read and compare."""
+        for code in self.code.values() if "backbone" in self.settings else ():
+            for file, text in code["files"].items():
+                # `../net.py` and `/lab/net.py` must stay inside the folder too.
+                parts = [
+                    "_" if part in ("..", Path(file).anchor) else part for part in Path(file).parts
+                ]
+                write_if_changed(Path(self.folder, CODE_FOLDER, *parts), text)
 
     def digest(self) -> str:
         hashed = self._described() | {"settings": hashed_settings(self.settings)}
@@ -160,6 +176,7 @@ class Stages(dict[str, Stage]):
         self.names: defaultdict[str, set[str]] = defaultdict(set)
         self.is_frozen = False  # A frozen run reuses the last hashes and ignores edits.
         self._saved: set[str] = set()
+        self._read_code = cache(read_code)  # All stages of a run get one version.
 
     def __missing__(self, address: str) -> Stage:
         for folder in (*FOLDERS, f"results/{step_source.FOLDER}"):
@@ -169,6 +186,20 @@ class Stages(dict[str, Stage]):
             f"{address}: found no {SETTINGS} for this hash; replace it with the name of a "
             "preset or target"
         )
+
+    def add_code(self, stage: Stage) -> None:
+        """Give a stage the code that its settings name, and the backbones of its input models."""
+        settings, recipe = stage.settings, stage.settings.get("recipe", {})
+        if self._read_code.cache_info().currsize:
+            for address in sorted(self.keys() & ADDRESS.findall(canonical(stage.made_from))):
+                upstream = self[address].code.items()
+                stage.code |= {name: code for name, code in upstream if "clip_shape" in code}
+        if objective := recipe.get("code"):
+            stage.code[objective] = msgspec.to_builtins(self._read_code(objective))
+        if is_reference(backbone := settings.get("backbone", "")):
+            clips = settings.get("clips") or recipe["clips"]
+            shape = {"clip_shape": [clips["num_frames"], clips["crop_px"]]}
+            stage.code[backbone] = msgspec.to_builtins(self._read_code(backbone)) | shape
 
     def with_earlier(self, addresses: Iterable[str]) -> set[str]:
         """Return these hashes and those of all their upstream stages in this plan."""
@@ -183,6 +214,7 @@ class Stages(dict[str, Stage]):
         """Write the settings files of a stage and its upstream stages."""
         for unsaved in self.with_earlier({address} - self._saved) - self._saved:
             write_if_changed(self[unsaved].path, self[unsaved].text())
+            self[unsaved].copy_code()
             self._saved.add(unsaved)
 
     def remember(self) -> None:
@@ -215,6 +247,7 @@ def addressed(
             if call not in stages.planned:
                 stage = describe(plan, *names)
                 stage.name_command(describe.__name__)
+                stages.add_code(stage)
                 digest = stage.digest()[:12]
                 stage.folder = f"{folder}/{digest}"
                 if stages.is_frozen and Path(folder, stages.last.get(call, "?")).is_dir():

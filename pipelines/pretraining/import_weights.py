@@ -18,6 +18,7 @@ from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.encoder_files import licence
 from pipelines.models.factorised import S3D_STAGES
 from pipelines.models.heads import build_classifier
+from pipelines.models.own_backbone import OwnBackbone
 from pipelines.models.published_encoder import encoder_backbone, load_encoder
 from pipelines.models.transformers import MVIT_DEPTHS
 from pipelines.models.weights import ModelMeta, read_checkpoint, save_model, unprefixed_keys
@@ -73,7 +74,7 @@ class KeyMap:
     def target(self, key: str) -> str | None:
         """Translate an unprefixed checkpoint key to the backbone's key; None if unmapped."""
         parts = key.split(".")
-        for length in range(len(parts) - 1, 0, -1):
+        for length in range(len(parts), 0, -1):
             module = self.modules.get(".".join(parts[:length]))
             if module is not None:
                 return ".".join((module, *parts[length:]))
@@ -89,6 +90,9 @@ def load_weights(
     the backbone is left unchanged.
     """
     maps = {**KEY_MAPS.get(name, {}), OURS: KeyMap(_same(backbone.stage_names), ("backbone.",))}
+    if isinstance(backbone, OwnBackbone):
+        roots = {key.partition(".")[0] for key in backbone.network.state_dict()}
+        maps[OURS] = KeyMap({root: f"network.{root}" for root in roots}, ("backbone.network.",))
     if layout not in maps:
         raise ConfigError(
             f"unknown layout {layout!r} of weights for {name}; choose one of {', '.join(maps)}"
@@ -328,7 +332,7 @@ class ImportWeights(Arguments, kw_only=True):
 def main(args: ImportWeights) -> None:
     model = build_classifier(args.backbone, NUM_CHANNELS["rgb"], 0, 0.0, seed=0)
     if args.weights:
-        origin = _load_file(model.backbone, args, args.weights)
+        origin = load_file(model.backbone, args.backbone, args.layout, args.weights)
     else:
         published = encoder_backbone(load_encoder(args.encoder))
         model.backbone.load_state_dict(published.state_dict())
@@ -337,11 +341,11 @@ def main(args: ImportWeights) -> None:
     save_model(args.out, meta, model.state_dict(), args.stamp())
 
 
-def _load_file(backbone: Backbone, args: ImportWeights, path: Path) -> dict[str, str]:
+def load_file(backbone: Backbone, name: str, layout: str, path: Path) -> dict[str, str]:
     """Load a checkpoint into a backbone; return its checksum and the skipped keys."""
     state = read_checkpoint(path)
     try:
-        skipped = load_weights(backbone, args.backbone, state, args.layout)
+        skipped = load_weights(backbone, name, state, layout)
     except ContractError as error:
         raise ContractError(f"{path}: {error}") from error
     with path.open("rb") as file:

@@ -166,15 +166,21 @@ class Context:
         return dataclasses.replace(self, videos=videos, held=held)
 
 
-def clip_training(context: Context, task: Task) -> Training:
-    """Set up training on random RGB clips, and validation on a fixed sample of such clips."""
+def clip_training(
+    context: Context, task: Task, num_held_clips: int = clip_sources.VALIDATION_CLIPS
+) -> Training:
+    """Set up training on random clips, and validation on a fixed sample of such clips."""
     source, clips, seed = context.source, context.clips, context.seed
-    held = ClipDataset(context.held, source.frames, None, clips, clip_sources.VALIDATION_CLIPS)
+    held = ClipDataset(
+        context.held, source.frames, source.flow, clips, num_held_clips, edges=context.edges
+    )
     return Training(
         task,
         clips,
         len(context.videos),
-        clip_sources.training_batches(source, context.videos, clips, None, context.recipe, seed),
+        clip_sources.training_batches(
+            source, context.videos, clips, None, context.recipe, seed, edges=context.edges
+        ),
         clip_sources.sampled_score(held, len(held), seed),
     )
 

@@ -10,12 +10,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from pipelines.io.errors import PipelineError
 from pipelines.runner import slurm
+from pipelines.runner.jobs import pdb_command
 from pipelines.runner.terminal import job_name
 
 # Lines that `pipelines.io.command` logs.
 _ERROR = re.compile(r"^\d\d:\d\d:\d\d ERROR (\w+Error: )?")
 _PROGRESS = re.compile(r"^\d\d:\d\d:\d\d (DEBUG|INFO|WARNING) ")
+# In a traceback, only a user's files have relative paths.
+_OWN_FRAME = re.compile(r' +File "[^/:"][^:"]*\.py", line')
 _WORD = re.compile(r"\w")
 # The parts of an executor's message that explain nothing: its command line, and stock phrases.
 _FILLER = re.compile(
@@ -35,6 +39,7 @@ class Attempts:
     reasons: list[str] = field(default_factory=list)
     # Modification time of the command's log before the current attempt, which may never start.
     log_time: int | None = None
+    pdb_command: str = ""
 
 
 class Failures(logging.Handler):
@@ -75,6 +80,9 @@ class Failures(logging.Handler):
         job.reasons.append(reason if len(reason) <= MAX_REASON else f"{reason[:MAX_REASON]} ...")
         written = [log for log, content in zip(logs, lines, strict=False) if content]
         job.logs = written or job.logs
+        if lines[0]:
+            with suppress(OSError, ValueError, PipelineError):  # For example, the disk is full.
+                job.pdb_command = pdb_command(fields.get("shellcmd") or "", Path(logs[0]))
 
     def last_reason(self, job_id: int) -> str:
         return self.started[job_id].reasons[-1]
@@ -89,6 +97,8 @@ class Failures(logging.Handler):
         for reasons, jobs in sorted(groups.items()):
             details = "\n".join(reasons).splitlines() or ["see Snakemake's message above"]
             details += [f"log: {log}" for log in jobs[0].logs]
+            if jobs[0].pdb_command:
+                details.append(f"debug: {jobs[0].pdb_command}")
             lines += [*(f"  {job.name}" for job in jobs), *(f"    {line}" for line in details)]
         lines.append("Finished work is kept. Fix the cause, then run the same command again.")
         return "\n".join(lines)
@@ -104,7 +114,8 @@ def reason_in(lines: Sequence[str], is_explained: bool = False) -> str:
     worded = [line for line in lines if _WORD.search(line)]
     reason = _ERROR.sub("", (errors or worded or [""])[-1].strip())
     if reason and not _PROGRESS.match(reason):
-        return reason
+        own_frames = [line.strip() for line in lines if _OWN_FRAME.match(line)]
+        return "\n".join([reason, *own_frames[-1:]])
     if not is_explained and shutil.disk_usage(".").free < MIN_FREE_BYTES:
         return "the disk is full, so that it could not even write its log"
     last = f" after: {reason}" if reason else ", before it logged anything"

@@ -24,7 +24,7 @@ from snakemake.shell import shell
 from pipelines.io import shared_imports
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import WORKFLOW_VARIABLE
-from pipelines.io.system import IS_WINDOWS
+from pipelines.io.system import IS_WINDOWS, command_line
 from pipelines.plan.job import Snakemake
 
 COMMAND_FAILED = "the command ended with exit code"
@@ -63,7 +63,13 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
     except OSError as error:
         raise RuleException(f"cannot write {log}: {error.strerror}", rule=rule) from None
     with output:
-        process = subprocess.Popen(words, stdout=output, stderr=output, env=os.environ | variables)
+        process = subprocess.Popen(
+            words,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            env=os.environ | variables,
+        )
     with measured(process.pid, job["bench_record"]):
         process.wait()
     if process.returncode:
@@ -87,9 +93,17 @@ def requests_gpu(resources: Mapping[str, Any]) -> bool:
     return bool(resources.get("gpu")) or "gpu" in str(resources.get("gres"))
 
 
-def within_limit(words: Sequence[str], file: Path) -> list[str]:
+def pdb_command(line: str, log: Path) -> str:
+    """Return the command that runs a job's command line under pdb, in one process."""
+    words = shlex.split(line[line.index(" -m pipelines.") :])
+    return command_line(
+        ["python", "-m", "pdb", *within_limit(words, log.with_suffix(".args"), limit=0)]
+    )
+
+
+def within_limit(words: Sequence[str], file: Path, limit: int = MAX_COMMAND_LENGTH) -> list[str]:
     """Move the arguments of a long `python -m pipelines...` to a file, which `@FILE` names."""
-    if len(subprocess.list2cmdline(words)) <= MAX_COMMAND_LENGTH:
+    if len(subprocess.list2cmdline(words)) <= limit:
         return [*words]
     first = 1 + next(index for index, word in enumerate(words) if word.startswith("pipelines."))
     write_bytes(file, os.fsencode("\n".join(words[first:])))

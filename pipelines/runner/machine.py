@@ -33,6 +33,7 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         "PYTHONSAFEPATH": 1,
         # File names and reports need UTF-8, which a cluster's locale may lack.
         "PYTHONUTF8": 1,
+        "PYTHONBREAKPOINT": "pipelines.io.errors.refuse_breakpoint",
         "OMP_WAIT_POLICY": "passive",
         "OMP_NUM_THREADS": compute["num_threads"],
         "MKL_NUM_THREADS": compute["num_threads"],

@@ -23,7 +23,7 @@ from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
 from pipelines.costs import device_memory, forecast
-from pipelines.io import shared_imports
+from pipelines.io import memory_budget, shared_imports
 from pipelines.io.atomic import check_closed, check_path_length, explained_full_disk
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import project_folder
@@ -47,6 +47,7 @@ from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
 from pipelines.runner.terminal import Terminal
 from pipelines.runner.time_limits import TimeLimits
+from pipelines.runner.trials import try_stages
 
 # The time estimate is printed only for runs of at least this many seconds.
 MIN_FORECAST_SECONDS = 10
@@ -143,6 +144,10 @@ class SnakemakeRun:
                 execute()
                 for line in forecast.dry_run_lines(plan, self._waiting_jobs(), self._num_cores()):
                     logger.info(line)
+                if not workflow.deployment_settings.deployment_method:
+                    try_stages(
+                        plan.stages, self._waiting_jobs(), self._environment, with_weights=False
+                    )
                 return
             stack.enter_context(self._configuration.snapshot(workflow))
             if executor == "slurm":
@@ -206,7 +211,7 @@ class SnakemakeRun:
         self.cluster.check_gpus(waiting)
         if not self._workflow.touch:
             check_nodes(waiting, self._workflow.local_exec)
-            self._check_memory()
+            self._check_networks()
         if self._workflow.local_exec and not self._workflow.deployment_settings.deployment_method:
             commands = {job.rule: job for job in waiting if job.is_shell}.values()
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
@@ -221,11 +226,16 @@ class SnakemakeRun:
         for number in stop_signals():
             signal.signal(number, self._end_quietly)
 
-    def _check_memory(self) -> None:
-        compute = self._plan.settings.compute
-        if budget_gb := device_memory.known_budget_gb(compute, self._workflow.local_exec):
-            needs = device_memory.memory_needs(self._plan, self._waiting_jobs())
-            device_memory.check_fit(needs, budget_gb)
+    def _check_networks(self) -> None:
+        """Stop if a network can't fit its device, or if a user's code or checkpoint is wrong."""
+        plan, jobs = self._plan, self._waiting_jobs()
+        budget_gb = device_memory.known_budget_gb(plan.settings.compute, self._workflow.local_exec)
+        if budget_gb:
+            device_memory.check_fit(device_memory.memory_needs(plan, jobs), budget_gb)
+        # The code may need packages that only the jobs' conda environment or container has.
+        if not self._workflow.deployment_settings.deployment_method:
+            budget = {memory_budget.VARIABLE: str(budget_gb or "")}
+            try_stages(plan.stages, jobs, self._environment | budget)
 
     def _announce(self) -> None:
         """Print the forecast of time and disk space, and ask before starting an oversized run."""

@@ -12,9 +12,10 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from statistics import mean, median
-from threading import Timer
+from threading import Event, Thread, Timer
 from typing import Any
 
 from rich.console import Console, Group, RenderableType
@@ -26,7 +27,7 @@ from rich.text import Text
 
 from pipelines.costs.durations import duration, with_start
 from pipelines.features import step_source
-from pipelines.io.progress import LOG_SECONDS, Logged, logged_progress
+from pipelines.io.progress import LOG_SECONDS, RESUMED, Logged, logged_progress
 from pipelines.plan.stage import SETTINGS, Stage
 from pipelines.plan.training import parse_teacher
 from pipelines.runner.jobs import COMMAND_FAILED
@@ -163,10 +164,24 @@ class RunningJob:
         self._started = time.monotonic()
         # An earlier job may have left its progress in the same log.
         self._logged, self._logged_at = logged_progress(log), 0.0
+        self._known_resumption = self._resumption()
 
     @property
     def seconds(self) -> float:
         return time.monotonic() - self._started
+
+    def _resumption(self) -> str:
+        """Return the log's line on resuming, with its time, or ""."""
+        with suppress(OSError), self.log.open(encoding="utf-8", errors="replace") as lines:
+            return next((line for line in islice(lines, 100) if RESUMED in line), "")
+        return ""
+
+    def news(self) -> str:
+        """Return, only once, that this job has resumed from a checkpoint; otherwise ""."""
+        before, self._known_resumption = self._known_resumption, (line := self._resumption())
+        return (
+            f"{self.name}: {line[line.index(RESUMED) :].strip()}" if line and line != before else ""
+        )
 
     def progress(self) -> Logged | None:
         """Return the last logged progress, extrapolated to now."""
@@ -182,9 +197,11 @@ class RunningJob:
         return logged._replace(done=done, seconds_left=round(logged.seconds_left - passed))
 
     def outcome(self) -> tuple[str, list[str]]:
-        """Return the test accuracy as a suffix for the job's name, and the first warnings."""
+        """Return the test scores as a suffix for the job's name, and the first warnings."""
         text = self.log.read_text("utf-8", errors="replace") if self.log.is_file() else ""
         measured = re.findall(r"top-1 [\d.]+ % on \d+ test videos", text)
+        if recalls := re.findall(r"R@\d+ [\d.]+ %", text):
+            measured = [", ".join(recalls)]
         logged = _WARNING.findall(text)
         more = len(logged) - NUM_WARNINGS
         warnings = logged[:NUM_WARNINGS] + ([f"{more} more in {self.log}"] if more > 0 else [])
@@ -215,7 +232,7 @@ class Terminal(logging.Handler):
         self._ended: defaultdict[str, list[float]] = defaultdict(list)
         self._failed: set[int] = set()
         self._num_jobs = self._num_gathering = self._most_at_once = 0
-        self._started = time.monotonic()
+        self._started, self._has_ended = time.monotonic(), Event()
         self._live = Live(
             get_renderable=self._now, console=console, refresh_per_second=1, transient=True
         )
@@ -232,10 +249,21 @@ class Terminal(logging.Handler):
     def __enter__(self) -> "Terminal":
         if self.console.is_terminal and not self.console.is_dumb_terminal:
             self._live.start()
+        Thread(target=self._watch_logs, daemon=True).start()
         return self
 
     def __exit__(self, *error: object) -> None:
+        self._has_ended.set()
         self._live.stop()
+
+    def _watch_logs(self) -> None:
+        while not self._has_ended.wait(QUICK_SECONDS):
+            for job in [*self._jobs.values()]:
+                self._say_news(job)
+
+    def _say_news(self, job: RunningJob) -> None:
+        if news := job.news():
+            self.say(news)
 
     def summary(self) -> str:
         if not self._num_jobs:
@@ -327,6 +355,7 @@ class Terminal(logging.Handler):
         job = self._jobs.pop(fields["job_id"], None)
         if job is None:
             return
+        self._say_news(job)
         self._ended[job.rule].append(job.seconds)
         result, warnings = job.outcome()
         if result or warnings or job.seconds >= QUICK_SECONDS:
@@ -338,6 +367,7 @@ class Terminal(logging.Handler):
         job = self._jobs.pop(fields["jobid"], None)
         if job is None:
             return
+        self._say_news(job)
         self._failed.add(fields["jobid"])
         if step := fields.get("continues_after"):
             self.say(f"{self._ending('paused', job)}: time limit; it continues after step {step}")

@@ -18,6 +18,7 @@ from pipelines.settings.methods import LOOKS_ROWS, METHODS, REFERENCE_ROWS, ROWS
 from pipelines.settings.overrides import combined
 from pipelines.settings.preset import Preset
 from pipelines.settings.presets import Presets, UnknownKeyError, check_keys, resolved
+from pipelines.settings.pretraining import tagged
 from pipelines.settings.sections import (
     KnownNames,
     Section,
@@ -254,7 +255,7 @@ def _objectives(presets: Iterable[Section]) -> dict[str, str]:
         recipes = preset.get("pretraining")
         for name, recipe in recipes.items() if isinstance(recipes, dict) else ():
             if isinstance(recipe, dict) and "objective" in recipe:
-                objectives[name] = str(recipe["objective"])
+                objectives[name] = str(tagged(recipe)["objective"])
     return objectives
 
 

@@ -4,6 +4,7 @@ from typing import Annotated, Literal, get_args
 
 from msgspec import Meta
 
+from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.clustering import ClusteringConfig
@@ -49,7 +50,9 @@ class BaselineRecipe(SupervisedRecipe, kw_only=True):
 class BackbonesConfig(Config):
     """Network architectures."""
 
-    motion: BackboneName = "r2plus1d-18"  # Backbone for optical flow.
+    # Backbone for optical flow: a built-in one, as listed for MoDist's `options.motion.backbone`,
+    # or [your own](own_code.md#a-backbone) as `FILE.py:NAME`.
+    motion: str = "r2plus1d-18"
     # Backbone for RGB: any choice of `motion`, or `encoder:NAME` for V-JEPA 2 or VideoMAE.
     appearance: str = "r2plus1d-18"
 
@@ -83,7 +86,9 @@ class WeightsConfig(Config):
     # (r3d-18, r3d-34). `slowfast` is SlowFast's projects/contrastive_ssl with MoCo, BYOL, SimCLR
     # and SwAV (slow-r50). `severe` covers the eight methods of SEVERE-BENCHMARK (r2plus1d-18).
     # `imagenet` inflates 2D ResNets of torchvision.models (r3d-18, r3d-34, slow-r18, slow-r50).
-    # `ours` is a model.pt of this project. `transformers` is a published encoder, by its folder or
+    # `ours` is a model.pt of this project, or a plain state dict of the backbone under any prefix;
+    # it is the layout for your own backbone, such as torchvision's r3d_18, which is not r3d-18.
+    # `transformers` is a published encoder, by its folder or
     # its name on huggingface.co (with `backbones.appearance: encoder:NAME`).
     layout: Literal[
         "torchvision",
@@ -151,12 +156,18 @@ def check_whole(preset: Preset, key_path: str) -> None:
         init_from = getattr(preset.training, name).init_from
         if init_from is not None:
             check_one_of(f"{key_path}.training.{name}.init_from", init_from, added)
-    backbone = preset.backbones.appearance
-    if not backbone.startswith(ENCODER_PREFIX):
-        check_one_of(f"{key_path}.backbones.appearance", backbone, get_args(BackboneName))
+    _check_backbones(preset.backbones, key_path)
     for name in preset.pretraining:
         _check_init_from(name, preset, key_path)
     _check_crops(preset, key_path)
+
+
+def _check_backbones(backbones: BackbonesConfig, key_path: str) -> None:
+    for key, name in {"motion": backbones.motion, "appearance": backbones.appearance}.items():
+        is_encoder = key == "appearance" and name.startswith(ENCODER_PREFIX)
+        if not is_encoder and not is_reference(name):
+            choices = *get_args(BackboneName), "FILE.py:NAME"
+            check_one_of(f"{key_path}.backbones.{key}", name, choices)
 
 
 def _check_init_from(name: str, preset: Preset, key_path: str) -> None:

@@ -20,6 +20,7 @@ from pipelines.io.errors import ConfigError, check_one_of, did_you_mean
 from pipelines.settings.checks import as_plain, converted
 from pipelines.settings.methods import METHODS
 from pipelines.settings.preset import RECIPES, Preset, check_whole
+from pipelines.settings.pretraining import OWN_OBJECTIVE, tagged
 from pipelines.settings.relative import absolute
 from pipelines.settings.sections import (
     KnownNames,
@@ -108,11 +109,23 @@ def checked(preset: Section, key_path: str) -> Section:
 def _typed(preset: Section, key_path: str) -> Preset:
     """Validate each section of a preset, but not the constraints between them."""
     try:
-        return converted(_completed(preset), Preset, key_path)
+        return _converted(_completed(preset), key_path)
     except ConfigError:
         # Report an error in the preset's `clips` once, not for each recipe that inherits it.
-        converted(preset, Preset, key_path)
+        _converted(preset, key_path)
         raise
+
+
+def _converted(preset: Section, key_path: str) -> Preset:
+    if recipes := _section(preset, "pretraining"):
+        preset = preset | {"pretraining": {name: tagged(one) for name, one in recipes.items()}}
+    return converted(preset, Preset, key_path)
+
+
+def _is_own_option(preset: Section, path: str) -> bool:
+    """Return whether a path is in the options of a user's objective, which only its code knows."""
+    recipe, is_option, _ = path.partition(".options.")
+    return bool(is_option) and _section(preset, recipe).get("objective") == OWN_OBJECTIVE
 
 
 def _completed(preset: Section) -> Section:
@@ -133,7 +146,7 @@ def resolved(layers: Sequence[Section], key_path: str) -> Section:
     except (ConfigError, TypeError):  # A scalar instead of a section raises a TypeError.
         # Report the key that was set incorrectly, not every key that inherits from it.
         written = _apply_layers(layers, merged)
-        converted(written, Preset, key_path)
+        _converted(written, key_path)
         _typed(written, key_path)
         raise
     return preset
@@ -147,7 +160,7 @@ def check_keys(preset: Section, changes: Iterable[str], key_path: str) -> None:
 
 
 def _check_key(section: Section, path: str, key_path: str) -> None:
-    if not is_known(section, path):
+    if not is_known(section, path) and not _is_own_option(section, path):
         hint = did_you_mean(path, paths(section))
         raise UnknownKeyError(f"{key_path}: unknown preset key {path}{hint}")
 
@@ -173,7 +186,7 @@ def _apply_layers(
 
 def _defaults(recipe: Any) -> Section:  # noqa: ANN401 - unvalidated
     """Return the paper's defaults for a recipe's objective, or {} for an unknown objective."""
-    kind = RECIPES.get(str(recipe.get("objective"))) if isinstance(recipe, dict) else None
+    kind = RECIPES.get(str(tagged(recipe).get("objective"))) if isinstance(recipe, dict) else None
     return as_plain(kind()) if kind else {}
 
 
@@ -250,10 +263,12 @@ class Presets(KnownNames[Section]):
                 protocol = ""
         plain = self._build_cached(root, "{}", protocol)
         for path in changes:
-            if not is_known(plain, path):
+            if not is_known(plain, path) and not _is_own_option(plain, path):
                 raise ConfigError(f"{path}: preset {root} has no such key")
         differing = {
-            path: value for path, value in sorted(changes.items()) if at_path(plain, path) != value
+            path: value
+            for path, value in sorted(changes.items())
+            if not is_known(plain, path) or at_path(plain, path) != value
         }
         # A value that a section has already can still change those that inherit from it: for
         # example, `evaluation.finetuning.trainable` that of `evaluation.methods.random`.

@@ -1,9 +1,11 @@
 """Section `pretraining` of a preset: common settings, then those of each objective."""
 
-from typing import Annotated, Literal, get_args
+import re
+from typing import Annotated, Any, Literal, get_args
 
 from msgspec import Meta
 
+from pipelines.io.code_files import is_reference
 from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.clustering import FeatureClusters, ReclusteringConfig
 from pipelines.settings.training import (
@@ -384,6 +386,47 @@ class StcRecipe(ImageTransferRecipe, kw_only=True, tag_field="objective", tag="s
     options: StcOptions = StcOptions()
 
 
+class OwnRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="FILE.py:NAME"):
+    """[Your own objective](own_code.md), such as `speed.py:Speed`."""
+
+    validation: ValidationConfig = ValidationConfig(0.0)
+    clips_per_video: Count = 1
+    batch_size: Count = SelfTrainingRecipe().batch_size
+    schedule: ScheduleConfig = SelfTrainingRecipe().schedule
+    checkpoint: Literal["best", "last"] = "last"
+    options: dict[str, Any] = {}  # Keyword arguments of your class.
+    code: str = ""  # Filled in from `objective`.
+
+    def __post_init__(self) -> None:
+        if "rgb" not in self.reads:
+            raise ValueError(f"reads: expected rgb for the backbone, found {[*self.reads]}; add it")
+        if self.prior:
+            raise ValueError(f"prior: expected null for your own objective, found {self.prior}")
+
+
+OWN_OBJECTIVE = str(OwnRecipe.__struct_config__.tag)
+
+
+def tagged(recipe: Any) -> Any:  # noqa: ANN401 - unvalidated
+    """Give a recipe whose objective names a file the form of an `OwnRecipe`."""
+    objective = recipe.get("objective") if isinstance(recipe, dict) else None
+    if not is_reference(objective) or objective == OWN_OBJECTIVE:
+        return recipe
+    options = _with_numbers(recipe.get("options", {}))
+    return recipe | {"objective": OWN_OBJECTIVE, "code": objective, "options": options}
+
+
+def _with_numbers(value: object) -> object:
+    """Convert numbers such as 1e-3, which YAML reads as text."""
+    if isinstance(value, dict):
+        return {key: _with_numbers(entry) for key, entry in value.items()}
+    if isinstance(value, list):
+        return [*map(_with_numbers, value)]
+    if isinstance(value, str) and re.fullmatch(r"[-+]?\d+\.?\d*[eE][-+]?\d{1,2}", value):
+        return float(value)
+    return value
+
+
 AnyRecipe = (
     ClipOrderRecipe
     | InstanceRecognitionRecipe
@@ -393,4 +436,5 @@ AnyRecipe = (
     | PseudoLabelRecipe
     | DistInitRecipe
     | StcRecipe
+    | OwnRecipe
 )

@@ -24,6 +24,7 @@ from pipelines.clips.clip_dataset import (
 )
 from pipelines.clips.colour import network_input
 from pipelines.clips.sampling import random_starts, span, tuple_span
+from pipelines.flow.edge_store import EdgeStore
 from pipelines.flow.extract_flow import FlowStore
 from pipelines.io.command import Arguments, Files, Output
 from pipelines.io.errors import ConfigError, DatasetError
@@ -115,6 +116,7 @@ def training_batches(
     recipe: RecipeConfig,
     seed: int,
     draw_starts: DrawStarts = random_starts,
+    edges: EdgeStore | None = None,
 ) -> Batches:
     """Return a function that yields batches of random clips, deterministically for each step.
 
@@ -127,7 +129,9 @@ def training_batches(
         )
     stores, num_clips = (source.frames, source.flow), recipe.clips_per_video
     jitter = clips.colour_jitter if source.frames else None
-    dataset = ClipDataset(videos, *stores, clips, num_clips, label, draw_starts, raw=bool(jitter))
+    dataset = ClipDataset(
+        videos, *stores, clips, num_clips, label, draw_starts, bool(jitter), edges
+    )
     batches = sampled_batches(dataset, len(videos), recipe.batch_size, seed)
 
     def jittered(batch: Batch) -> Batch:

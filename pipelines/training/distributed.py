@@ -123,7 +123,7 @@ def gather_rows(rows: Tensor) -> Tensor:
 
     N may differ between processes. A single process returns `rows` itself.
     """
-    if not is_distributed():
+    if not is_distributed() or rows.is_meta:  # A memory estimate involves no other process.
         return rows
     sizes = [torch.zeros(1, dtype=torch.int64) for _ in range(num_processes())]
     distributed.all_gather(sizes, torch.tensor([len(rows)]))

@@ -54,6 +54,7 @@ class CheckpointFolder:
     def __init__(self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path]) -> None:
         """Name the folder by a hash of the provenance and the inputs' paths, sizes and mtimes."""
         text = "".join(f"{key}={identity[key]};" for key in ("module", "code", "config", "seed"))
+        text += identity.get("own_code", "")
         for path in inputs:
             status = path.stat()
             text += f"{path}:{status.st_size}:{status.st_mtime_ns};"

@@ -39,6 +39,10 @@ class LiveCurves:
         if self._events:
             self._events.close()
 
+    def add_settings(self, text: str) -> None:
+        if self._events:
+            self._events.add_text("settings", text)
+
     def add_interval(self, row: Mapping[str, float]) -> None:
         """Log a history row; a resumed run replays its earlier rows first."""
         step = int(row["step"])

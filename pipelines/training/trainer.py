@@ -15,6 +15,7 @@ from torch.distributed.elastic.multiprocessing.errors import record
 
 from pipelines.clips.clip_dataset import DrawStarts, LabelFunction
 from pipelines.clips.sampling import random_starts
+from pipelines.io import code_loading
 from pipelines.io.command import Output
 from pipelines.io.device_speeds import Speed, cpu_name, write_speed
 from pipelines.io.errors import ConfigError
@@ -28,6 +29,7 @@ from pipelines.models.weights import ModelMeta, save_model
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import RecipeConfig, ValidationConfig
 from pipelines.training import clip_sources, distributed
+from pipelines.training.batch_figure import draw_next_batch
 from pipelines.training.engine import (
     MICRO_BATCHES,
     Batches,
@@ -105,12 +107,18 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
     recipe, task, validate = args.recipe, training.task.to(device()), training.validate
     _check(recipe, training)
     identity = args.stamp()
+    if code_loading.allowed:
+        identity["own_code"] = msgspec.json.encode(code_loading.allowed, order="sorted").decode()
     checkpoints = CheckpointFolder(args.state, identity, args.inputs())
     run = _new_run(task, recipe, training.num_videos, _fit(training, recipe))
     # Config key compute.tensorboard.
     has_tensorboard = os.environ.get("PIPELINE_TENSORBOARD") == "1"
     is_first = distributed.rank() == 0
+    if is_first:
+        draw_next_batch(task, training.clips, args.history.parent)
     with LiveCurves(args.history.parent, has_tensorboard) if is_first else nullcontext() as curves:
+        if curves:
+            curves.add_settings(identity["config"])
         train(
             run,
             training.batches,

@@ -94,6 +94,8 @@ def test_no_global_randomness():
     explicit = {"default_rng", "Generator", "SeedSequence", "PCG64", "Philox"}
     offenders = []
     for name, tree in modules().items():
+        if name == "pipelines.pretraining.pretrain_own":
+            continue  # It seeds the global generators for users' code.
         drawn = [re.fullmatch(r"np\.random\.(\w+)", call) for call in calls(tree)]
         offenders += [f"{name}: {d[0]}" for d in drawn if d and d[1] not in explicit]
         offenders += [f"{name} imports random" for used in imported(tree) if used == "random"]

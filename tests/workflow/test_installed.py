@@ -10,7 +10,9 @@ import venv
 from collections.abc import Iterator
 from pathlib import Path
 
+import pandas as pd
 import pytest
+import yaml
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
@@ -170,3 +172,31 @@ def test_the_small_installation_uses_a_fast_model_and_refuses_to_train_one(
 
     assert "[train] @ file:///" in motion(core, "train", "days", "--network").stdout
     assert not Path("days.yaml").exists()
+
+
+def test_the_tutorial_of_an_own_method_repeats_no_baseline(wheel, motion, smoke, tmp_path):
+    """It gets the finished target `smoke` in place of UCF101."""
+    page = (REPOSITORY / "docs/tutorial_method.md").read_text("utf-8")
+    page = re.sub("ucf101|laptop_tables", "smoke", page)
+    shutil.copytree(smoke.folder, ".", symlinks=True, dirs_exist_ok=True)
+    shutil.rmtree("logs")
+    Path("config.yaml").write_text(yaml.safe_dump(smoke.base))
+    for name, text in re.findall(r"\*\*`(\S+)`\*\*\n\n```\w*\n(.*?)```", page, re.DOTALL):
+        Path(name).parent.mkdir(exist_ok=True)
+        Path(name).write_text(text)
+    programs, printed = environment(tmp_path / "all", wheel, "train"), ""
+
+    for command in re.findall(r"^motion (.*)", page, re.MULTILINE):
+        answer = motion(programs, *command.split())
+        assert answer.returncode == 0, answer.stdout
+        printed += answer.stdout
+
+    logs = [log for log in Path("logs").rglob("*.log") if log.parts[1] not in ("tables", "data")]
+    assert [log for log in logs if "-speed-" not in log.name] == []
+    assert len(logs) == 6  # Two variants are pretrained, fine-tuned and tested.
+    assert "options.num_speeds: 2" in printed
+    assert pd.read_csv("results/smoke_speed_claims.csv").effect.notna().all()
+    assert re.search("(?is)MotionFit &.*speed.* &", Path("results/smoke_table5.tex").read_text())
+    assert "Three speeds" in Path("results/smoke_speeds.tex").read_text()
+    copies = {path.read_text() for path in Path("results/pretraining").glob("*/code/speed.py")}
+    assert copies == {Path("speed.py").read_text()}

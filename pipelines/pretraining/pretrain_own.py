@@ -1,0 +1,111 @@
+"""Command: pretrain with a user's objective; docs/own_code.md describes its interface."""
+
+import functools
+import random
+from dataclasses import replace
+from numbers import Real
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+from pipelines.io import code_loading
+from pipelines.io.command import log, run
+from pipelines.models.heads import Classifier
+from pipelines.models.memory import NoEstimateError, Pass, peak_bytes
+from pipelines.pretraining import method
+from pipelines.settings.pretraining import OwnRecipe
+from pipelines.training.distributed import rank
+from pipelines.training.engine import MICRO_BATCHES
+from pipelines.training.tasks import Batch, Task, videos_of
+from pipelines.training.trainer import Training
+
+# Id from which `part_seed` derives the seed that initialises the objective.
+OBJECTIVE = 1
+# The engine's own columns of the history.
+RESERVED = {"step", "num_steps", "learning_rate", "validation_score", MICRO_BATCHES}
+
+
+class OwnTask(Task):
+    """The task of an `nn.Module` that has `forward`, and optionally a task's other methods."""
+
+    def __init__(self, model: Classifier, recipe: OwnRecipe, seed: int) -> None:
+        super().__init__()
+        self.model, self._seed = model, seed
+        _seed_other_libraries(seed)
+        with torch.random.fork_rng(devices=[]):
+            torch.default_generator.manual_seed(seed)
+            builder = code_loading.load(recipe.code)
+            self.objective = code_loading.call(builder, model.backbone, **recipe.options)
+        if not isinstance(self.objective, nn.Module):
+            kind = type(self.objective).__name__
+            raise code_loading.error_at(builder, f"expected an nn.Module, found {kind}")
+
+    def forward(self, batch: Batch) -> dict[str, Tensor]:
+        output = self.objective(batch)
+        values = output if isinstance(output, dict) else {"loss": output}
+        error = functools.partial(code_loading.error_at, self.objective.forward)
+        if "loss" not in values or RESERVED & {*values}:
+            reserved = ", ".join(sorted(RESERVED))
+            raise error(f"expected the key loss and none of {reserved}, found {[*values]}")
+        for name, value in values.items():
+            if isinstance(value, Tensor) and value.numel() != 1:
+                shape = tuple(value.shape)
+                raise error(f"expected a scalar as {name}, found the shape {shape}; take its mean")
+            if not isinstance(value, Tensor | Real):
+                raise error(f"expected a scalar as {name}, found {type(value).__name__}")
+        scalars = {name: torch.as_tensor(value).reshape(()) for name, value in values.items()}
+        if not scalars["loss"].requires_grad:
+            raise error("expected a loss with a gradient; don't detach it or call item()")
+        return scalars
+
+    def score(self, batch: Batch) -> Tensor:
+        return torch.as_tensor(self.objective.score(batch))
+
+    def before_step(self, step: int) -> None:
+        _seed_other_libraries(self._seed, step, rank())
+        if hasattr(self.objective, "before_step"):
+            self.objective.before_step(step)
+
+    @torch.no_grad()
+    def after_step(self) -> None:
+        if hasattr(self.objective, "after_step"):
+            self.objective.after_step()
+
+    def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
+        """Return the objective itself if it can run on the meta device, or else its backbone."""
+        passes = [Pass(self.objective, videos_of(batch, slice(num_videos)))]
+        try:
+            peak_bytes(passes, torch.device("cpu"))
+        except NoEstimateError as error:
+            log.info("memory is estimated for the backbone alone: %s", error.__cause__)
+            return super().passes(batch, num_videos)
+        return passes
+
+
+def _seed_other_libraries(*entropy: int) -> None:
+    """Seed the global generators that a checkpoint does not hold, so that resuming is exact."""
+    seed = int(np.random.SeedSequence(entropy).generate_state(1)[0])
+    random.seed(seed)
+    np.random.seed(seed)
+
+
+class PretrainOwn(method.PretrainArguments, kw_only=True):
+    recipe: OwnRecipe
+
+
+def build(context: method.Context, recipe: OwnRecipe) -> Training:
+    task = OwnTask(method.build_model(context, 0), recipe, method.part_seed(context, OBJECTIVE))
+    if not hasattr(task.objective, "score"):
+        context = replace(context, videos=sorted([*context.videos, *context.held]), held=[])
+    if context.edges is not None:
+        context = context.with_videos("motion maps", context.edges.num_frames)
+    return method.clip_training(context, task, recipe.clips_per_video)
+
+
+def main(args: PretrainOwn) -> None:
+    method.pretrain(args, build)
+
+
+if __name__ == "__main__":
+    run(main, PretrainOwn)

@@ -1,0 +1,117 @@
+"""Command `motion runs`: list the tested runs, with the settings in which a method's differ."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator
+from pathlib import Path
+from statistics import fmean
+from typing import NamedTuple
+
+from pipelines.evaluation.metrics import recall_percent
+from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
+from pipelines.io.atomic import digest_of
+from pipelines.io.errors import ConfigError, ContractError, check_one_of
+from pipelines.plan.evaluation import FOLDER
+from pipelines.plan.stage import ADDRESS, Stages, hashed_settings
+from pipelines.settings.sections import canonical
+
+MEASURES = {"test.parquet": "top-1", "retrieval.parquet": "R@1"}
+MAX_VALUE_LENGTH = 90
+
+
+class StoredRun(NamedTuple):
+    path: Path
+    score: float
+    settings: dict[str, str]  # Of all its stages, such as `fit_clusters.kmeans.num_clusters`.
+
+
+def list_runs(methods: Collection[str]) -> Iterator[str]:
+    """Yield the lines of the listing, for some methods or for all."""
+    paths = [path for name in MEASURES for path in Path(FOLDER).glob(f"*/*/*/seed*/{name}")]
+    paths = [path for path in paths if ADDRESS.fullmatch(path.parts[2])]
+    if not paths:
+        raise ConfigError(
+            f"found no tested run in {FOLDER}; change to the folder where you trained"
+        )
+    for method in methods:
+        check_one_of("method", method, sorted({path.parts[3] for path in paths}))
+    stages, groups = Stages(), defaultdict(list)
+    for path in sorted(paths, key=lambda path: path.stat().st_mtime):
+        address, method = path.parts[2:4]
+        if methods and method not in methods:
+            continue
+        try:
+            run = StoredRun(path, _score(path), _all_settings(stages, address))
+        except ContractError as error:
+            yield f"Not listed: {error}"
+        else:
+            groups[f"{method}, {MEASURES[path.name]} in %"].append(run)
+    for title in sorted(groups):
+        yield title
+        yield from _variants(groups[title])
+
+
+def _score(path: Path) -> float:
+    if path.name == "test.parquet":
+        predictions = read_predictions(path)
+        return 100 * float((predictions["label"] == predictions["predicted"]).mean())
+    queries = read_retrieved(path)
+    return recall_percent([*map(list, queries["neighbour_labels"])], [*queries["label"]], 1)
+
+
+def _variants(runs: list[StoredRun]) -> Iterator[str]:
+    """Describe runs, grouped by their settings."""
+    keys = sorted({key for run in runs for key in run.settings})
+    # A stage that only some runs have shows in the inputs of the next one.
+    keys = [key for key in keys if len({_value(run, key) for run in runs} - {""}) > 1]
+    variants = defaultdict(list)
+    for run in runs:
+        variants[canonical(run.settings)].append(run)
+    for same in variants.values():
+        yield f"  {fmean(run.score for run in same):.1f}, the mean of {len(same)}"
+        yield from (f"    {key}: {_value(same[0], key) or 'no such stage'}" for key in keys)
+        for run in sorted(same, key=lambda run: run.path.parts[4:]):
+            yield f"    {run.score:5.1f}  {run.path.parent.as_posix()}"
+
+
+def _value(run: StoredRun, key: str) -> str:
+    return run.settings.get(key, "unset") if key.partition(".")[0] in run.settings else ""
+
+
+def _all_settings(stages: Stages, address: str) -> dict[str, str]:
+    settings, counts, waiting = dict[str, str](), Counter[str](), [address]
+    for address in waiting:
+        try:
+            stage = stages[address]
+        except ConfigError:
+            settings["missing upstream stage"] = address
+            continue
+        waiting += [
+            a
+            for a in dict.fromkeys(ADDRESS.findall(canonical(stage.made_from)))
+            if a not in waiting
+        ]
+        counts[stage.command] += 1
+        name = stage.command + (f"#{count}" if (count := counts[stage.command]) > 1 else "")
+        settings[name] = stage.version
+        settings |= _flattened(name, hashed_settings(stage.settings))
+        settings |= _flattened(f"{name}.inputs", stage.made_from)
+        settings.pop("pretrain_own.inputs.content", None)  # A digest of the options.
+        for code in stage.code.values() if "backbone" in stage.settings else ():
+            for file, text in code["files"].items():
+                settings[f"{name}.{file}"] = f"sha256 {digest_of(text.encode())[:8]}"
+    return settings
+
+
+def _flattened(key: str, value: object) -> dict[str, str]:
+    """Return values by dotted path, without what differs between seeds and splits."""
+    if isinstance(value, dict):
+        entries = (_flattened(f"{key}.{name}", entry) for name, entry in value.items())
+        return {path: text for entry in entries for path, text in entry.items()}
+    if key.partition(".")[2] in ("seed", "split"):
+        return {}
+    text = value if isinstance(value, str) and value else canonical(value)
+    text = re.sub(r"\b(seed|split)\d+", r"\1*", ADDRESS.sub("*", text))
+    return {
+        key: text if len(text) <= MAX_VALUE_LENGTH else f"sha256 {digest_of(text.encode())[:8]}"
+    }

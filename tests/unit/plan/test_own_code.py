@@ -1,0 +1,114 @@
+"""Which stages depend on a user's code, and what a trial of them reports."""
+
+import sys
+
+import pytest
+
+from pipelines.evaluation import try_stages
+from pipelines.io.errors import ConfigError
+from pipelines.plan import evaluation
+from pipelines.plan.links import link_all
+from pipelines.plan.pretraining import pretrain
+from tests.commands import run_command
+from tests.own_code import NET, OBJECTIVE, folder, write  # noqa: F401 - a fixture
+
+SOURCE = "demo_smoke.split1"
+
+
+@pytest.fixture
+def planned(make_plan):
+    write("flow.py", f"{OBJECTIVE}import losses")
+    write("losses.py", "")
+    write("net.py", NET)
+
+    def plan(changes=""):
+        recipe = {"objective": "flow.py:Flow", "reads": ["rgb", "flow"]}
+        preset = {"pretraining": {"mine": recipe}, "backbones": {"appearance": "net.py:build"}}
+        return make_plan(presets={"smoke": preset}, set=changes)
+
+    return plan
+
+
+def stages(plan):
+    for method in ("mine", "random", "motionfit"):
+        evaluation.test_model(plan, "smoke", method, "split1", 0, "test")
+    return plan.stages
+
+
+@pytest.mark.parametrize(
+    ("file", "repeated"),
+    [
+        ("notes.py", []),
+        ("flow.py", ["finetune", "pretrain_own", "test_model"]),
+        ("losses.py", ["finetune", "pretrain_own", "test_model"]),
+        ("net.py", [*["finetune", "test_model"] * 3, "pretrain_own", "self_train"]),
+    ],
+)
+def test_an_edit_changes_exactly_the_stages_that_depend_on_it(planned, tmp_path, file, repeated):
+    before = stages(planned())
+    with (tmp_path / file).open("a") as text:
+        text.write("\nEDITED = True")
+
+    after = stages(planned())
+
+    assert sorted(after[key].command for key in after.keys() - before) == sorted(repeated)
+
+
+def test_options_that_only_the_code_knows_can_be_set(planned):
+    plan = planned("pretraining.mine.options.weight=1e-3")
+    variant = plan.settings.presets.variant("smoke", {"pretraining.mine.options.frame_size": 2})
+
+    stage = plan.stages[pretrain(plan, variant, "mine", SOURCE, 0)]
+
+    assert stage.settings["recipe"]["options"] == {"weight": 0.001, "frame_size": 2}
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "changes", "cause"),
+    [
+        ("flow.py", OBJECTIVE, "pretraining.mine.options.wieght=2", 'flow.py", line 6.*weight'),
+        ("flow.py", OBJECTIVE, "pretraining.mine.reads=[rgb]", '(?s)flow.py", line 13.*KeyError'),
+        ("flow.py", OBJECTIVE.replace("().mean()", "()"), "", r'flow.py", line 11.*\(4, 2\)'),
+        ("flow.py", OBJECTIVE.replace(".mean()", ".mean().item()"), "", "gradient"),
+        ("flow.py", OBJECTIVE.replace("features, 2", "features, 3"), "", 'flow.py", line 14'),
+        ("losses.py", "import not_installed", "", '(?s)losses.py", line 1.*not_installed'),
+        (
+            "net.py",
+            NET.replace("*layers, nn.Ada", "nn.Flatten(2)) #"),
+            "",
+            r'net.py", line 3.*\(2, 3, 3136\)',
+        ),
+    ],
+    ids=["option", "key", "loss", "item", "shape", "import", "features"],
+)
+def test_a_trial_names_the_users_line(planned, file, text, changes, cause):
+    write(file, text)
+    plan = planned(changes)
+    stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
+
+    with pytest.raises(ConfigError, match=cause):
+        run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+
+
+def test_a_module_that_is_not_hashed_gets_a_warning(planned, monkeypatch, caplog):
+    monkeypatch.setattr("sys.path", [*sys.path])
+    write("lib/hidden_loss.py", "")
+    write("losses.py", "import sys\nsys.path.append('lib')\nimport hidden_loss")
+    plan = planned()
+    stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
+
+    run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+
+    assert "hidden_loss.py" in caplog.text
+
+
+def test_a_named_run_has_only_the_tensorboard_events_of_its_latest_training(planned, tmp_path):
+    for weight in (1, 2):
+        plan = planned(f"pretraining.mine.options.weight={weight}")
+        address = pretrain(plan, "smoke", "mine", SOURCE, 0)
+        for name in ("steps.csv", f"tensorboard/events.out.tfevents.{weight}"):
+            write(f"{plan.stages[address].folder}/mine/{name}", "")
+        link_all(plan.stages, [address])
+
+    links = (tmp_path / "results/pretraining/smoke/mine/tensorboard").iterdir()
+    assert [link.suffix for link in links] == [".2"]

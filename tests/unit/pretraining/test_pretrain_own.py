@@ -1,0 +1,91 @@
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+from torch.utils.data import DataLoader
+
+from pipelines.clips.clip_dataset import ClipDataset
+from pipelines.flow.edge_store import EdgeSettings, EdgeShardWriter
+from pipelines.io import code_loading, memory_budget
+from pipelines.io.code_files import read_code
+from pipelines.io.progress import RESUMED
+from pipelines.pretraining import pretrain_own
+from pipelines.research import EdgeStore, FrameStore
+from pipelines.settings.clips import ClipConfig
+from pipelines.settings.pretraining import OWN_OBJECTIVE
+from pipelines.training.history_store import read_history
+from tests.own_code import OBJECTIVE, folder, write  # noqa: F401 - a fixture
+from tests.tiny_dataset import NUM_FRAMES, SIZE, TRAIN
+
+NAME = "flow.py:Flow"
+CRASHING = f"""import os
+{OBJECTIVE}
+    def before_step(self, step):
+        assert step < 2 or not os.path.exists("crash")
+"""
+
+
+@pytest.fixture
+def train(pretrain, monkeypatch, caplog):
+    caplog.set_level("INFO")
+    monkeypatch.setenv("PIPELINE_CHECKPOINT_SECONDS", "0")
+
+    def run(text, name="a", **changes):
+        write("flow.py", text)
+        recipe = {"objective": OWN_OBJECTIVE, "code": NAME, "reads": ("rgb", "flow")}
+        with code_loading.allowing({NAME: read_code(NAME)}):
+            return pretrain(pretrain_own, {}, name, **recipe, **changes)
+
+    return run
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_only_the_same_code_resumes_and_then_exactly(train, caplog, is_edited):
+    whole = train(CRASHING, "whole")
+    write("crash", "")
+    with pytest.raises(AssertionError):
+        train(CRASHING.replace("return ", "return 100 * ") if is_edited else CRASHING)
+    Path("crash").unlink()
+
+    assert train(CRASHING).read_bytes() == whole.read_bytes()
+    assert (RESUMED in caplog.text) != is_edited
+
+
+@pytest.mark.parametrize("reads_values", [False, True])
+def test_memory_is_estimated_with_or_without_the_objective(
+    train, monkeypatch, caplog, reads_values
+):
+    monkeypatch.setenv(memory_budget.VARIABLE, "1")
+
+    train(OBJECTIVE.replace("+ noise", "+ batch['flow'].max().item()" * reads_values))
+
+    assert "whole batches" in caplog.text
+    assert ("backbone alone" in caplog.text) == reads_values
+
+
+def test_a_score_is_validated_and_the_batch_is_drawn(train):
+    scored = f"{OBJECTIVE}\n    def score(self, batch): return batch['flow'].shape[1]"
+
+    model = train(scored, fraction=0.25)
+
+    assert (read_history(model.with_name("history.parquet")).validation_score == 2).all()
+    rgb, flow = np.split(cv2.imread(str(model.with_name("batch.png"))), 2)
+    assert rgb[24:120, :96].std() > 0
+    assert (flow[24:120, :96, 0] == 128).all()  # Flow has no blue component.
+
+
+def test_motion_maps_of_another_size_share_the_frames_crop_and_flip_of_rgb(tiny_dataset):
+    frames, size = FrameStore(tiny_dataset.frames), (2 * SIZE[0], 3 * SIZE[1])
+    with EdgeShardWriter(Path("edges.h5"), EdgeSettings("edges", 1, "", "", size), {}) as writer:
+        for video_id in TRAIN:
+            red = frames.read(video_id, np.arange(1, NUM_FRAMES))[:, None, ..., 0] / np.float32(
+                25.5
+            )
+            writer.add(video_id, 10.0, red.repeat(2, axis=2).repeat(3, axis=3))
+    config = ClipConfig(4, 2, 12, True, (0.0,) * 3, (1.0,) * 3)
+    dataset = ClipDataset(TRAIN, frames, None, config, 8, edges=EdgeStore([Path("edges.h5")]))
+
+    (batch,) = DataLoader(dataset, len(TRAIN))
+
+    np.testing.assert_allclose(batch["edges"][:, :, 0, 1:], batch["rgb"][:, :, 0, 1:], atol=0.01)

@@ -1,0 +1,64 @@
+"""A user's objective and backbone, from a wrong draft through a crash to a stored model."""
+
+import re
+import subprocess
+
+import pytest
+
+from pipelines import PipelineError, load_model
+from pipelines.io.progress import RESUMED
+from tests.own_code import NET, OBJECTIVE
+from tests.workflow.workspace import environment
+
+RUN = "results/evaluation/smoke/mine/split1/seed0"
+PRETRAINED = "results/pretraining/smoke/mine/demo_smoke.split1/seed0/model.pt"
+RECIPE = {"objective": "flow.py:Flow", "reads": ["rgb", "flow"]}
+PRESET = {"pretraining": {"mine": RECIPE}, "backbones": {"appearance": "net.py:build"}}
+CONFIG = {"presets": {"smoke": PRESET}, "compute": {"checkpoint_seconds": 1e-6}}
+STOPPING = f"""import os
+{OBJECTIVE}
+    def before_step(self, step):
+        if step == 2 and os.path.exists("stop"):
+            breakpoint()
+"""
+
+
+def test_a_wrong_draft_starts_no_job(workspace):
+    work = workspace(**CONFIG)
+    (work.folder / "net.py").write_text(NET)
+    (work.folder / "flow.py").write_text(OBJECTIVE.replace('"rgb"', '"video"'))
+
+    answer = work.snakemake(f"{RUN}/test.parquet")
+
+    assert answer.returncode != 0
+    assert 'File "flow.py", line 14' in answer.stdout
+    assert not (work.folder / "logs").exists()
+
+
+def test_a_failed_job_is_debugged_and_resumed_on_two_processes(smoke, tmp_path, monkeypatch):
+    work = smoke.copy(tmp_path / "work")
+    monkeypatch.chdir(work.folder)
+    for name, text in {"net.py": NET, "flow.py": STOPPING, "stop": ""}.items():
+        (work.folder / name).write_text(text)
+
+    failed = work.snakemake(PRETRAINED, overlay=CONFIG).stdout
+    assert "debug: " in failed, failed
+    command, keys = re.search("debug: (.*)", failed)[1].split(), "c\np 'at', step\nq\ny\n"
+    debugged = subprocess.run(
+        command, input=keys, env=environment(work.code), capture_output=True, text=True, check=False
+    )
+    assert "('at', 2)" in debugged.stdout
+
+    (work.folder / "stop").unlink()
+    resumed = work.snakemake(PRETRAINED, overlay=CONFIG | {"compute": {"num_processes": 2}})
+    assert resumed.returncode == 0, resumed.stdout
+    assert f"{RESUMED} 2 of 4" in resumed.stdout
+
+    tested = work.snakemake(f"{RUN}/test.parquet", f"{RUN}/retrieval.parquet", overlay=CONFIG)
+    assert tested.returncode == 0, tested.stdout
+    assert "R@1" in tested.stdout
+    model = load_model(f"{RUN}/model.pt", backbone="net.py:build")
+    video = next(work.folder.glob("results/data/demo_smoke/videos/**/*.avi"))
+    assert model.predict(video).predicted in model.classes
+    with pytest.raises(PipelineError, match="--backbone"):
+        load_model(f"{RUN}/model.pt")

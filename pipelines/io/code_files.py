@@ -69,7 +69,7 @@ def read_code(reference: str) -> Code:
             f"{Path.cwd()}"
         )
     code = Code(path.as_posix(), name, {})
-    waiting, seen, num_bytes = [(code.module, code.path)], set(), 0
+    waiting, seen, num_bytes = [(code.module, code.path)], set[str](), 0
     for module, file in waiting:
         num_bytes += Path(file).stat().st_size
         if num_bytes > MAX_BYTES:

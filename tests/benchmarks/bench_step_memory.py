@@ -1,10 +1,12 @@
 """The estimate of a training step's memory, against the peak of two real steps on the CPU."""
 
 import multiprocessing
+import os
 import re
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from pathlib import Path
+from unittest.mock import patch
 
 import torch
 
@@ -18,6 +20,8 @@ from pipelines.training.tasks import Classification
 from tests.benchmarks.contest import Contest, benchmark
 
 CPU, RECIPE = torch.device("cpu"), RecipeConfig()
+# Jobs let glibc keep freed blocks for speed. Like CUDA's cached blocks, they are no tensors.
+RETURN_FREED_MEMORY = {"MALLOC_MMAP_THRESHOLD_": "131072", "MALLOC_TOP_PAD_": "131072"}
 # Clips per batch, frames and px.
 SHAPES = {"r2plus1d-18": (12, 16, 112), "slow-r50": (10, 8, 224), "s3d-g": (4, 64, 224)}
 
@@ -56,7 +60,10 @@ def contest(backbone, fit):
         return step_bytes(*task_and_batch(backbone, *SHAPES[backbone]), RECIPE, CPU, fit) / 1e6
 
     def measured():
-        with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        with (
+            patch.dict(os.environ, RETURN_FREED_MEMORY),
+            ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process,
+        ):
             return process.submit(growth_mb, backbone, fit).result()
 
     return Contest(estimated, measured, repetitions=1, has_warm_up=False)

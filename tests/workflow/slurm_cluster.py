@@ -152,7 +152,7 @@ class Cluster:
 
     def jobs(self) -> list[tuple[str, str, str]]:
         """(rule, partition, time limit) of all jobs of workflows so far."""
-        text = self.ask("squeue", "-h", "-t", "all", "-o", "%k|%P|%l")
+        text = self.ask("squeue", "-h", "-t", "all", "-S", "i", "-o", "%k|%P|%l")
         return re.findall(r"rule_(\w+?)_wildcards.*\|(.*)\|(.*)", text)
 
     def kill_node(self, node: str) -> None:

@@ -15,6 +15,7 @@ from pipelines.data import ava, demo, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.class_subsets import select_classes
 from pipelines.data.download_sources import download_command, unfinished_marker
 from pipelines.data.listing import ActionBox, Adapter, Listing
+from pipelines.data.listing_cache import cached_listing
 from pipelines.data.manifest import Video
 from pipelines.data.own import csv_adapter, folder_adapter
 from pipelines.io.errors import ConfigError, DatasetError, check_one_of, listed
@@ -36,6 +37,8 @@ ADAPTERS: Mapping[str, Adapter] = {
     "demo": demo.ADAPTER,
     "ava_demo": ava.DEMO_ADAPTER,
 }
+# These read nothing outside the dataset's root, as `cached_listing` requires.
+CACHED_ADAPTERS = ("ucf101", "hmdb51", "kinetics", "ssv2", "folder", "images")
 
 
 def options_of(name: str, stanza: Mapping[str, Any]) -> tuple[Adapter, DatasetOptions]:
@@ -57,7 +60,7 @@ def split_columns(name: str, stanza: Mapping[str, Any]) -> list[str]:
     return csv_adapter.split_columns(options) if isinstance(options, CsvOptions) else []
 
 
-def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
+def list_videos(name: str, stanza: Mapping[str, Any], use_cache: bool = False) -> Listing:
     """List a dataset's videos, including those that a rule has yet to generate.
 
     Ids begin with the dataset's name, so that they are unique across datasets.
@@ -65,14 +68,17 @@ def list_videos(name: str, stanza: Mapping[str, Any]) -> Listing:
     adapter, options = options_of(name, stanza)
     check_dataset(name, stanza)
     with explain_permission_error(name):
-        listing = adapter.list_videos(Path(options.root), options)
+        if use_cache and stanza["adapter"] in CACHED_ADAPTERS:
+            listing = cached_listing(name, options, adapter.list_videos)
+        else:
+            listing = adapter.list_videos(Path(options.root), options)
     listing = select_classes(listing, options, f"datasets.{name}")
     videos, omitted = (
         [Video(f"{name}/{v.video_id}", v.path, v.label, v.group, v.roles) for v in part]
         for part in (listing.videos, listing.omitted)
     )
     problems = [replace(row, video_id=f"{name}/{row.video_id}") for row in listing.problems]
-    return Listing(videos, problems, omitted, listing.remark)
+    return Listing(videos, problems, omitted, listing.remark, listing.state)
 
 
 def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:

@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -57,6 +57,8 @@ class Listing:
     # Annotated videos that are not used: missing, mislabelled, or of a class that is not selected.
     omitted: Sequence[Video] = ()
     remark: str = ""  # for the user; not hashed
+    # Changes with the dataset's options and with any of its files; "" if that is not tracked.
+    state: str = field(default="", compare=False)
 
 
 @dataclass(frozen=True)
@@ -220,10 +222,10 @@ def _merge(video_id: str, mentions: Sequence[Entry], needs_labels: bool) -> Vide
 
 
 def _disagreement(mentions: Sequence[Entry]) -> str | None:
-    for field in ("label", "group", "path"):
-        values = {getattr(entry, field) or "none" for entry in mentions}
+    for name in ("label", "group", "path"):
+        values = {getattr(entry, name) or "none" for entry in mentions}
         if len(values) > 1:
-            return f"listed with different values of {field}: {', '.join(sorted(values))}"
+            return f"listed with different values of {name}: {', '.join(sorted(values))}"
     claims = {claim for entry in mentions for claim in entry.roles.items()}
     for split, count in sorted(Counter(split for split, _ in claims).items()):
         if count > 1:

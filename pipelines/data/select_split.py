@@ -15,10 +15,12 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.data.build_manifest import JoinArguments, join_files
+from pipelines.data.listing_cache import Digests, file_state
 from pipelines.data.manifest import Video, shard_of, write_manifest
 from pipelines.io.command import log, run
+from pipelines.io.progress import reported
 from pipelines.io.provenance import sampled_digest
-from pipelines.video.frame_folders import fingerprint
+from pipelines.video.frame_folders import fingerprint, fingerprinted
 from pipelines.video.probed_files import ListedFile, read_list
 
 # Planning gives each job its own list: the files of a shard (without labels, groups or splits), or
@@ -37,24 +39,23 @@ class ListedVideo(NamedTuple):
 
 
 def shard_files(
-    videos: Iterable[Video], root: str | None, num_shards: int
+    videos: Iterable[Video], root: str | None, num_shards: int, dataset: str = ""
 ) -> list[list[ListedFile]]:
     """Return the files of each shard, in the order of `videos`.
 
     Sizes are read below `root`. Pass None for generated videos, so that the lists are the same
-    before and after generation.
+    before and after generation. With the name of the `dataset`, digests are cached.
     """
-    # Path lookups are faster relative to an open directory, which Windows does not have.
-    folder = os.open(root, os.O_RDONLY) if root and os.stat in os.supports_dir_fd else None
-    files = [_listed_file(video, root, folder) for video in videos]
-    if folder is not None:
-        os.close(folder)
-    size_counts = Counter(file.size_bytes for file in files)
+    if root is None:
+        files = [ListedFile(video.video_id, video.path, None) for video in videos]
+    else:
+        digests = Digests(dataset)
+        try:
+            files = _listed_files(videos, root, digests, f"Dataset {dataset}")
+        finally:  # An interrupted listing resumes.
+            digests.save()
     shards: list[list[ListedFile]] = [[] for _ in range(num_shards)]
     for file in files:
-        if root is not None and file.size_bytes and size_counts[file.size_bytes] > 1:
-            with suppress(OSError):
-                file = file._replace(digest=sampled_digest(Path(root, file.path)))
         shards[shard_of(file.video_id, num_shards)].append(file)
     return shards
 
@@ -72,16 +73,40 @@ def encode_list(rows: Sequence[ListedFile] | Sequence[ListedVideo]) -> str:
     return msgspec.json.encode(rows).decode()
 
 
-def _listed_file(video: Video, root: str | None, folder: int | None) -> ListedFile:
-    if root is not None:
+def _listed_files(
+    videos: Iterable[Video], root: str, digests: Digests, label: str
+) -> list[ListedFile]:
+    # Path lookups are faster relative to an open directory, which Windows does not have.
+    folder = os.open(root, os.O_RDONLY) if root and os.stat in os.supports_dir_fd else None
+    inspected = [
+        (video, *_size_and_state(video, root, folder))
+        for video in reported(videos, f"{label}: reading sizes")
+    ]
+    if folder is not None:
+        os.close(folder)
+    size_counts = Counter(size for _, size, _ in inspected)
+    files = []
+    for video, size, state in reported(inspected, f"{label}: hashing"):
+        digest = ""
         with suppress(OSError):
-            path = Path(root, video.path) if folder is None else video.path
-            status = os.stat(path, dir_fd=folder)
-            if stat.S_ISDIR(status.st_mode):
-                digest = fingerprint(Path(root, video.path))
-                return ListedFile(video.video_id, video.path, None, digest)
-            return ListedFile(video.video_id, video.path, status.st_size)
-    return ListedFile(video.video_id, video.path, None)
+            if size is None and state:
+                digest = digests.get(root, video.path, state, fingerprint)
+            elif size and size_counts[size] > 1:
+                digest = digests.get(root, video.path, state, sampled_digest)
+        files.append(ListedFile(video.video_id, video.path, size, digest))
+    return files
+
+
+def _size_and_state(video: Video, root: str, folder: int | None) -> tuple[int | None, str]:
+    """Return the size (None for a folder of frames) and `file_state`; (None, "") if missing."""
+    try:
+        status = os.stat(Path(root, video.path) if folder is None else video.path, dir_fd=folder)
+        if not stat.S_ISDIR(status.st_mode):
+            return status.st_size, file_state(status)
+        timing, frames = fingerprinted(Path(root, video.path))
+        return None, " ".join([timing, *(file_state(frame.stat()) for frame in frames)])
+    except OSError:
+        return None, ""
 
 
 class SelectSplit(JoinArguments):

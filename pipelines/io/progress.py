@@ -5,7 +5,7 @@ import os
 import re
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sized
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
@@ -16,6 +16,7 @@ from rich.progress import Progress as Bar
 Item = TypeVar("Item")
 
 LOG_SECONDS = 30.0
+REPORT_SECONDS = 5.0
 _TAIL_BYTES = 4096
 # "train: 30 of 50 steps, 2.0 steps/s, 10 s left" or "train: 50 of 50 steps in 25.0 s, 2.0 steps/s".
 _LINE = re.compile(r": (\d+) of (\d+) (\w+)(?: in [\d.]+ s)?, [\d.]+ \3/s(?:, (\d+) s left)?")
@@ -121,6 +122,18 @@ class Progress:
 
     def _rate(self, now: float) -> str:
         return f"{self._per_second(now):.1f} {self.unit}/s"
+
+
+def reported(files: Iterable[Item], label: str) -> Iterator[Item]:
+    """Yield files during planning, and log their count if that takes long."""
+    total = f" of {len(files):,}" if isinstance(files, Sized) else ""
+    pause, last = REPORT_SECONDS, time.monotonic()
+    for count, file in enumerate(files, start=1):
+        yield file
+        if (now := time.monotonic()) - last >= pause:
+            # This is an f-string because Snakemake's logger ignores a message's arguments.
+            log.info(f"{label}, {count:,}{total} files")
+            pause, last = min(2 * pause, LOG_SECONDS), now
 
 
 def counted(items: Iterable[Item], total: int, label: str, unit: str = "videos") -> Iterator[Item]:

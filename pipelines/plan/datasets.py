@@ -18,6 +18,7 @@ from pipelines.data import catalog
 from pipelines.data.class_subsets import excluded_classes, subset_advice
 from pipelines.data.labelled_videos import group_subset, groups_by_class, within_budget
 from pipelines.data.listing import Adapter, Listing
+from pipelines.data.listing_cache import read_cache, write_cache
 from pipelines.data.manifest import ROLES, shard_of
 from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.random_splits import update_annotations
@@ -135,6 +136,14 @@ class PlannedLists(NamedTuple):
     roles: Counter[tuple[str, str]]  # Number of videos by split and role.
 
 
+class WrittenLists(NamedTuple):
+    """The fields of `PlannedLists` that are slow to compute, and so are cached."""
+
+    files: list[str]
+    splits: dict[str, str]
+    digest: str
+
+
 class Datasets:
     """Datasets and sources of a configuration.
 
@@ -193,7 +202,7 @@ class Datasets:
     @cache
     def videos(self, dataset: str) -> Listing:
         entry = self._with_splits(dataset)
-        listing = catalog.list_videos(dataset, entry)
+        listing = catalog.list_videos(dataset, entry, use_cache=True)
         limit = self._settings.limits["max_skipped_fraction"]
         with blaming(f"datasets.{dataset}"):
             advice = subset_advice(listing, dataset)
@@ -267,15 +276,29 @@ class Datasets:
     def lists(self, dataset: str) -> PlannedLists:
         """List the videos of each shard and split, so that a new video re-runs only its shard."""
         listing = self.videos(dataset)
-        is_generated = self.adapter(dataset).is_generated
+        roles = Counter(item for video in listing.videos for item in video.roles.items())
+        if not listing.state:
+            return PlannedLists(*self._write_lists(dataset), roles)
+        # `exclude_classes` may name a file outside the dataset.
+        classes = sorted({video.label or "" for video in listing.videos})
+        key = f"{listing.state} {classes} {len(listing.problems)} {len(self.shards(dataset))}"
+        if stored := read_cache(dataset, "lists", key, WrittenLists):
+            lists = PlannedLists(*stored, roles)
+            if all(Path(path).is_file() for path in (*lists.files, *lists.splits.values())):
+                return lists
+        written = self._write_lists(dataset)
+        write_cache(dataset, "lists", key, written)
+        return PlannedLists(*written, roles)
+
+    def _write_lists(self, dataset: str) -> WrittenLists:
+        listing, is_generated = self.videos(dataset), self.adapter(dataset).is_generated
         root = None if is_generated else self._settings.datasets[dataset]["root"]
-        shards = shard_files(listing.videos, root, len(self.shards(dataset)))
+        shards = shard_files(listing.videos, root, len(self.shards(dataset)), dataset)
         splits = split_videos(listing.videos, self.splits(dataset))
-        return PlannedLists(
+        return WrittenLists(
             [scratch_file(encode_list(files)) for files in shards],
             {name: scratch_file(encode_list(rows)) for name, rows in splits.items()},
             catalog.listing_digest(listing),
-            Counter(item for video in listing.videos for item in video.roles.items()),
         )
 
     @cache

@@ -67,11 +67,18 @@ def fingerprint(folder: Path) -> str:
 
     Hashing millions of files would make planning too slow.
     """
-    frames = frames_in(folder)
-    digest = hashlib.sha256(f"{frame_rate(folder)} {len(frames)}".encode())
-    for index in (0, len(frames) // 2, -1) if frames else ():
-        digest.update(frames[index].read_bytes())
+    timing, frames = fingerprinted(folder)
+    digest = hashlib.sha256(timing.encode())
+    for frame in frames:
+        digest.update(frame.read_bytes())
     return digest.hexdigest()[:16]
+
+
+def fingerprinted(folder: Path) -> tuple[str, list[Path]]:
+    """Return what `fingerprint` hashes: frame rate and count as a text, and three frames."""
+    frames = frames_in(folder)
+    indices = (0, len(frames) // 2, -1) if frames else ()
+    return f"{frame_rate(folder)} {len(frames)}", [frames[index] for index in indices]
 
 
 class JoinedFrames(io.RawIOBase):

@@ -112,9 +112,13 @@ def find_video_files(
             yield VideoFile(path.removeprefix(above), is_frames=True)
 
 
-def files_below(root: Path) -> Iterator[Path]:
+def entries_below(root: Path) -> Iterator[os.DirEntry[str]]:
     for files in _walk(slashed(root), set()):
-        yield from map(Path, files)
+        yield from files
+
+
+def files_below(root: Path) -> Iterator[Path]:
+    return map(Path, entries_below(root))
 
 
 def input_files(root: Path) -> Iterator[Path]:

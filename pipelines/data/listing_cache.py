@@ -1,0 +1,126 @@
+"""Caches that let planning skip an unchanged dataset: its listing, and its files' digests.
+
+As in git's index, a file counts as unchanged while its size, mtime and ctime are. These times only
+invalidate the cache, and never reach a job's settings.
+"""
+
+import hashlib
+import logging
+import os
+import time
+import uuid
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+import msgspec
+
+from pipelines.data.listing import Listing
+from pipelines.io.atomic import write_bytes
+from pipelines.io.errors import PipelineError
+from pipelines.io.progress import reported
+from pipelines.io.provenance import PACKAGE
+from pipelines.settings.datasets import DatasetOptions
+from pipelines.video.video_files import entries_below
+
+log = logging.getLogger(__name__)
+
+FOLDER = Path("scratch/listings")
+# FAT has the coarsest file times. Within this interval, a second edit may leave them unchanged.
+TIME_RESOLUTION_SECONDS = 2.0
+# Listing this many files takes seconds.
+MANY_FILES = 50_000
+
+Content = TypeVar("Content")
+
+
+def file_state(status: os.stat_result) -> str:
+    """Return a text that changes with the file. For a file just written, it is never the same."""
+    if abs(time.time() - status.st_mtime) < TIME_RESOLUTION_SECONDS:
+        return uuid.uuid4().hex
+    return f"{status.st_size} {status.st_mtime_ns} {status.st_ctime_ns}"
+
+
+def cached_listing(
+    dataset: str, options: DatasetOptions, list_videos: Callable[[Path, DatasetOptions], Listing]
+) -> Listing:
+    """Call `list_videos` only if the options, a file below their root or our code has changed."""
+    root = Path(options.root)
+    tree = _tree_state(reported(entries_below(root), f"Dataset {dataset}: searching its folders"))
+    key = f"{options!r} {tree.digest} {_code_digest()}"
+    if listing := read_cache(dataset, "listing", key, Listing):
+        return listing
+    if tree.num_files >= MANY_FILES:
+        log.info(f"Dataset {dataset}: assigning {tree.num_files:,} files to classes and splits")
+    listing = replace(list_videos(root, options), state=key if tree.covers_content else "")
+    write_cache(dataset, "listing", key, listing)
+    return listing
+
+
+class _TreeState(NamedTuple):
+    digest: str
+    num_files: int
+    covers_content: bool  # False if the digest has only the names of some files.
+
+
+def _tree_state(files: Iterable[os.DirEntry[str]]) -> _TreeState:
+    digest, num_files, covers_content = hashlib.sha256(), 0, True
+    for file in files:
+        state = ""
+        if file.name.lower().endswith((".jpg", ".jpeg")) and not file.is_symlink():
+            # There can be millions of frames, and a listing depends only on their names.
+            covers_content = False
+        else:
+            with suppress(OSError):  # a broken link
+                state = file_state(file.stat())
+        digest.update(os.fsencode(f"{file.path}\0{state}\0"))
+        num_files += 1
+    return _TreeState(digest.hexdigest(), num_files, covers_content)
+
+
+@cache
+def _code_digest() -> str:
+    return _tree_state(file for file in entries_below(PACKAGE) if file.name.endswith(".py")).digest
+
+
+class Digests:
+    """The digests of a dataset's files, each with the `file_state` for which it is valid."""
+
+    def __init__(self, dataset: str) -> None:
+        self._dataset = dataset
+        stored = read_cache(dataset, "digests", "", dict[str, tuple[str, str]]) if dataset else None
+        self._by_file, self._has_new = stored or {}, False
+
+    def get(self, root: str, file: str, state: str, compute: Callable[[Path], str]) -> str:
+        stored_state, digest = self._by_file.get(file, ("", ""))
+        if stored_state != state:
+            digest = compute(Path(root, file))
+            self._by_file[file], self._has_new = (state, digest), True
+        return digest
+
+    def save(self) -> None:
+        if self._has_new and self._dataset:
+            write_cache(self._dataset, "digests", "", self._by_file)
+
+
+def read_cache(dataset: str, name: str, key: str, kind: type[Content]) -> Content | None:
+    """Return a cache's content; None if it is missing, damaged or was written with another key."""
+    with suppress(OSError, msgspec.DecodeError):
+        checksum, _, packed = (FOLDER / dataset / name).read_bytes().partition(b"\n")
+        if checksum == _checksum(key, packed):
+            return msgspec.msgpack.decode(packed, type=kind)
+    return None
+
+
+def write_cache(dataset: str, name: str, key: str, content: object) -> None:
+    # Planning works without the cache: the folder may be read-only, or a name not UTF-8.
+    with suppress(OSError, PipelineError, UnicodeError):
+        packed = msgspec.msgpack.encode(content)
+        write_bytes(FOLDER / dataset / name, _checksum(key, packed) + b"\n" + packed)
+
+
+def _checksum(key: str, packed: bytes) -> bytes:
+    return hashlib.sha256(key.encode() + packed).hexdigest().encode()

@@ -1,4 +1,4 @@
-"""The four changes that this project makes to Snakemake's objects, each with its reason.
+"""The five changes that this project makes to Snakemake's objects, each with its reason.
 
 None of this is public API, so each function first checks that the installed version fits.
 `tests/architecture/test_rules.py` fails on a patch in any other file.
@@ -7,6 +7,7 @@ None of this is public API, so each function first checks that the installed ver
 import inspect
 import logging
 import re
+import threading
 from collections.abc import Callable, Collection
 from functools import partial
 from importlib.metadata import requires
@@ -72,6 +73,29 @@ def replace_log_handler(
     elif not workflow.output_settings.log_handler_settings:
         raise _misfit("console handler")
     logger.addHandler(wrap(default))
+
+
+def keep_one_timer() -> None:
+    """Make the scheduler cancel its pending wake-up when it sets the next one.
+
+    For --max-jobs-per-timespan, each round of scheduling starts a timer that causes another round.
+    Every finished job thus adds one round per second for the rest of the run. A longer timespan
+    in a profile would only slow that growth, and allow bursts of submissions to a cluster.
+    """
+    from snakemake.scheduling.job_scheduler import JobScheduler
+
+    _signature(JobScheduler, "_schedule_reevalutation", "delay")
+    timer: threading.Timer | None = None
+
+    def restart_timer(scheduler: Snakemake, delay: float) -> None:
+        nonlocal timer
+        if timer:
+            timer.cancel()
+        timer = threading.Timer(delay, scheduler._open_jobs.release)
+        timer.daemon = True  # The run must not wait for it at its end.
+        timer.start()
+
+    JobScheduler._schedule_reevalutation = restart_timer
 
 
 def _signature(owner: Snakemake, name: str, *parameters: str) -> inspect.Signature:

@@ -109,6 +109,7 @@ class SnakemakeRun:
         self._log = RunLog()
         patches.replace_log_handler(workflow, self._log.wrapping)
         patches.wrap_execute(workflow, self.execute)
+        patches.keep_one_timer()
 
     @stopping()
     def complete_rules(self) -> None:

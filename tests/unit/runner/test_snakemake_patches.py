@@ -1,8 +1,10 @@
 import logging
+import threading
 from types import SimpleNamespace
 
 import pytest
 import snakemake
+from snakemake.scheduling.job_scheduler import JobScheduler
 
 from pipelines.io.errors import ConfigError
 from pipelines.runner import snakemake_patches as patches
@@ -26,3 +28,17 @@ def test_a_patch_that_does_not_fit_names_the_version(monkeypatch, patch):
 
     with pytest.raises(ConfigError, match=snakemake.__version__):
         patch()
+
+
+def test_many_rounds_of_scheduling_leave_one_wake_up(monkeypatch):
+    name = "_schedule_reevalutation"
+    monkeypatch.setattr(JobScheduler, name, getattr(JobScheduler, name))  # to undo the patch
+    scheduler, earlier = SimpleNamespace(_open_jobs=threading.Semaphore(0)), threading.enumerate()
+    patches.keep_one_timer()
+
+    for delay in (20, 20, 20, 0):
+        getattr(JobScheduler, name)(scheduler, delay)
+    for timer in {*threading.enumerate()} - {*earlier}:
+        timer.join()
+
+    assert [scheduler._open_jobs.acquire(blocking=False) for _ in range(2)] == [True, False]

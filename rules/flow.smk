@@ -1,6 +1,8 @@
 rule extract_flow:
+    """Compute flow from stored frames or, if those are H.264, from the videos."""
     input:
         frames=files("results/frames/{frames}/{dataset}/shard-{shard}.h5"),
+        videos=files("results/data/{dataset}/{probed}/shard-{shard}.parquet"),
     output:
         out="results/motion/flow/{stage}/{dataset}/shard-{shard}.h5",
     log:
@@ -13,9 +15,10 @@ rule extract_flow:
         **growing(mem_mb=2000, runtime=720, gpus=computed(flow.gpus_for_flow)),
     params:
         settings=settings_of(flow.extract_flow),
+        root=root,
     shell:
         "python -m pipelines.flow.extract_flow {params.settings} --frames {input.frames}"
-        " --out {output.out}"
+        " --videos {input.videos} --root={params.root:q} --out {output.out}"
 
 
 rule export_flow:

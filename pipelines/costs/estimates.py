@@ -166,8 +166,9 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
         speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
         if None not in speeds:
             hours[device] = sum(amount * volume.effort / speed for speed in speeds if speed)
-    if "cpu" in hours and (speed := measured.get(("store", "frames", "cpu"))):
-        hours["cpu"] += jobs.repeats * volume.stored_mp / speed
+    for work, variant, extra in volume.cpu_work:
+        if "cpu" in hours and (speed := measured.get((work, variant, "cpu"))):
+            hours["cpu"] += jobs.repeats * extra / speed
     names = " and ".join(" ".join(speed).strip() for speed in volume.speeds)
     scaled = [name for name in hours if any((*s, name) not in measured for s in volume.speeds)]
     remarks += [f"{device}_hours by the operations of {names}" for device in scaled]

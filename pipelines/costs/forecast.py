@@ -25,6 +25,7 @@ from pipelines.costs.estimates import (
 )
 from pipelines.costs.hardware import Throughputs, local_throughputs, slowness
 from pipelines.costs.planned_work import WORK, job_groups
+from pipelines.costs.smaller_storage import smaller_storage
 from pipelines.costs.work import OTHER_VIDEO, TYPICAL_VIDEOS, TypicalVideo
 from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.io.errors import PipelineError, listed
@@ -250,6 +251,13 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
     return num_videos * (per_video + per_second * length) * slowness()
 
 
+def advice(plan: Plan, jobs: Collection[Job], estimate: Forecast) -> str:
+    """Return advice on a run that is too large: first the settings that keep the experiment."""
+    if estimate.total.disk_gb <= estimate.free_gb:
+        return smaller_run(plan, jobs)
+    return smaller_storage(plan, jobs, estimate.free_gb, sample_videos) + smaller_run(plan, jobs)
+
+
 def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
     """Return advice on the settings that would make a run smaller."""
     targets = sorted({job.wildcards.get("target", "") for job in jobs} & {*plan.settings.targets})
@@ -276,7 +284,7 @@ def dry_run_lines(plan: Plan, jobs: Mapping[Job, Demand], num_cores: int) -> Ite
         if estimate.total.gpu_hours:
             yield f"With an {estimate.gpu}: {estimate.total.times()}."
         if estimate.excess:
-            yield f"{estimate.excess} {smaller_run(plan, jobs)}"
+            yield f"{estimate.excess} {advice(plan, jobs, estimate)}"
         if details := {f"results/{job.wildcards['target']}_plan.csv" for job in tables}:
             yield f"For details of Table 5, make {listed(sorted(details))}."
     for table_and_reason, rows in plan.missing_rows.items() if tables else ():

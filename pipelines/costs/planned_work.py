@@ -27,9 +27,11 @@ from pipelines.costs.work import (
 from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import PUBLISHED_INPUT, EncoderInput, transformer
 from pipelines.plan.datasets import parts
+from pipelines.plan.flow import flow_of_edges
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, Stage
+from pipelines.plan.storage import codec_of
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import Tvl1Parameters
 from pipelines.settings.sections import Section
@@ -38,6 +40,8 @@ from pipelines.settings.values import ENCODER_PREFIX
 
 # Rules that have already run when an estimate is made.
 MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_split")
+# From this stride on, H.264 spends most of its time on the frames that a clip skips.
+LONG_STRIDE = 4
 
 
 def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
@@ -129,11 +133,22 @@ def _extra_work(plan: Plan, stage: Stage) -> Work | None:
 def _loading(plan: Plan, stage: Stage, num_frames: int) -> tuple[Loading, ...]:
     """Return the data loaded per video when sampling `num_frames` frames."""
     size = _frames(_earlier(plan, stage, "index")).size
-    loading = [Loading(s, size, num_frames) for s in ("frames", "flow") if s in stage.made_from]
+    loading = [Loading(store, size, num_frames) for store in _clip_stores(plan, stage)]
     if "edges" in stage.made_from and (motion := _motion_pathway(stage)):
-        size = _frames_of_maps(plan, _earlier(plan, stage, "edges")).size
-        loading.append(Loading("motion maps", size, 2 * motion["clips"]["num_frames"]))
+        maps = _earlier(plan, stage, "edges")
+        store, size = f"motion maps {codec_of(maps)}", _frames_of_maps(plan, maps).size
+        loading.append(Loading(store, size, 2 * motion["clips"]["num_frames"]))
     return tuple(loading)
+
+
+def _clip_stores(plan: Plan, stage: Stage) -> list[str]:
+    """Return the names of the measured loading speeds of a stage's frames and flow."""
+    names = [name for name in ("frames", "flow") if name in stage.made_from]
+    stores = [f"{name} {codec_of(_earlier(plan, stage, name))}" for name in names]
+    clips = stage.settings.get("clips") or stage.settings["recipe"]["clips"]
+    if "frames h264" in stores and clips["stride"] >= LONG_STRIDE:
+        stores[stores.index("frames h264")] += " strided"
+    return stores
 
 
 def _frames_of_maps(plan: Plan, stage: Stage) -> FramesConfig:
@@ -146,15 +161,27 @@ def _frames_of_maps(plan: Plan, stage: Stage) -> FramesConfig:
 def _flow(plan: Plan, stage: Stage) -> Work:
     frames = _frames(_earlier(plan, stage, "frames"))
     flow = stage.settings["flow"]
-    return FlowExtraction(frames, flow["source"], effort=_flow_effort(flow))
+    return FlowExtraction(
+        frames,
+        flow["source"],
+        effort=_flow_effort(flow),
+        codec=codec_of(stage),
+        decodes_videos="probed" in stage.made_from,
+    )
 
 
-def _maps(plan: Plan, stage: Stage) -> Work | None:
+def _maps(plan: Plan, stage: Stage) -> Work:
     settings, edges = stage.settings, stage.settings["edges"]
-    if edges["kind"] == "frame-difference":
-        return None
-    effort = _flow_effort(settings | settings.get("flow", {}) | {"source": edges["flow"]})
-    return FlowExtraction(_frames_of_maps(plan, stage), edges["flow"], "motion maps", effort)
+    method = flow_of_edges(edges) or edges["kind"]
+    return FlowExtraction(
+        _frames_of_maps(plan, stage),
+        method,
+        "motion maps",
+        _flow_effort(settings | settings.get("flow", {}) | {"source": method}),
+        edges["kind"],
+        codec_of(stage),
+        decodes_videos="probed" in stage.made_from,
+    )
 
 
 def _flow_effort(flow: Section) -> float:
@@ -190,7 +217,8 @@ def _features(plan: Plan, stage: Stage) -> Work:
     teacher = _earlier(plan, stage, "network")
     clips = msgspec.convert(stage.settings["clips"], ClipConfig)
     step, frames = stage.settings["features"]["step"], _frames(_earlier(plan, teacher, "index"))
-    return FeatureExtraction(teacher.settings["backbone"], clips, step, frames)
+    store = _clip_stores(plan, teacher)[0]
+    return FeatureExtraction(teacher.settings["backbone"], clips, step, frames, store)
 
 
 def _testing(plan: Plan, stage: Stage) -> Work:
@@ -251,7 +279,7 @@ WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
     **dict.fromkeys([*TRAININGS, "finetune", "finetune_detector"], _training),
     **dict.fromkeys(["track_trajectories", "sample_descriptors", "encode_fisher"], _tracking),
     **dict.fromkeys(["test_model", "retrieve"], _testing),
-    "decode_frames": lambda _, stage: Decoding(_frames(stage)),
+    "decode_frames": lambda _, stage: Decoding(_frames(stage), codec_of(stage)),
     "extract_flow": _flow,
     "extract_edges": _maps,
     "detect_people": _people,

@@ -19,6 +19,8 @@ Manifests = Mapping[str, Sequence[ProbedVideo]]
 AVA_SECONDS = 897
 # Overhead of K-means per point-centroid pair, expressed in feature dimensions.
 PAIR_COLUMNS = 200
+# Frames with at least this shorter side are hardly downscaled, and need fewer bytes per pixel.
+LARGE_FRAME_PX = 240
 
 
 class TypicalVideo(NamedTuple):
@@ -92,13 +94,14 @@ class Volume(NamedTuple):
     is_on_gpu: bool = True  # Whether the work can run on a GPU.
     loaded_mp: tuple[tuple[str, float], ...] = ()  # MP loaded from each store.
     effort: float = 1.0  # Time per unit, relative to the measured configuration.
-    stored_mp: float = 0.0  # MP of frames that are also resized and compressed.
+    # Further work on a CPU core, as (work, variant, amount).
+    cpu_work: tuple[tuple[str, str, float], ...] = ()
 
 
 class Loading(Config):
     """Data loaded each time a video is sampled."""
 
-    store: str  # "frames", "flow" or "motion maps".
+    store: str  # "frames", "flow" or "motion maps", then the codec.
     size: Size  # Size of the stored frames.
     num_frames: int
 
@@ -117,13 +120,13 @@ class Decoding(Task):
     """Decoding videos and storing their frames."""
 
     frames: FramesConfig
+    codec: str = "jpeg"
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        source_mp = _sum(videos, lambda video: video.num_frames * video.height * video.width) / 1e6
-        stored_mp = _stored_mp(videos, self.frames)
-        speeds, size = (("decode", ""),), ("frames", "")
+        source_mp, stored_mp = _source_mp(videos), _stored_mp(videos, self.frames)
+        speeds, size = (("decode", ""),), (frame_store(self.frames.size), self.codec)
         volume = Volume(source_mp, "MP of source frames", speeds, "frames", size, stored_mp, False)
-        return volume._replace(stored_mp=stored_mp)
+        return volume._replace(cpu_work=(("store", f"frames {self.codec}", stored_mp),))
 
 
 class FlowExtraction(Task):
@@ -133,14 +136,18 @@ class FlowExtraction(Task):
     method: str
     artifact: str = "flow"
     effort: float = 1.0
+    kind: str = "flow"  # or a kind of motion map
+    codec: str = "lossless"
+    decodes_videos: bool = False
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         amount = _stored_mp(videos, self.frames)
         speeds = (("flow", self.method),)
         is_on_gpu = self.artifact != "flow" and self.method in FLOW_NETWORKS
-        size = (self.artifact, "")
+        size = (self.kind, self.codec)
         volume = Volume(amount, "MP of flow", speeds, self.artifact, size, amount, is_on_gpu)
-        return volume._replace(effort=self.effort)
+        decoding = (("decode", "", _source_mp(videos)),) if self.decodes_videos else ()
+        return volume._replace(effort=self.effort, cpu_work=decoding)
 
 
 class Tracking(Task):
@@ -265,6 +272,7 @@ class FeatureExtraction(Task):
     clips: ClipConfig
     step: int | None
     frames: FramesConfig
+    store: str = "frames jpeg"  # See `Loading`.
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         span = (self.clips.num_frames - 1) * self.clips.stride + 1
@@ -273,8 +281,7 @@ class FeatureExtraction(Task):
         speeds = (("evaluate", self.backbone),)
         amount = num_clips * clip_mp(self.clips)
         volume = Volume(amount, "MP of clips", speeds, "features", ("feature", ""), num_clips)
-        # Frames and flow load equally fast.
-        return volume._replace(loaded_mp=(("frames", _stored_mp(videos, self.frames)),))
+        return volume._replace(loaded_mp=((self.store, _stored_mp(videos, self.frames)),))
 
 
 class Encoding(Task):
@@ -344,6 +351,15 @@ def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:
 def _sum(videos: Iterable[AnyVideo], amount: Callable[[AnyVideo], float]) -> float:
     """Sum over videos, evaluating `amount` once per run of equal videos."""
     return sum(amount(video) * len([*copies]) for video, copies in groupby(videos))
+
+
+def frame_store(size: Size) -> str:
+    """Return the name under which frames of this size were measured."""
+    return "large frames" if shorter_side(size) >= LARGE_FRAME_PX else "frames"
+
+
+def _source_mp(videos: Iterable[AnyVideo]) -> float:
+    return _sum(videos, lambda video: video.num_frames * video.height * video.width) / 1e6
 
 
 def _stored_mp(videos: Iterable[AnyVideo], frames: FramesConfig) -> float:

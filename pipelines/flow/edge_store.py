@@ -11,12 +11,20 @@ import hdf5plugin
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.flow import motion_jpeg
 from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ContractError, remedy
 from pipelines.io.hdf5 import fixed_length_text, open_checked, read_text, write_checked
 from pipelines.io.parquet import Float32, schema_of
+from pipelines.settings.storage import MotionCodec
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, lagged
-from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, checked_rows
+from pipelines.video.ragged_store import (
+    PacketWriter,
+    ShardLayout,
+    ShardReader,
+    ShardWriter,
+    checked_rows,
+)
 
 # Motion maps (MoDist, section 3.2 and Table 3b) are ``(C, H, W)`` float32; see `EdgeLayout`. Their
 # flow points backward in time: (rightward, downward) in px over the whole frame gap.
@@ -161,7 +169,13 @@ class EdgeSettings(NamedTuple):
 
 
 class EdgeShardWriter(ShardWriter):
-    def __init__(self, path: Path, settings: EdgeSettings, stamp: Mapping[str, str]) -> None:
+    def __init__(
+        self,
+        path: Path,
+        settings: EdgeSettings,
+        stamp: Mapping[str, str],
+        codec: MotionCodec = "lossless",
+    ) -> None:
         self._settings, self._kind = settings, MAP_KINDS[settings.kind]
         super().__init__(path, EdgeStore, stamp, settings.size)
         for name in ("kind", "flow", "weights"):
@@ -171,11 +185,13 @@ class EdgeShardWriter(ShardWriter):
             units_per_value=self._kind.units_per_value,
             frame_gap=settings.frame_gap,
         )
-        packed = hdf5plugin.Blosc(cname="zstd", clevel=3, shuffle=hdf5plugin.Blosc.SHUFFLE)
-        options = {"maxshape": (None,), "chunks": (CHUNK_VALUES,), "fletcher32": True}
-        self._values = self._target.create_dataset(
-            "values", (0,), self._kind.dtype, **options, **packed
-        )
+        self._packets = PacketWriter(self._target, codec) if codec == "jpeg" else None
+        if not self._packets:
+            packed = hdf5plugin.Blosc(cname="zstd", clevel=3, shuffle=hdf5plugin.Blosc.SHUFFLE)
+            options = {"maxshape": (None,), "chunks": (CHUNK_VALUES,), "fletcher32": True}
+            self._values = self._target.create_dataset(
+                "values", (0,), self._kind.dtype, **options, **packed
+            )
         self._sizes: list[tuple[int, ...]] = []
         self._means: list[float] = []
 
@@ -185,18 +201,20 @@ class EdgeShardWriter(ShardWriter):
         `maps` must yield at least one array ``(C, H, W)``, all of one size, starting at frame
         `frame_gap`.
         """
-        start = len(self._values)
         means: list[float] = []
         shape: tuple[int, ...] = ()
-        try:
+
+        def quantised() -> Iterator[CodeArray]:
+            nonlocal shape
             for values in maps:
                 shape = self._checked(values, shape)
                 means.append(strength(values))
-                self._values.resize((len(self._values) + values.size,))
-                self._values[-values.size :] = encode(values, self._settings.kind).ravel()
-        except Exception:
-            self._values.resize((start,))
-            raise
+                yield encode(values, self._settings.kind)
+
+        if self._packets:
+            self._packets.add(map(motion_jpeg.compress, quantised()))
+        else:
+            self._add_lossless(quantised())
         if not means:
             raise ValueError(f"{video_id} has no map")
         self._num_rows[video_id] = len(means)
@@ -204,6 +222,16 @@ class EdgeShardWriter(ShardWriter):
         self._sizes.append(shape[1:])
         self._means += means
         return len(means)
+
+    def _add_lossless(self, maps: Iterable[CodeArray]) -> None:
+        start = len(self._values)
+        try:
+            for codes in maps:
+                self._values.resize((len(self._values) + codes.size,))
+                self._values[-codes.size :] = codes.ravel()
+        except Exception:
+            self._values.resize((start,))
+            raise
 
     def _checked(self, values: MapArray, shape: tuple[int, ...]) -> tuple[int, ...]:
         size = shape[1:] or (self._settings.size if any(self._settings.size) else values.shape[1:])
@@ -213,6 +241,8 @@ class EdgeShardWriter(ShardWriter):
         return expected
 
     def _finish(self) -> None:
+        if self._packets:
+            self._packets.finish()
         write_checked(self._target, "sizes", np.array(self._sizes, np.int64).reshape(-1, 2))
         write_checked(self._target, "means", np.array(self._means, np.float32))
         super()._finish()
@@ -231,7 +261,7 @@ class EdgeStore(ShardReader):
 
     artifact, version, rule = ARTIFACT, VERSION, RULE
     offsets = "map_offsets"
-    cached_chunks: ClassVar = {"values": 4, "means": 4}
+    cached_chunks: ClassVar = {"values": 4, "means": 4, "jpeg": 4, "jpeg_offsets": 4}
     max_gap_rows = 0
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
@@ -267,7 +297,8 @@ class EdgeStore(ShardReader):
     ) -> Iterator[CodeArray]:
         """Yield `height` pixel rows from `top` of each frame's quantised motion map, read-only."""
         rows = self._map_rows(video_id, frame_indices)
-        if self._fits_cache or MAP_KINDS[self.kind].num_channels > 1:
+        is_jpeg = self.has_codec(video_id, "jpeg")
+        if self._fits_cache or is_jpeg or MAP_KINDS[self.kind].num_channels > 1:
             yield from (codes[:, top : top + height] for codes in self.rows(video_id, rows))
             return
         # Decompression dominates the read time, so read only the requested rows.
@@ -287,6 +318,12 @@ class EdgeStore(ShardReader):
 
     def _read_run(self, video_id: str, run: IntArray) -> Iterable[CodeArray]:
         shard, shape = self.locate(video_id).shard, self.sizes[video_id]
+        if self.has_codec(video_id, "jpeg"):
+            kind = MAP_KINDS[self.kind]
+            packets = self.packets(video_id, "jpeg", int(run[0]), int(run[-1]) + 1)
+            wanted = [packets[row] for row in run - run[0]]
+            with self.damage(shard):
+                return motion_jpeg.decompress(wanted, (kind.num_channels, *shape), kind.dtype)
         first, length = self._first_values[video_id], self._num_values(video_id)
         start, stop = first + int(run[0]) * length, first + int(run[-1] + 1) * length
         values = self.stored(shard, "values", start, stop)

@@ -19,6 +19,7 @@ from pipelines.flow.methods import build_flow
 from pipelines.io.command import run
 from pipelines.io.errors import ConfigError, UnreadableVideoError
 from pipelines.settings.motion import EdgeParameters, FlowConfig, RaftParameters, Tvl1Parameters
+from pipelines.settings.storage import MotionCodec
 from pipelines.video.decoding import FlowStream, FrameArray, VideoReader
 from pipelines.video.frame_store import FrameStore
 from pipelines.video.probed_files import read_probed
@@ -35,6 +36,7 @@ class ExtractEdges(ShardArguments, kw_only=True):
     flow: FlowConfig = FlowConfig()
     raft: RaftParameters = RaftParameters()
     tvl1: Tvl1Parameters | None = None  # overrides `flow.tvl1`
+    codec: MotionCodec = "lossless"
     frames: Path | None = None  # frame shard, if `edges.size` is null
     videos: Path | None = None  # videos to decode, if `edges.size` is set
     root: Path | None = None
@@ -57,7 +59,7 @@ def main(args: ExtractEdges) -> None:
             writer.add(video_id, fps, _maps(frames, edges, flow))
 
     videos = {video_id: (video_id, source) for video_id, source in sources.items()}
-    open_writer = partial(EdgeShardWriter, settings=settings)
+    open_writer = partial(EdgeShardWriter, settings=settings, codec=args.codec)
     write_shard(args, videos, "extract_edges", open_writer, add)
 
 

@@ -1,7 +1,7 @@
 """Command: compute the optical flow of every video in one frame shard.
 
 Flow is quantised to int16 and stored in checksummed chunks, compressed with Blosc (bit shuffle and
-Zstandard).
+Zstandard) or as JPEG.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -11,15 +11,26 @@ from typing import Annotated, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.flow import motion_jpeg
 from pipelines.flow.methods import build_flow
 from pipelines.io.arrays import IntArray
 from pipelines.io.command import Arguments, Output, log, run
+from pipelines.io.errors import ConfigError, ContractError, check_still_there
 from pipelines.io.hdf5 import append_rows, create_rows, fixed_length_text, open_checked, read_text
 from pipelines.io.progress import Progress
+from pipelines.settings.clips import FramesConfig
 from pipelines.settings.motion import FlowConfig, RaftParameters
-from pipelines.video.decoding import FlowArray, FlowStream, FrameArray
+from pipelines.settings.storage import MotionCodec
+from pipelines.video.decoding import FlowArray, FrameArray, open_video
 from pipelines.video.frame_store import FrameStore
-from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, checked_rows
+from pipelines.video.probed_files import read_probed
+from pipelines.video.ragged_store import (
+    PacketWriter,
+    ShardLayout,
+    ShardReader,
+    ShardWriter,
+    checked_rows,
+)
 
 QuantisedArray = NDArray[np.int16]
 
@@ -77,6 +88,7 @@ class FlowShardWriter(ShardWriter):
         source: str,
         stamp: Mapping[str, str],
         weights: str = "",
+        codec: MotionCodec = "lossless",
     ) -> None:
         self._size, self._bound_px = size, bound_px
         super().__init__(path, FlowStore, stamp, size)
@@ -87,27 +99,42 @@ class FlowShardWriter(ShardWriter):
             source=fixed_length_text(source),
             weights=fixed_length_text(weights),
         )
-        self._fields = create_rows(
-            self._target, "fields", (2, *size), np.int16, CHUNK_FIELDS, is_packed=True
-        )
+        self._packets = PacketWriter(self._target, codec) if codec == "jpeg" else None
+        if not self._packets:
+            self._fields = create_rows(
+                self._target, "fields", (2, *size), np.int16, CHUNK_FIELDS, is_packed=True
+            )
         # Buffer whole chunks, since each partial write would compress the chunk again.
         self._pending: list[QuantisedArray] = []
 
     def add(self, video_id: str, fps: float, fields: Iterable[FlowArray]) -> int:
         """Append a video's flow fields ``(2, H, W)``, in px, and return their number."""
-        count = 0
-        for field in fields:
-            if field.shape != (2, *self._size):
-                raise ValueError(f"expected fields of {(2, *self._size)}, found {field.shape}")
-            self._pending.append(quantise(field, self._bound_px))
-            count += 1
-            if len(self._pending) == CHUNK_FIELDS:
-                self._flush()
+        quantised = map(self._quantised, fields)
+        if self._packets:
+            count = self._packets.add(map(motion_jpeg.compress, quantised))
+        else:
+            count = self._add_lossless(quantised)
         self._num_rows[video_id] = count
         self._fps.append(fps)
         return count
 
+    def _quantised(self, field: FlowArray) -> QuantisedArray:
+        if field.shape != (2, *self._size):
+            raise ValueError(f"expected fields of {(2, *self._size)}, found {field.shape}")
+        return quantise(field, self._bound_px)
+
+    def _add_lossless(self, fields: Iterable[QuantisedArray]) -> int:
+        count = 0
+        for field in fields:
+            self._pending.append(field)
+            count += 1
+            if len(self._pending) == CHUNK_FIELDS:
+                self._flush()
+        return count
+
     def _finish(self) -> None:
+        if self._packets:
+            self._packets.finish()
         self._flush()
         super()._finish()
 
@@ -128,7 +155,7 @@ class FlowStore(ShardReader):
 
     artifact, version, rule = ARTIFACT, VERSION, RULE
     offsets = "field_offsets"
-    cached_chunks: ClassVar = {"fields": 4}
+    cached_chunks: ClassVar = {"fields": 4, "jpeg": 4, "jpeg_offsets": 4}
     bytes_per_pixel = 4
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
@@ -154,8 +181,13 @@ class FlowStore(ShardReader):
 
     def _read_run(self, video_id: str, run: IntArray) -> Iterable[QuantisedArray]:
         shard, first, _ = self.locate(video_id)
-        start, stop = first + int(run[0]), first + int(run[-1]) + 1
-        block = self.stored(shard, "fields", start, stop)
+        start, stop = int(run[0]), int(run[-1]) + 1
+        if self.has_codec(video_id, "jpeg"):
+            packets = self.packets(video_id, "jpeg", start, stop)
+            wanted = [packets[row] for row in run - start]
+            with self.damage(shard):
+                return motion_jpeg.decompress(wanted, (2, *self.size), np.int16)
+        block = self.stored(shard, "fields", first + start, first + stop)
         return (block[row] for row in run - run[0])
 
 
@@ -174,6 +206,11 @@ class ExtractFlow(Arguments, kw_only=True):
     frames: Path
     flow: FlowConfig
     raft: RaftParameters = RaftParameters()
+    codec: MotionCodec = "lossless"
+    # If given, the shard's frames are decoded from the videos again, with these settings.
+    decoding: FramesConfig | None = None
+    videos: Path | None = None  # probed videos, for `decoding`
+    root: Path | None = None
     out: Output
 
 
@@ -185,20 +222,38 @@ def main(args: ExtractFlow) -> None:
     num_pairs = sum(max(count - 1, 0) for count in store.num_frames.values())
     with (
         FlowShardWriter(
-            args.out, store.size, config.bound_px, config.source, stamp, weights
+            args.out, store.size, config.bound_px, config.source, stamp, weights, args.codec
         ) as writer,
         Progress("extract flow", num_pairs, "pairs") as progress,
     ):
-        for video_id in store.num_frames:
-            fields = _fields(store, video_id, flow, progress)
-            writer.add(video_id, store.fps[video_id], fields)
+        for video_id, frames in _frames_by_video(args, store).items():
+            count = writer.add(video_id, store.fps[video_id], _counted(flow(frames), progress))
+            if args.decoding and count + 1 != store.num_frames[video_id]:
+                raise ContractError(
+                    f"{video_id}: expected {store.num_frames[video_id]} frames as in "
+                    f"{args.frames}, found {count + 1}; if the video has changed, remove that shard"
+                )
     log.info("%s: %d fields of %d videos", args.out, num_pairs, len(store.num_frames))
 
 
-def _fields(
-    store: FrameStore, video_id: str, flow: FlowStream, progress: Progress
-) -> Iterator[FlowArray]:
-    for field in flow(stored_frames(store, video_id)):
+def _frames_by_video(args: ExtractFlow, store: FrameStore) -> dict[str, Iterator[FrameArray]]:
+    """Return a lazy reader for each video of the frame shard."""
+    if args.decoding is None:
+        return {video_id: stored_frames(store, video_id) for video_id in store.num_frames}
+    if args.videos is None or args.root is None:
+        raise ConfigError("decoding is set: pass --videos and --root")
+    paths = {video.video_id: args.root / video.path for video in read_probed(args.videos)}
+    return {video_id: _decoded(paths[video_id], args.decoding) for video_id in store.num_frames}
+
+
+def _decoded(path: Path, config: FramesConfig) -> Iterator[FrameArray]:
+    check_still_there(path)
+    with open_video(path, config, min_frames=1) as reader:
+        yield from reader
+
+
+def _counted(fields: Iterable[FlowArray], progress: Progress) -> Iterator[FlowArray]:
+    for field in fields:
         yield field
         progress.advance()
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from pipelines.io.errors import ConfigError
 from pipelines.plan.plan import Plan, file_digest
 from pipelines.plan.stage import Stage, addressed
+from pipelines.plan.storage import codec_of, with_codec
 from pipelines.plan.video import decode_frames, frames_for
 from pipelines.settings.motion import FLOW_METHODS, FLOW_NETWORKS
 from pipelines.settings.sections import Section
@@ -20,7 +21,13 @@ def extract_flow(plan: Plan, preset: str) -> Stage:
         del settings["flow"]["tvl1"]
         settings |= plan.sections(preset, section)
     weights = weights_digest(plan, preset, method) if method in FLOW_NETWORKS else None
-    return Stage(settings, frames=frames_for(plan, preset, with_flow=True), content=weights)
+    frames = frames_for(plan, preset, with_flow=True)
+    made_from = {"frames": frames, "content": weights}
+    if codec_of(plan.stages[frames]) == "h264":
+        # H.264's motion compensation distorts flow, so decode the videos again.
+        settings["decoding"] = plan.stages[frames].settings["frames"]
+        made_from["probed"] = "probed"
+    return with_codec(plan, preset, Stage(settings, "extract_flow", **made_from))
 
 
 @addressed("results/motion/images")
@@ -36,9 +43,14 @@ def extract_edges(plan: Plan, preset: str) -> Stage:
     if method:
         settings |= plan.sections(preset, FLOW_METHODS[method].section)
     weights = weights_digest(plan, preset, method)
+    source = {"probed": "probed"}
     if settings["edges"]["size"] is None:
-        return Stage(settings, frames=decode_frames(plan, preset), content=weights)
-    return Stage(settings, probed="probed", content=weights)
+        frames = decode_frames(plan, preset)
+        if codec_of(plan.stages[frames]) == "h264":  # See `extract_flow`.
+            settings["edges"] = settings["edges"] | {"size": plan.setting(preset, "frames.size")}
+        else:
+            source = {"frames": frames}
+    return with_codec(plan, preset, Stage(settings, "extract_edges", content=weights, **source))
 
 
 def flow_of_edges(edges: Section) -> str:

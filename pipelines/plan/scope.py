@@ -74,10 +74,15 @@ def has_papers_settings(plan: Plan, preset: str) -> bool:
     return not any(_preset_differences(plan, preset))
 
 
-def _preset_differences(plan: Plan, preset: str) -> Iterator[str]:
+def built_in_preset(plan: Plan, preset: str) -> str:
+    """Return a preset if it is built in, else its nearest base that is."""
     chain = [preset, *plan.settings.bases_of(preset)]
     folder = project_folder() / "workflow/presets"
-    name = next(name for name in chain if (folder / f"{name}.yaml").is_file())
+    return next(name for name in chain if (folder / f"{name}.yaml").is_file())
+
+
+def _preset_differences(plan: Plan, preset: str) -> Iterator[str]:
+    name = built_in_preset(plan, preset)
     if name not in PAPER_PRESETS:
         yield f"preset {preset} instead of the paper's settings"
     elif changed := _changed_paths(_shipped().presets[name], plan.settings.presets[preset]):

@@ -130,6 +130,11 @@ class Stage:
         hashed = self._described() | {"settings": hashed_settings(self.settings)}
         return digest_of(comparable(hashed).encode())
 
+    def address(self) -> str:
+        """Return the content hash that names the folder. The stage must have its `command`."""
+        self.name_command(self.command)
+        return self.digest()[:12]
+
     def is_stored(self) -> bool:
         """Return whether the settings file on disk has the same hash."""
         with suppress(OSError, ValueError, KeyError):
@@ -248,7 +253,7 @@ def addressed(
                 stage = describe(plan, *names)
                 stage.name_command(describe.__name__)
                 stages.add_code(stage)
-                digest = stage.digest()[:12]
+                digest = stage.address()
                 stage.folder = f"{folder}/{digest}"
                 if stages.is_frozen and Path(folder, stages.last.get(call, "?")).is_dir():
                     digest = stages.last[call]

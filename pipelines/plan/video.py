@@ -2,6 +2,7 @@
 
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage, addressed
+from pipelines.plan.storage import with_codec
 
 
 def probe_videos(plan: Plan, dataset: str, shard: str) -> Stage:
@@ -14,7 +15,8 @@ def probe_videos(plan: Plan, dataset: str, shard: str) -> Stage:
 
 @addressed("results/frames")
 def decode_frames(plan: Plan, preset: str) -> Stage:
-    return Stage({"frames": plan.setting(preset, "frames")})
+    settings = {"frames": plan.setting(preset, "frames")}
+    return with_codec(plan, preset, Stage(settings, "decode_frames"))
 
 
 def frames_for(plan: Plan, preset: str, clips: str = "clips", with_flow: bool = False) -> str:

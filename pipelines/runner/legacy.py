@@ -296,5 +296,5 @@ def _as_before(plan: Plan, job: Job, arguments: Section) -> None:
         folder = f"results/recordings/{arguments['dataset']}"
         shards = arguments["videos"] = job.inputs.videos
         arguments["features"] = [f"{folder}/{Path(path).stem}.h5" for path in shards]
-    elif job.name == "extract_edges" and "frames" in arguments:
+    elif job.name in ("extract_flow", "extract_edges") and "frames" in arguments:
         del arguments["root"]

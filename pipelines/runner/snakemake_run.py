@@ -143,6 +143,9 @@ class SnakemakeRun:
             legacy.adopt(plan, self._rules, sorted(self._rules.asked()) or map(str, defaults))
             if output.dryrun:
                 execute()
+                waiting = workflow.dag.needrun_jobs(exclude_finished=False)
+                if warning := describe_repeated_work(plan.stages, waiting):
+                    logger.warning(warning)
                 for line in forecast.dry_run_lines(plan, self._waiting_jobs(), self._num_cores()):
                     logger.info(line)
                 if not workflow.deployment_settings.deployment_method:
@@ -246,7 +249,7 @@ class SnakemakeRun:
             terminal.planned_seconds = estimate.seconds_by_rule
         if estimate.excess:
             logger.warning(
-                f"{estimate}\n{estimate.excess} {forecast.smaller_run(self._plan, jobs)}"
+                f"{estimate}\n{estimate.excess} {forecast.advice(self._plan, jobs, estimate)}"
             )
             if terminal and not terminal.confirm("Start anyway?"):
                 stop("Not started.")

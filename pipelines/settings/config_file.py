@@ -16,6 +16,7 @@ from pipelines.io.provenance import project_folder
 from pipelines.settings.datasets import AnyDataset
 from pipelines.settings.evaluation import EvaluationConfig
 from pipelines.settings.methods import METHODS
+from pipelines.settings.storage import StorageConfig
 from pipelines.settings.values import (
     MAX_SKIPPED_FRACTION,
     Config,
@@ -196,6 +197,7 @@ class ConfigFile(Config):
     sweeps: dict[Name, SweepConfig] = {}
     limits: LimitsConfig = LimitsConfig()
     compute: ComputeConfig = ComputeConfig()
+    storage: StorageConfig = StorageConfig()
     # Keep the default method of version 0.1: motion features from 120 px frames, without the crop
     # around the motion and without appearance features. The first run in a project of that version
     # adds `legacy_motion: true` to config.yaml; set it to false to switch to the current method.

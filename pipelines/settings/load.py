@@ -58,6 +58,7 @@ class Settings:
     trials: KnownNames[list[Trial]]  # Trials by sweep name.
     limits: Section
     compute: Section
+    storage: Section
     legacy_motion: bool
     looks_precision: LooksPrecision | None
     user_sharded: frozenset[str]  # Datasets whose `num_shards` the user has set.
@@ -121,6 +122,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
         trials=KnownNames("sweeps", {}),
         limits=file["limits"],
         compute=file["compute"],
+        storage=file["storage"],
         legacy_motion=file["legacy_motion"],
         looks_precision=file["looks_precision"],
         user_sharded=frozenset(

@@ -58,7 +58,7 @@ class FlowConfig(Config):
     # `raft` is configured in `motion.raft`; it works at 1/8 resolution, so set `short_side_px` to
     # about 256 for small frames.
     source: FlowName = "tvl1"
-    # Flow components are clipped to this magnitude and stored as int16 in units of 1/64 px.
+    # Flow components are clipped to this magnitude and rounded to 1/64 px.
     bound_px: BoundPx = 127.0
     tvl1: Tvl1Parameters = Tvl1Parameters()  # Parameters of both tvl1 and tvl1-opencv.
 

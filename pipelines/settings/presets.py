@@ -287,6 +287,10 @@ class Presets(KnownNames[Section]):
         root, before, protocol = self._variants.get(name, Variant(name, {}))
         return self.name(root, {**before, **changes}, protocol)
 
+    def root_of(self, name: str) -> str:
+        """Return the configured preset of a variant; any other name is returned unchanged."""
+        return self._variants[name].root if name in self._variants else name
+
     def __missing__(self, name: str) -> Section:
         if name not in self._variants:
             return super().__missing__(name)

@@ -5,6 +5,7 @@ from functools import partial
 from pipelines.io.command import run
 from pipelines.io.errors import check_still_there
 from pipelines.settings.clips import FramesConfig
+from pipelines.settings.storage import FrameCodec
 from pipelines.video.decoding import open_video
 from pipelines.video.frame_store import FrameShardWriter
 from pipelines.video.probed_files import ProbedFile, read_probed
@@ -13,6 +14,7 @@ from pipelines.video.shards import VideoArguments, write_shard
 
 class DecodeFrames(VideoArguments):
     frames: FramesConfig
+    codec: FrameCodec = "jpeg"
 
 
 def main(args: DecodeFrames) -> None:
@@ -25,7 +27,9 @@ def main(args: DecodeFrames) -> None:
             writer.add(video.video_id, reader.fps, reader.timed())
 
     videos = {video.video_id: video for video in read_probed(args.videos)}
-    open_writer = partial(FrameShardWriter, size=config.size, jpeg_quality=config.jpeg_quality)
+    open_writer = partial(
+        FrameShardWriter, size=config.size, jpeg_quality=config.jpeg_quality, codec=args.codec
+    )
     write_shard(args, videos, "decode_frames", open_writer, add)
 
 

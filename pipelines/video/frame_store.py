@@ -1,10 +1,10 @@
-"""Frame shards: JPEG frames of many videos packed into one HDF5 file.
+"""Frame shards: JPEG or H.264 frames of many videos packed into one HDF5 file.
 
 Frames are written and read as RGB. JPEG at quality 90 has an error of about 2 grey levels, takes an
-eighth of the space of raw frames, and gives 15 times faster random access than H.264.
+eighth of the space of raw frames, and gives 15 times faster random access than a video file.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, NamedTuple
 
@@ -14,16 +14,21 @@ import simplejpeg
 from numpy.typing import NDArray
 
 from pipelines.io.arrays import IntArray
-from pipelines.io.hdf5 import create_rows, offsets_of, write_checked
+from pipelines.io.hdf5 import write_checked
 from pipelines.io.parquet import read_rows
+from pipelines.settings.storage import FrameCodec
 from pipelines.settings.values import Size
+from pipelines.video import h264
 from pipelines.video.decoding import FrameArray, TimedFrame
-from pipelines.video.ragged_store import ShardLayout, ShardReader, ShardWriter, checked_rows
+from pipelines.video.ragged_store import (
+    PacketWriter,
+    ShardLayout,
+    ShardReader,
+    ShardWriter,
+    checked_rows,
+)
 
 VERSION = 1
-CHUNK_BYTES = 65_536
-# Writes are batched: one h5py call takes as long as encoding a frame.
-FRAMES_PER_WRITE = 64
 
 
 class FrameLayout(ShardLayout):
@@ -36,6 +41,17 @@ class FrameLayout(ShardLayout):
     # Height and width of each video's frames in px. Absent from older fixed-size shards.
     sizes: Annotated[np.int64, "videos, 2"]
     jpeg_quality: int  # JPEG quality, 1 to 100.
+
+
+class H264Layout:
+    """With `storage.frames: h264`, these replace `jpeg`, `jpeg_offsets` and `jpeg_quality`.
+
+    Each video is an Annex B stream in YUV 4:2:0 (BT.601, limited range), with one packet per frame.
+    Decoding can start at its frames 0, 8, 16 and so on. Odd sides are padded: crop to `sizes`.
+    """
+
+    h264_offsets: Annotated[np.int64, "frames + 1"]  # Byte offset of each frame in `h264`.
+    h264: Annotated[np.uint8, "bytes"]  # Concatenated packets of all frames.
 
 
 def to_jpeg(frame: FrameArray, jpeg_quality: int) -> FrameArray:
@@ -70,48 +86,45 @@ class JpegFrames:
 class FrameShardWriter(ShardWriter):
     """Writer of a frame shard. `size` is the frames' (height, width) or shorter side in px."""
 
-    def __init__(self, path: Path, size: Size, jpeg_quality: int, stamp: Mapping[str, str]) -> None:
-        self._jpeg_quality = jpeg_quality
+    def __init__(
+        self,
+        path: Path,
+        size: Size,
+        jpeg_quality: int,
+        stamp: Mapping[str, str],
+        codec: FrameCodec = "jpeg",
+    ) -> None:
+        self._jpeg_quality, self._codec = jpeg_quality, codec
         super().__init__(path, FrameStore, stamp, size)
-        self._target.attrs["jpeg_quality"] = jpeg_quality
-        self._jpeg = create_rows(self._target, "jpeg", (), np.uint8, CHUNK_BYTES)
+        if codec == "jpeg":
+            self._target.attrs["jpeg_quality"] = jpeg_quality
+        self._packets = PacketWriter(self._target, codec)
         self._sizes: list[tuple[int, int]] = []
-        self._lengths: list[int] = []
         self._seconds: list[float] = []
-        self._num_bytes = 0
 
     def add(self, video_id: str, fps: float, frames: Iterable[TimedFrame]) -> None:
         """Append a video's RGB frames (H, W, 3). If `frames` raises, the video is not added."""
-        lengths: list[int] = []
         times: list[float] = []
-        end, size = self._num_bytes, (0, 0)
-        buffered: list[FrameArray] = []
-        for seconds, pixels in frames:
-            size = pixels.shape[0], pixels.shape[1]
-            times.append(seconds)
-            buffered.append(to_jpeg(pixels, self._jpeg_quality))
-            lengths.append(len(buffered[-1]))
-            if len(buffered) == FRAMES_PER_WRITE:
-                end = self._write(buffered, end)
-                buffered.clear()
-        self._num_bytes = self._write(buffered, end) if buffered else end
-        self._num_rows[video_id] = len(lengths)
+        size = (0, 0)
+
+        def images() -> Iterator[FrameArray]:
+            nonlocal size
+            for seconds, pixels in frames:
+                size = pixels.shape[0], pixels.shape[1]
+                times.append(seconds)
+                yield pixels
+
+        if self._codec == "h264":
+            packets = h264.encode(images())
+        else:
+            packets = (to_jpeg(image, self._jpeg_quality) for image in images())
+        self._num_rows[video_id] = self._packets.add(packets)
         self._fps.append(fps)
         self._sizes.append(size)
-        self._lengths += lengths
         self._seconds += times
 
-    def _write(self, frames: Sequence[FrameArray], start: int) -> int:
-        """Write JPEG data at a byte offset and return the end offset."""
-        packed = np.concatenate(frames)
-        end = start + len(packed)
-        self._jpeg.resize((max(end, len(self._jpeg)),))
-        self._jpeg[start:end] = packed
-        return end
-
     def _finish(self) -> None:
-        self._jpeg.resize((self._num_bytes,))
-        write_checked(self._target, "jpeg_offsets", offsets_of(self._lengths))
+        self._packets.finish()
         write_checked(self._target, "seconds", np.array(self._seconds, np.float64))
         sizes = np.array(self._sizes, np.int64).reshape(-1, 2)
         write_checked(self._target, "sizes", sizes)
@@ -123,7 +136,7 @@ class FrameStore(ShardReader):
 
     artifact, version, rule = "frames", VERSION, "decode_frames"
     offsets = "frame_offsets"
-    cached_chunks: ClassVar = {"jpeg": 16}
+    cached_chunks: ClassVar = {"jpeg": 16, "h264": 16, "h264_offsets": 4}
     bytes_per_pixel = 3
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
@@ -156,12 +169,19 @@ class FrameStore(ShardReader):
     def _open_datasets(self, shard: int) -> dict[str, Any]:
         """Open a shard and preload its JPEG byte offsets, which are too slow to read per clip."""
         opened = super()._open_datasets(shard)
+        if "h264" in opened:
+            return opened
         with self.damage(shard):
             return opened | {"jpeg_offsets": opened["file"]["jpeg_offsets"][:]}
 
     def _read_run(self, video_id: str, run: IntArray) -> FrameArray:
         shard, first, _ = self.locate(video_id)
         rows = run.tolist()
+        if self.has_codec(video_id, "h264"):
+            start = h264.key_frame_of(rows[0])
+            packets = self.packets(video_id, "h264", start, rows[-1] + 1)
+            with self.damage(shard):
+                return h264.decode(packets, (run - start).tolist(), self.sizes[video_id])
         ends = self.stored(shard, "jpeg_offsets", first + rows[0], first + rows[-1] + 2).tolist()
         packed = self.stored(shard, "jpeg", ends[0], ends[-1])
         frames = np.empty((len(rows), *self.sizes[video_id], 3), np.uint8)

@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cached_property
+from itertools import islice, pairwise
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, NamedTuple
 
@@ -20,8 +21,12 @@ from pipelines.settings.values import Size
 
 # Kinetics has 480 shards. Each open one costs 1 to 2 MB of buffers and a file descriptor.
 MAX_OPEN_SHARDS = 64
+CHUNK_BYTES = 65_536
+# Writes are batched: one h5py call takes as long as encoding a frame.
+PACKETS_PER_WRITE = 64
 
 Row = NDArray[Any]
+Packet = NDArray[np.uint8]  # one row, encoded as JPEG or H.264
 
 
 class ShardLayout:
@@ -72,6 +77,7 @@ class ShardReader(ABC):
         self.index: dict[str, Location] = {}
         self.fps: dict[str, float] = {}
         self.sizes: dict[str, tuple[int, int]] = {}
+        self._names: list[set[str]] = []  # of each shard's datasets
         self._cache = RowCache(cache_mb)
         self._open: OrderedDict[int, dict[str, Any]] = OrderedDict()
         self._process = os.getpid()
@@ -133,6 +139,17 @@ class ShardReader(ABC):
                 raise OSError(f"{name} has {start + len(rows)} rows, expected at least {stop}")
         return rows
 
+    def has_codec(self, video_id: str, codec: str) -> bool:
+        """Return whether a video's rows are packets of this codec."""
+        return codec in self._names[self.locate(video_id).shard]
+
+    def packets(self, video_id: str, codec: str, start: int, stop: int) -> list[Packet]:
+        """Read rows [start, stop) of a video, as `PacketWriter` has stored them."""
+        shard, first, _ = self.locate(video_id)
+        offsets = self.stored(shard, f"{codec}_offsets", first + start, first + stop + 1)
+        packed = self.stored(shard, codec, int(offsets[0]), int(offsets[-1]))
+        return [packed[begin:end] for begin, end in pairwise((offsets - offsets[0]).tolist())]
+
     def dataset(self, shard: int, name: str) -> Any:  # noqa: ANN401 - h5py is untyped
         """Return a shard's dataset, opening the shard in this process if needed."""
         if self._process != os.getpid():
@@ -155,6 +172,8 @@ class ShardReader(ABC):
             source = h5py.File(self.paths[shard], "r")
             opened: dict[str, Any] = {"file": source}
             for name, num_chunks in self.cached_chunks.items():
+                if name not in self._names[shard]:
+                    continue  # It belongs to another codec.
                 chunk_bytes = int(np.prod(source[name].chunks)) * source[name].dtype.itemsize
                 access = h5py.h5p.create(h5py.h5p.DATASET_ACCESS)
                 access.set_chunk_cache(521, num_chunks * chunk_bytes, 0.75)
@@ -167,6 +186,7 @@ class ShardReader(ABC):
         path = self.paths[shard]
         with hdf5.open_checked(path, self.artifact, self.version, self.rule) as source:
             videos = hdf5.read_video_rows(source, self.offsets)
+            self._names.append({*source})
             fps = source["fps"][:].tolist()
             size = (int(source.attrs["height"]), int(source.attrs["width"]))
             video_sizes = source["sizes"][:].tolist() if size == (0, 0) else [size] * len(videos)
@@ -201,6 +221,34 @@ class ShardWriter(hdf5.ArtifactWriter):
     def _finish(self) -> None:
         super()._finish()
         hdf5.write_checked(self._target, "fps", np.array(self._fps, np.float64))
+
+
+class PacketWriter:
+    """Writer of encoded rows into two datasets, such as `jpeg` and `jpeg_offsets`."""
+
+    def __init__(self, target: h5py.File, codec: str) -> None:
+        self._target, self._codec = target, codec
+        self._bytes = hdf5.create_rows(target, codec, (), np.uint8, CHUNK_BYTES)
+        self._lengths: list[int] = []
+        self._num_bytes = 0
+
+    def add(self, packets: Iterable[Packet]) -> int:
+        """Append a video's rows and return their number. If `packets` raises, none are added."""
+        lengths: list[int] = []
+        remaining, end = iter(packets), self._num_bytes
+        while batch := [*islice(remaining, PACKETS_PER_WRITE)]:
+            packed = np.concatenate(batch)
+            start, end = end, end + len(packed)
+            self._bytes.resize((max(end, len(self._bytes)),))
+            self._bytes[start:end] = packed
+            lengths += map(len, batch)
+        self._num_bytes = end
+        self._lengths += lengths
+        return len(lengths)
+
+    def finish(self) -> None:
+        self._bytes.resize((self._num_bytes,))
+        hdf5.write_checked(self._target, f"{self._codec}_offsets", hdf5.offsets_of(self._lengths))
 
 
 def contiguous_runs(rows: IntArray, max_gap_rows: int) -> list[IntArray]:

@@ -26,7 +26,7 @@ from tests.benchmarks.material import ROOT, settings
 
 # Each stage is behind a statement of the docs or a row of measured_throughputs.csv.
 STAGES = (
-    *("frames", "motion", "trajectories", "clips", "training", "evaluation"),
+    *("frames", "motion", "storage", "trajectories", "clips", "training", "evaluation"),
     *("own_clips", "recordings", "memory", "step_memory", "growth", "gpu"),
 )
 

@@ -20,6 +20,7 @@ import pyarrow as pa
 from snakemake.api import SnakemakeApi
 from snakemake.settings.types import ResourceSettings
 
+from pipelines.flow.motion_jpeg import JpegMotionLayout
 from pipelines.io.atomic import write_text
 from pipelines.io.command import field_comments, run
 from pipelines.io.errors import ConfigError
@@ -27,6 +28,7 @@ from pipelines.io.parquet import schema_of
 from pipelines.io.provenance import Stamp
 from pipelines.runner.snakemake_run import documented_pattern
 from pipelines.settings.checks import members
+from pipelines.video.frame_store import H264Layout
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/artifacts.md"
@@ -102,6 +104,8 @@ ARTIFACTS = {
     "weights": ("*.safetensors *.onnx", ""),
     "report": ("*.md *.html", ""),
 }
+# The datasets that an artifact has with its compact codec.
+COMPACT_LAYOUTS = {"frames": H264Layout, "flow": JpegMotionLayout, "edges": JpegMotionLayout}
 # The tables whose files have other columns than the rest.
 OWN_LAYOUTS = ("table5", "leaderboard", "verdicts")
 # Planning writes this file, and no rule does.
@@ -126,11 +130,48 @@ This page lists the files that the workflow writes and describes their contents.
 ```python
 import h5py, hdf5plugin
 
-# Read the ids of a flow shard, and the fields of its first video in px.
+# Read the ids of a lossless flow shard, and the fields of its first video in px.
 with h5py.File(path) as file:
     video_ids = [text.decode() for text in file["video_id"][:]]
     offsets = file["field_offsets"][:]
     fields = file["fields"][offsets[0] : offsets[1]] / file.attrs["units_per_px"]
+```
+
+Frames, and flow and edges with a [compact codec](storage.md), have one packet of bytes per row.
+These functions read the video at an index of an open shard:
+
+```python
+import itertools
+import av, cv2, numpy as np
+
+
+def packets(file, codec, offsets_name, video):
+    first, end = file[offsets_name][video : video + 2]
+    offsets = file[f"{codec}_offsets"][first : end + 1]
+    return [file[codec][start:stop] for start, stop in itertools.pairwise(offsets)]
+
+
+def jpeg_frames(file, video):
+    for packet in packets(file, "jpeg", "frame_offsets", video):
+        yield cv2.imdecode(packet, cv2.IMREAD_COLOR)[..., ::-1]
+
+
+def h264_frames(file, video):
+    decoder, (height, width) = av.CodecContext.create("h264", "r"), file["sizes"][video]
+    for packet in packets(file, "h264", "frame_offsets", video):
+        for frame in decoder.decode(av.Packet(packet.tobytes())):
+            yield cv2.cvtColor(frame.to_ndarray(), cv2.COLOR_YUV2RGB_I420)[:height, :width]
+
+
+def jpeg_flow(file, video, offsets_name="field_offsets"):  # for raw-flow maps: "map_offsets"
+    for packet in packets(file, "jpeg", offsets_name, video):
+        levels = np.stack(np.split(cv2.imdecode(packet, cv2.IMREAD_GRAYSCALE), 2))
+        yield (levels - 128.0) * packet[-2:, None, None] / 64  # px
+
+
+def jpeg_maps(file, video):  # edges and frame-difference
+    for packet in packets(file, "jpeg", "map_offsets", video):
+        yield cv2.imdecode(packet, cv2.IMREAD_GRAYSCALE)[None] / file.attrs["units_per_value"]
 ```
 
 ## Files
@@ -161,6 +202,7 @@ Other files:
 - `scratch/` also holds caches of single videos' features, from which a changed shard is rebuilt:
   `motion/` (0.15 MB a clip), `looks/`, `encoded/`, `matches/` and `recordings/`. You can delete
   them when nothing runs; `motion clean` shows their sizes.
+- `scratch/listings/` [caches the listing](datasets.md#large-datasets) of each dataset.
 """
 
 
@@ -253,6 +295,8 @@ def page() -> str:
         module = declarations(artifact)[-1].__module__
         lines += [f"## {artifact}", "", f"Format `{suffix}`{version}, declared in `{module}`.", ""]
         lines += [line for part in declarations(artifact) for line in described(part, suffix)]
+        if artifact in COMPACT_LAYOUTS:
+            lines += described(COMPACT_LAYOUTS[artifact], suffix)
     return "\n".join([*lines, "## Provenance", "", *described(Stamp, ".json")])
 
 

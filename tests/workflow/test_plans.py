@@ -38,7 +38,7 @@ def test_jobs_of_a_generated_target(workspace):
     assert ("finetune", "mars", trained) in labels
     assert ("train_teacher", "appearance", trained) in labels
     assert ("train_teacher", "mers mars motionfit", trained) in labels
-    assert ("extract_features", "appearance motionfit", "demo_smoke") in labels
+    assert ("extract_features", "motionfit", "demo_smoke") in labels
 
 
 def test_jobs_where_splits_and_rows_share_work(workspace, make_video):

@@ -44,7 +44,7 @@ MEASURED = {
     ("decode", "", "cpu"): 100.0,
     ("train", "net", "cpu"): 2.0,
     ("evaluate", "net", "cpu"): 8.0,
-    ("frames", "", "disk"): 1e6,
+    ("frames", "jpeg", "disk"): 1e6,
     ("model", "net", "disk"): 5e7,
 }
 

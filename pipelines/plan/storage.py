@@ -1,0 +1,76 @@
+"""Choice of the codecs of frames, flow and motion maps, so that a project keeps what it has."""
+
+import logging
+import re
+from functools import cache
+from pathlib import Path
+
+from pipelines.plan.plan import Plan
+from pipelines.plan.scope import PAPER_PRESETS, built_in_preset
+from pipelines.plan.stage import ADDRESS, FOLDERS, SETTINGS, Stage
+from pipelines.settings.storage import COMPACT_CODECS, PLAIN_CODECS
+
+log = logging.getLogger(__name__)
+
+# The key of `storage` that applies to each command.
+STORAGE_KEYS = {"decode_frames": "frames", "extract_flow": "motion", "extract_edges": "motion"}
+
+
+def with_codec(plan: Plan, preset: str, plain: Stage) -> Stage:
+    """Return a stage with the configured codec, else that of its results, else the default."""
+    key = STORAGE_KEYS[plain.command]
+    settings = plain.settings | {"codec": COMPACT_CODECS[key]}
+    compact = Stage(settings, plain.command, **plain.made_from)
+    stages = {PLAIN_CODECS[key]: plain, COMPACT_CODECS[key]: compact}
+    in_use = [codec for codec, stage in stages.items() if stage.address() in _in_use(plan)]
+    if configured := plan.settings.storage[key]:
+        if in_use and configured not in in_use:
+            _warn_of_change(plan, key, in_use[0])
+        return stages[configured]
+    if len(in_use) == 1:
+        return stages[in_use[0]]
+    if key == "motion" and _is_of_paper(plan, preset) and not _has_legacy_motion(plan):
+        return compact
+    return plain
+
+
+def codec_of(stage: Stage) -> str:
+    return str(stage.settings.get("codec", PLAIN_CODECS[STORAGE_KEYS[stage.command]]))
+
+
+@cache
+def _in_use(plan: Plan) -> set[str]:
+    """Return the hashes of the stages that have results, and of their direct inputs.
+
+    The inputs count because users delete shards once their networks are trained.
+    """
+    addresses = set()
+    for folder in FOLDERS:
+        for path in Path(folder).glob(f"*/{SETTINGS}"):
+            if any(file != path and file.is_file() for file in path.parent.rglob("[!.]*")):
+                addresses |= {path.parent.name, *ADDRESS.findall(path.read_text("utf-8"))}
+    return addresses
+
+
+def _is_of_paper(plan: Plan, preset: str) -> bool:
+    root = plan.settings.presets.root_of(preset)
+    return root in plan.settings.presets and built_in_preset(plan, root) in PAPER_PRESETS
+
+
+@cache
+def _has_legacy_motion(plan: Plan) -> bool:
+    """Legacy (0.2): look for shards that `runner.legacy` has yet to move to hashed folders."""
+    records = Path("results/motion").glob("*/*/*/.provenance")
+    # A table row's variant has a name such as paper-1a2b3c4d.
+    presets = {re.sub("-[0-9a-f]{8}$", "", path.parents[1].name) for path in records}
+    return any(_is_of_paper(plan, preset) for preset in presets)
+
+
+@cache
+def _warn_of_change(plan: Plan, key: str, stored: str) -> None:
+    if plan.datasets.is_main_process and not plan.stages.is_frozen:
+        log.warning(
+            f"storage.{key} is {plan.settings.storage[key]}, but this project has {stored} shards. "
+            "They will be computed again, with everything that was trained on them. To keep using "
+            f"them, add: --config set=storage.{key}={stored}"
+        )

@@ -29,8 +29,7 @@ rule build_table5_page:
         table="results/{target}_table5.csv",
         runs="results/{target}_table5_runs.parquet",
         overlap="results/data/overlap/{target}.parquet",
-        # Manifests, and the pseudo-labels, flow and training curves of the first run.
-        files=files("{files}", web_pages.build_table5_page),
+        manifests=files("{files}", web_pages.build_table5_page),
     output:
         out=shown("results/{target}_table5.html", "page", "Tables", table="{target}: table5"),
     log:

@@ -179,7 +179,6 @@ def _image_side(encoder: str) -> int:
 def why_frozen_only(encoder: str) -> str:
     """Return the reason why an encoder cannot be fine-tuned, or "" if it can."""
     kind = read_config(encoder)["model_type"]
-    # This text is hashed with the table `encoders`; rewording it rebuilds finished tables.
     return "" if kind in TRAINABLE else f"{kind} is used frozen alone"
 
 

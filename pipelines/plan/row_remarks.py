@@ -1,4 +1,4 @@
-"""Remarks on what a row of a table really gets. Rewording one rebuilds finished tables."""
+"""Remarks on what a row of a table really gets."""
 
 from collections.abc import Iterable, Iterator
 

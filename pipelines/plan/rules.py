@@ -20,7 +20,6 @@ from pipelines.plan.job import Job, PlanFunction, Snakemake, Wildcards
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import FOLDERS, SETTINGS, SETTINGS_FOLDER, Stage, new_input, scratch_file
 from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK, STUDENT
-from pipelines.tables.definition import BY_METHOD
 
 NAME = "[a-z][a-z0-9_]*"
 LABELS = rf"{NAME}\.[a-z0-9_]+"
@@ -173,9 +172,6 @@ class Rules:
     def _without_address(self, function: PlanFunction, *arguments: str | int) -> Stage:
         # One folder per settings file: Snakemake caches folder listings and would miss a new file.
         folder = SETTINGS_FOLDER.joinpath(function.__name__, *map(str, arguments))
-        if function.__name__ == "build_table" and arguments[1] in BY_METHOD:
-            # Legacy (0.6): these had rules of their own, and a new input would rebuild them.
-            folder = SETTINGS_FOLDER / f"build_{arguments[1]}" / str(arguments[0])
         if not self._workflow.is_main_process:
             return Stage.read(folder / SETTINGS)
         stage: Stage = self._call(function, *arguments)

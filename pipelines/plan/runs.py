@@ -76,7 +76,7 @@ def check_videos(plan: Plan, target: str, planned: Sequence[RunConfig], *roles: 
 
 
 def unavailable(plan: Plan, target: str, method: str) -> str:
-    """Return why a row cannot be measured, or "". Rewording a reason rebuilds finished tables."""
+    """Return why a row cannot be measured, or ""."""
     preset = plan.settings.presets[plan.preset(target)]
     if method == EQUAL_COMPUTE:
         recipes = (at_path(preset, path) for path in (BASELINE_RECIPE, *MOTIONFIT_RECIPES))

@@ -3,14 +3,12 @@
 from collections.abc import Iterator, Sequence
 from functools import cache
 
-import msgspec
-
 from pipelines.io.errors import listed
 from pipelines.io.provenance import project_folder
 from pipelines.plan.plan import Plan
 from pipelines.settings.datasets import parse_entry
 from pipelines.settings.load import Settings, read_settings
-from pipelines.settings.sections import Section, at_path, canonical, is_known, paths
+from pipelines.settings.sections import Section, at_path, is_known, paths
 from pipelines.tables.scope import Coverage, Scope
 
 PAPER_PRESETS = ("paper", "modist", "modist_ava", "modist_ssv2")
@@ -51,17 +49,6 @@ def table_scope(
         differences=tuple(differences),
         source_differences=tuple(_source_differences(plan, target)) if uses_source else (),
     )
-
-
-def rebuilt_by(scope: Scope, has_published: bool) -> Section:
-    """Return a value to hash with a table if its data or settings differ from the papers'.
-
-    `scope` itself is not hashed, so that other finished tables stay up to date.
-    """
-    differs = scope.differences or scope.source_differences
-    if scope.listed != scope.complete or (has_published and differs):
-        return {"content": canonical(msgspec.to_builtins(scope))}
-    return {}
 
 
 @cache

@@ -37,6 +37,7 @@ _CLIP_SECTIONS = ("clips", "recipe.clips", "jobs.work.clips", "papers.jobs.work.
 _LABEL_SECTIONS = ("labels", "recipe.labels", "runs.settings.labels")
 # Settings added after a release, by dotted path in a stage's settings (lists add no path element).
 # A setting is not hashed while it has this backward-compatible value, so old hashes stay valid.
+# Tables, reports and figures need no entry, since an upgrade may rebuild them.
 NEW_SETTINGS: Mapping[str, object] = {
     **{f"{clips}.colour_jitter": None for clips in _CLIP_SECTIONS},
     **{f"{clips}.sampling": "stride" for clips in _CLIP_SECTIONS},
@@ -52,17 +53,14 @@ NEW_SETTINGS: Mapping[str, object] = {
     "entry.unused_videos": None,
     "entry.videos_per_class": None,
     **{f"{labels}.groups_per_class": None for labels in _LABEL_SECTIONS},
-    "layout": "measures",
     "looks_precision": "float32",
     "motion_height": LEGACY_MOTION_HEIGHT,
     "moving_part": False,
     "recipe.zero_init_residual": False,
-    "rows.has_other_source": False,
     "runs.settings.motion_height": LEGACY_MOTION_HEIGHT,
 }
-# Settings that only add remarks to reports and tables, and are left out of the content hash.
-UNHASHED = {"without_looks", "scope", "table5.scope", "leaderboard.scope", "titles_and_captions"}
-UNHASHED.add("entry.prefer")  # The files that it selects are hashed instead.
+# Settings that are left out of the content hash.
+UNHASHED = {"entry.prefer"}  # The files that it selects are hashed instead.
 UNHASHED |= {"clip_folders", "runs.settings.clip_folders"}  # They only locate the source's files.
 # Dataset roots are not hashed either, so that moving a dataset repeats nothing.
 _ROOT = re.compile(r'"root":"(?:[^"\\]|\\.)*"')
@@ -138,15 +136,8 @@ class Stage:
     def is_stored(self) -> bool:
         """Return whether the settings file on disk has the same hash."""
         with suppress(OSError, ValueError, KeyError):
-            stored = Stage.read(self.path)
-            if stored.command in ("build_table5", "build_leaderboard"):
-                # Legacy (0.6): their settings had another form, so compare the runs.
-                return stored.table_inputs() == self.table_inputs()
-            return stored.digest() == self.digest()
+            return Stage.read(self.path).digest() == self.digest()
         return False
-
-    def table_inputs(self) -> tuple[set[str], str | None]:
-        return {*self.made_from["runs"]}, self.made_from.get("content")
 
 
 def hashed_settings(value: object, prefix: str = "") -> object:

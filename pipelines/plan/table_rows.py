@@ -200,7 +200,7 @@ def _missing_source(plan: Plan, source: Sequence[str]) -> str:
 
 
 def _row_unavailable(plan: Plan, target: str, row: RowDefinition) -> str:
-    """Return why a row cannot be measured, or "". Rewording a reason rebuilds finished tables."""
+    """Return why a row cannot be measured, or ""."""
     values = plan.settings.targets[target]
     if reason := _missing_source(plan, values["source"]):
         return reason

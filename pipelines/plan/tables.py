@@ -10,7 +10,7 @@ from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import needed_weights
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs
-from pipelines.plan.scope import has_papers_settings, rebuilt_by, table_scope
+from pipelines.plan.scope import has_papers_settings, table_scope
 from pipelines.plan.stage import Stage
 from pipelines.plan.table_rows import base_preset, definition, row_config
 from pipelines.settings.methods import TEACHERS, method_name, transfer_method
@@ -52,22 +52,19 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         settings["others"] = about.others(plan.dataset(target))
     planned = [run for row in rows for run in row["runs"]]
     check_videos(plan, target, planned, "train", "test")
-    paths = [path for run in planned for path in (run.predictions, run.model)]
+    # Models are no inputs: one that was deleted to save space would be trained again.
+    paths = [run.predictions for run in planned]
     for row in rows:
         paths += [*row["histories"], *row["retrievals"]]
         row["runs"] = [*map(asdict, row["runs"])]
         if row["unavailable"] and row["name"] in wanted:
             plan.missing_rows.setdefault(f"{name}: {row['unavailable']}", {})[row["name"]] = None
-    content = rebuilt_by(scope, any(row["published"] for row in rows))
-    # Legacy (0.5): these intervals were too narrow. A new `RESULTS_VERSION` would rebuild all.
-    if len({run.seed for run in planned}) > 1 and any(run.draw for run in planned):
-        content["interval_version"] = 2
     if about.layout in BY_METHOD and _has_unequal_labels(plan, preset, wanted):
         remark = "teachers and fine-tuning have different labels: set `labels` for both"
         scope = replace(scope, differences=(*scope.differences, remark))
     settings |= {"layout": about.layout, "rows": rows, "scope": msgspec.to_builtins(scope)}
     settings["is_smoke"] = plan.is_based_on(target, "smoke")
-    return Stage(settings, tested=target, runs=declared(plan, target, paths), **content)
+    return Stage(settings, tested=target, runs=declared(plan, target, paths))
 
 
 def _defined_rows(plan: Plan, target: str, table: str) -> list[Section]:

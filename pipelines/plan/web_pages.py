@@ -112,11 +112,8 @@ def build_table5_page(plan: Plan, target: str) -> Stage:
         | {"titles_and_captions": {row["method"]: (row["title"], row["caption"]) for row in rows}}
         | {"histories": [*histories.items()]}
         | {"is_synthetic": plan.datasets.adapter(plan.dataset(target)).is_generated},
-        files=[
-            *(one["manifest"] for one in datasets),
-            *(clustering or {}).values(),
-            *histories.values(),
-        ],
+        # The other files precede the table. As inputs, deleted ones would repeat its trainings.
+        files=[one["manifest"] for one in datasets],
     )
 
 

@@ -1,4 +1,4 @@
-"""Migrate the results of versions 0.1 and 0.2, so that an upgrade repeats nothing.
+"""Migrate the results of versions 0.1 and 0.2, so that an upgrade repeats nothing expensive.
 
 These versions named folders after presets and targets, and stored a record of each output in
 `.provenance/`, with a digest of the job's arguments. If the current settings give the same digest,
@@ -32,7 +32,6 @@ from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable, hashed_se
 from pipelines.settings.config_file import is_own_config
 from pipelines.settings.sections import Section, canonical
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
-from pipelines.tables.definition import BY_METHOD
 
 log = logging.getLogger(__name__)
 
@@ -185,9 +184,6 @@ class Adoption:
         return None
 
     def _has_same_arguments(self, job: Job, record: Section, names: dict[str, str]) -> bool:
-        if job.name == "build_table" and job.wildcards["table"] in BY_METHOD:
-            # Their arguments had another form, so compare the runs.
-            return {*map(self._former, job.inputs.runs), job.inputs.overlap} == {*record["input"]}
         given = set(re.findall(r"{input\.(\w+)", job.rule.shellcmd)) - {"settings"}
         arguments = {name: files for name, files in job.inputs.items() if files and name in given}
         arguments |= job.stage.settings | dict(job.outputs.items())
@@ -288,8 +284,6 @@ def _as_before(plan: Plan, job: Job, arguments: Section) -> None:
     if job.name == "compare_methods":
         folder = f"results/data/{plan.dataset(target)}/splits"
         arguments["videos"] = [f"{folder}/{split}.parquet" for split in plan.splits(target)]
-    elif job.name == "build_page" and "overlap" in arguments:
-        arguments["overlap"] = f"results/data/overlap/{target}.parquet"
     elif job.name == "predict_videos":
         arguments.setdefault("features", [])
     elif job.name == "learn_events":

@@ -48,7 +48,7 @@ def main(args: BuildSummary) -> None:
 
 
 def _with_finished_runs(row: RowConfig) -> RowConfig:
-    # Skip the model files, which may have been deleted.
+    # The summary needs no checksums of the models.
     runs = [replace(r, model="", initial="") for r in row.runs if Path(r.predictions).is_file()]
     return replace(row, runs=tuple(runs), retrievals=row.retrievals[: len(runs)])
 

@@ -12,6 +12,8 @@ from pipelines.tables.definition import BY_METHOD
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
 from pipelines.tables.table_config import TableConfig
 
+RESULTS_VERSION = 2
+
 
 class BuildTable(TableConfig, kw_only=True):
     overlap: Path

@@ -57,7 +57,7 @@ def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:
         **msgspec.structs.asdict(run),
         **files,
         **{
-            f"{name}_sha256": digest_of(Path(file).read_bytes()) if file else ""
+            f"{name}_sha256": digest_of(Path(file).read_bytes()) if Path(file).is_file() else ""
             for name, file in files.items()
         },
         "top1": top1,
@@ -109,9 +109,9 @@ class MeasuredRun:
     predictions: str  # The file of predictions, neighbours or detections.
     predictions_sha256: str  # SHA-256 of the predictions file.
     model: str  # The tested network; empty for idt_svm, or if `initial` was tested.
-    model_sha256: str  # SHA-256 of the tested network's file.
+    model_sha256: str  # SHA-256 of the tested network's file; empty if that was deleted.
     initial: str  # The network that fine-tuning began with; empty for random weights.
-    initial_sha256: str  # SHA-256 of the initial weights file.
+    initial_sha256: str  # SHA-256 of the initial weights file; empty if that was deleted.
     git: str  # The commit that made the predictions, with "+" for uncommitted changes.
 
 

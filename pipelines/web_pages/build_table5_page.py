@@ -70,7 +70,12 @@ def main(args: BuildTable5Page) -> None:
     bars = [bar(row, remarks, measured, clips) for row in rows]
     # The others transfer nothing, or have more labels or another architecture.
     transfer = [bar for bar in bars if bar.method not in ("random", "supervised", *REFERENCE_ROWS)]
+    illustrated = [path for _, path in args.histories]
+    if args.clustering:
+        illustrated += [args.clustering.flow, args.clustering.pseudolabels]
+    deleted = [path for path in illustrated if not Path(path).is_file()]
     content = {
+        "deleted": deleted,
         "target": args.target,
         "bars": bars,
         "by_method": {bar.method: bar for bar in bars},
@@ -83,7 +88,9 @@ def main(args: BuildTable5Page) -> None:
         "num_tested": count_tested(measured),
         "num_seeds": len({run["seed"] for run in measured}),
         "clusters": clusters(args.clustering, clips) if args.clustering else [],
-        "curves": [curve(title, Path(path)) for title, path in args.histories],
+        "curves": [
+            curve(title, Path(path)) for title, path in args.histories if path not in deleted
+        ],
         "shape": f"{clips.size[1]} / {clips.size[0]}",
     }
     write_text(args.out, rendered("table5.html", content))
@@ -114,6 +121,8 @@ def bar(row: Mapping[str, str], remarks: Sequence[str], measured: Measured, clip
 
 def clusters(files: Clustering, clips: Clips) -> list[dict[str, object]]:
     """Return the largest clusters, each with its most central clips and the flow of the first."""
+    if not (Path(files.flow).is_file() and Path(files.pseudolabels).is_file()):
+        return []
     flow = FlowStore([Path(files.flow)])
     units = read_table(Path(files.pseudolabels), PSEUDOLABEL_SCHEMA, "assign_pseudolabels")
     videos = [clips.videos[video_id] for video_id in units["video_id"]]

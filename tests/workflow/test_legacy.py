@@ -37,7 +37,7 @@ def test_a_training_with_other_settings_is_named_and_kept_until_they_come_back(f
         "test_model": 1,
         "build_table": 1,
     }
-    assert work.plan(TABLE) == []
+    assert work.counts(TABLE) == {"build_table": 1}
     assert (work.folder / MODEL).is_symlink()
     assert (work.folder / MODEL).read_bytes() == weights
 
@@ -52,12 +52,17 @@ def test_the_first_release_switches_its_method_by_a_setting(project):
     assert {"describe_motion", "describe_looks", "export_model"} <= counts.keys()
 
 
-def test_frames_that_were_deleted_to_save_space_cost_no_training(finished_table):
-    work = finished_table
-    for shard in work.folder.glob("results/frames/smoke/demo_smoke/*.h5"):
-        shard.unlink()
+def test_files_that_were_deleted_to_save_space_cost_no_training(finished_table):
+    work, report = finished_table, "results/smoke_table5.html"
+    for pattern in ("frames/smoke/*/*.h5", "motion/flow/smoke/*/*.h5", "**/model.pt"):
+        for path in work.folder.glob(f"results/{pattern}"):
+            path.unlink()
 
-    assert work.plan(TABLE) == []
+    assert work.counts(report) == {"build_table": 1, "build_table5_page": 1}
+    work.make(report)
+
+    assert "results/motion/flow/" in (work.folder / report).read_text()
+    assert work.plan(report) == []
 
 
 @pytest.mark.parametrize("is_adopted_first", [False, True])

@@ -1,4 +1,4 @@
-"""Each release's finished project repeats no job, and its models and results still work.
+"""Each release's finished project repeats nothing expensive, and its models still work.
 
 `tests/releases/make_project.py` made these projects with the releases' own code.
 """
@@ -19,6 +19,8 @@ from tests.workflow.workspace import REPOSITORY, Workspace
 RELEASES = sorted(path.name.removesuffix(".tar.xz") for path in HERE.glob("*.tar.xz"))
 # Probabilities of events are stored with three decimals.
 TOLERANCE = 2e-3
+# An upgrade may rebuild reports. It must keep `compare_methods`, on which exported models depend.
+CHEAP_RULES = {"build_page"}
 
 
 class Released(Workspace):
@@ -45,10 +47,10 @@ def project(request, tmp_path, monkeypatch):
     return unpacked(HERE / f"{request.param}.tar.xz", tmp_path)
 
 
-def test_an_upgrade_repeats_no_job_and_reads_the_stored_results(project):
+def test_an_upgrade_repeats_nothing_expensive_and_reads_the_stored_results(project):
     targets = [*project.base["targets"]]
     files = reports_and_models(targets)
-    assert project.plan(*files) == []
+    assert project.counts(*files).keys() <= CHEAP_RULES
 
     reports = [Path(f"results/{target}.html") for target in targets]
     for report in reports:

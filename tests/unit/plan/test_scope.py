@@ -1,9 +1,7 @@
-import msgspec
 import pytest
 
 from pipelines.data.manifest import ProbedVideo, write_manifest
-from pipelines.plan.scope import rebuilt_by, table_scope
-from pipelines.plan.stage import Stage
+from pipelines.plan.scope import table_scope
 from pipelines.tables.scope import ONE_SEED, Coverage, Scope, qualify
 from tests.workflow.workspace import write_ucf101
 
@@ -75,12 +73,3 @@ def test_unreadable_videos_count_as_missing(tmp_path):
 
     assert qualified["published"] == ""
     assert "1 of 2 test" in qualified["reason"]
-
-
-@pytest.mark.parametrize("has_published", [False, True])
-def test_a_finished_table_is_rebuilt_only_if_it_misled(has_published):
-    scope = Scope(differences=("another preset",))
-
-    stage = Stage({"scope": msgspec.to_builtins(scope)}, **rebuilt_by(scope, has_published))
-
-    assert (stage.digest() != Stage({}).digest()) == has_published

@@ -203,18 +203,6 @@ def test_the_image_teacher_is_shared_and_only_fetched_for_rows_that_are_named(ma
 
 
 @pytest.mark.parametrize(
-    ("table", "seeds", "is_rebuilt"),
-    [("mosi_table3", [0, 1], True), ("mosi_table3", [0], False), ("mosi_table1", [0, 1], False)],
-)
-def test_only_tables_with_seeds_and_draws_differ_from_release_0_5(
-    make_plan, table, seeds, is_rebuilt
-):
-    stage = build_table(make_plan(targets={"demo": {"seeds": seeds}}), "demo", table)
-
-    assert ("interval_version" in stage.made_from) == is_rebuilt
-
-
-@pytest.mark.parametrize(
     ("old", "new"),
     [
         ("name: MERS", "name: Feature regression"),
@@ -236,20 +224,6 @@ def test_any_recipe_follows_the_papers_rows_of_table_5(make_plan):
     assert [*reasons][-3:] == ["motionfit", "motion_teacher", "mosi"]
     assert [name for name in reasons if not reasons[name]] == ["distinit", "motion_teacher", "mosi"]
     assert "timm/" in reasons["stc"]
-
-
-def test_a_table_5_of_release_0_6_is_current_until_its_runs_change(make_plan, tmp_path):
-    def stage(**target):
-        planned = build_table(make_plan(targets={"demo": target}), "demo", "table5")
-        planned.folder = str(tmp_path)
-        return planned
-
-    stored = {"version": "build_table5 1", "settings": {"table": {}}}
-    stored["made_from"] = {"runs": stage().made_from["runs"][::-1]}
-    (tmp_path / "settings.json").write_text(json.dumps(stored))
-
-    assert stage().is_stored()
-    assert not stage(seeds=[1]).is_stored()
 
 
 def test_all_tables_are_those_that_need_no_other_kind_of_dataset(make_plan):

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from pipelines.inference.model import Model, Prediction
     from pipelines.inference.model_folder import load_model
     from pipelines.io.errors import PipelineError, UnreadableVideoError
+    from pipelines.tables.gains import paired_gains
 
 __all__ = [
     "Model",
@@ -31,6 +32,7 @@ __all__ = [
     "agreement",
     "find_events",
     "load_model",
+    "paired_gains",
     "time_budget",
     "train",
 ]
@@ -43,6 +45,7 @@ _MODULES = {
     "agreement": "api.budgets",
     "find_events": "api.detection",
     "load_model": "inference.model_folder",
+    "paired_gains": "tables.gains",
     "time_budget": "api.budgets",
     "train": "cli.train",
 }

@@ -23,6 +23,7 @@ rule build_table:
     input:
         settings=settings_of(tables.build_table),
         overlap=files("results/data/overlap/{tested}.parquet", tables.build_table),
+        manifest=files("{manifest}", tables.build_table),
         runs=files("{runs}", tables.build_table),
     output:
         out=shown(
@@ -30,6 +31,7 @@ rule build_table:
         ),
         runs="results/{target}_{table}_runs.parquet",
         markdown="results/{target}_{table}.md",
+        counts="results/{target}_{table}_counts.csv",
     log:
         "logs/tables/build_table/{target}_{table}.log",
     benchmark:
@@ -40,6 +42,7 @@ rule build_table:
     shell:
         "python -m pipelines.tables.build_table {input.settings} --overlap {input.overlap}"
         " --out {output.out} --runs {output.runs} --markdown {output.markdown}"
+        " --counts {output.counts}"
 
 
 rule collect_tables:

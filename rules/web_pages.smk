@@ -28,6 +28,7 @@ rule build_table5_page:
         settings=settings_of(web_pages.build_table5_page),
         table="results/{target}_table5.csv",
         runs="results/{target}_table5_runs.parquet",
+        counts="results/{target}_table5_counts.csv",
         overlap="results/data/overlap/{target}.parquet",
         manifests=files("{files}", web_pages.build_table5_page),
     output:
@@ -42,7 +43,8 @@ rule build_table5_page:
         **QUICK,
     shell:
         "python -m pipelines.web_pages.build_table5_page {input.settings} --table {input.table}"
-        " --runs {input.runs} --overlap {input.overlap} --out {output.out}"
+        " --runs {input.runs} --counts {input.counts} --overlap {input.overlap}"
+        " --out {output.out}"
 
 
 rule choose_clips:

@@ -15,7 +15,7 @@ import pipelines
 PAGE = Path(__file__).resolve().parents[1] / "api.md"
 MARKER = "<!-- python -m docs.scripts.write_api writes the rest of this page. -->\n"
 NAMES = (
-    *("train", "load_model", "find_events", "time_budget", "agreement", "Model"),
+    *("train", "load_model", "find_events", "time_budget", "agreement", "paired_gains", "Model"),
     *(f"Model.{name}" for name in ("classes", "predict", "timeline", "embed", "results")),
     *("Model.network", "Model.transform", "Prediction", "PipelineError", "UnreadableVideoError"),
 )

@@ -81,6 +81,8 @@ class Adapter:
     # Lists person boxes with their actions.
     list_boxes: Callable[[Path, Any], list[ActionBox]] | None = None
     has_videos_below_root: bool = True  # False if a table may list videos elsewhere
+    # Whether each class numbers its own groups: in UCF101, g01 of two classes are two recordings.
+    has_groups_by_class: bool = False
 
 
 class Entry(NamedTuple):

@@ -96,5 +96,11 @@ def _entry(
 
 
 ADAPTER = listing.Adapter(
-    list_videos, LAYOUT, ORIGIN, has_labels=True, splits=SPLITS, required_paths=required_paths
+    list_videos,
+    LAYOUT,
+    ORIGIN,
+    has_labels=True,
+    splits=SPLITS,
+    required_paths=required_paths,
+    has_groups_by_class=True,
 )

@@ -1,12 +1,11 @@
-"""Accuracy and recall in percent, confidence intervals, and summaries over runs.
+"""Accuracy and recall in percent, and their confidence intervals for one model.
 
 Shapes: V videos or queries, K classes.
 """
 
 import math
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from statistics import NormalDist, fmean, stdev
+from collections.abc import Sequence
+from statistics import NormalDist, fmean
 from typing import NamedTuple
 
 import numpy as np
@@ -26,25 +25,31 @@ class Interval(NamedTuple):
     high: float | None
 
 
-def top_k_percent(
+def is_in_top_k(
     probabilities: FloatArray, classes: Sequence[str], labels: Sequence[str], k: int
-) -> float:
-    """Return the top-k accuracy in percent.
+) -> list[bool]:
+    """Return whether each video's class is among its k most probable.
 
     `probabilities` is (V, K), with columns named by `classes`. Ties go to the earlier class, as in
     `argmax`. A label that is not in `classes` counts as an error.
     """
     best = np.argsort(-probabilities, axis=1, kind="stable")[:, :k]
-    is_correct = (np.asarray(classes)[best] == np.asarray(labels)[:, None]).any(axis=1)
-    return 100.0 * float(is_correct.mean())
+    return (np.asarray(classes)[best] == np.asarray(labels)[:, None]).any(axis=1).tolist()
+
+
+def is_recalled(
+    neighbour_labels: Sequence[Sequence[str]], labels: Sequence[str], k: int
+) -> list[bool]:
+    """Return whether each query's class is among its first k neighbours."""
+    pairs = zip(neighbour_labels, labels, strict=True)
+    return [label in list(nearest)[:k] for nearest, label in pairs]
 
 
 def recall_percent(
     neighbour_labels: Sequence[Sequence[str]], labels: Sequence[str], k: int
 ) -> float:
-    """Return R@k: the percentage of queries whose class is among their first k neighbours."""
-    pairs = zip(neighbour_labels, labels, strict=True)
-    return 100.0 * fmean(label in list(nearest)[:k] for nearest, label in pairs)
+    """Return R@k in percent."""
+    return 100.0 * fmean(is_recalled(neighbour_labels, labels, k))
 
 
 def student_quantile(num_draws: int) -> float:
@@ -55,17 +60,8 @@ def student_quantile(num_draws: int) -> float:
     return float(stdtrit(num_draws - 1, (1 + LEVEL) / 2))
 
 
-def confidence_interval(values: Sequence[float]) -> Interval:
-    """Return the mean of `values` with its Student's t confidence interval."""
-    mean = float(np.mean(values))
-    if len(values) == 1:
-        return Interval(mean, None, None)
-    half = student_quantile(len(values)) * float(np.std(values, ddof=1)) / math.sqrt(len(values))
-    return Interval(mean, mean - half, mean + half)
-
-
 def wilson_interval(share: float, count: float) -> tuple[float, float]:
-    """Return the 95 % Wilson score interval of a proportion observed in `count` >= 1 trials.
+    """Return the 95 % Wilson score interval of a proportion observed in `count` > 0 trials.
 
     Unlike the normal approximation, it is reliable for small samples and proportions near 0 or 1.
 
@@ -127,72 +123,3 @@ class Repeat(NamedTuple):
     split: str
     seed: int
     draw: int = 0
-
-
-Values = Mapping[Repeat, float]
-
-
-def interval_over_repeats(values: Values) -> Interval:
-    """Return the mean with a 95 % interval over seeds and draws, but not over splits or videos.
-
-    The runs of a seed share a pretrained network, and those of a draw their labels, so they are
-    not independent. The half-widths of the Student's t intervals of the seeds' means and of the
-    draws' means are added in quadrature, which is conservative.
-    """
-    mean, half_widths = fmean(values.values()), []
-    for factor in ("seed", "draw"):
-        by_level = defaultdict(list)
-        for run, value in sorted(values.items()):
-            by_level[getattr(run, factor)].append(value)
-        interval = confidence_interval([*map(fmean, by_level.values())])
-        if interval.high is not None:
-            half_widths.append(interval.high - interval.mean)
-    half = math.hypot(*half_widths)
-    return Interval(mean, mean - half, mean + half) if half_widths else Interval(mean, None, None)
-
-
-class Summary(NamedTuple):
-    mean: float  # mean over splits of each split's mean over seeds and label subsets (draws)
-    # Sample standard deviation over splits or, with one split, over seeds and draws. None for a
-    # single value.
-    std: float | None
-    # 95 % interval of the mean (`interval_over_repeats`). None without repeats.
-    low: float | None
-    high: float | None
-    num_splits: int
-    num_seeds: int  # training seeds per split and label subset
-    num_draws: int  # random subsets of the labelled videos per split
-
-
-def summarise(values: Values) -> Summary:
-    if not values:
-        raise ValueError("expected at least one run, found none")
-    repeats: dict[str, list[tuple[int, int]]] = {}
-    for split, *repeat in sorted(values):
-        repeats.setdefault(split, []).append((repeat[0], repeat[1]))
-    first_repeats = next(iter(repeats.values()))
-    if any(split_repeats != first_repeats for split_repeats in repeats.values()):
-        raise ValueError(f"expected the same seeds and draws for every split, found {repeats}")
-    split_means = [
-        fmean(values[Repeat(split, *repeat)] for repeat in first_repeats) for split in repeats
-    ]
-    spread = split_means if len(split_means) > 1 else list(values.values())
-    mean, low, high = interval_over_repeats(values)
-    return Summary(
-        mean=mean,
-        std=stdev(spread) if len(spread) > 1 else None,
-        low=low,
-        high=high,
-        num_splits=len(split_means),
-        num_seeds=len({seed for seed, _ in first_repeats}),
-        num_draws=len({draw for _, draw in first_repeats}),
-    )
-
-
-def paired_gap(top1: Values, base: Values) -> Interval:
-    """Return the paired difference `top1` - `base` in percentage points, with its 95 % interval."""
-    if not top1 or top1.keys() != base.keys():
-        raise ValueError(
-            f"expected the same splits and seeds, found {sorted(top1)} and {sorted(base)}"
-        )
-    return interval_over_repeats({run: top1[run] - base[run] for run in top1})

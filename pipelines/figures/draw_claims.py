@@ -11,6 +11,8 @@ from pipelines.io.command import log, run
 COLOURS = {"confirmed": plotting.COLOURS[0], "contradicted": plotting.COLOURS[1]}
 UNDECIDED = "#666666"
 
+RESULTS_VERSION = 2
+
 
 class DrawClaims(plotting.FigureArguments, kw_only=True):
     table: Path
@@ -31,7 +33,8 @@ def forest_plot(claims: pd.DataFrame, title: str) -> Figure:
         axes.axvline(0, color="black", linewidth=0.8)
         axes.hlines(y, claims["low"], claims["high"], colours, linewidth=2)
         axes.scatter(claims["effect"], y, c=colours, label="measured, with its 95 % interval")
-        axes.plot(claims["published_effect"], y, "kD", fillstyle="none", label="published")
+        if claims["published_effect"].notna().any():
+            axes.plot(claims["published_effect"], y, "kD", fillstyle="none", label="published")
         axes.set_yticks(y, claims["claim"])
         axes.set_ylim(len(claims) - 0.5, -0.5)
         axes.set_xlabel("gain over the baseline (points)")
@@ -39,6 +42,7 @@ def forest_plot(claims: pd.DataFrame, title: str) -> Figure:
             axes.text(
                 1.02, row, verdict, color=colour, va="center", transform=axes.get_yaxis_transform()
             )
+        axes.text(1.02, 1.0, "after Holm's\ncorrection", va="bottom", transform=axes.transAxes)
         figure.legend(loc="outside lower right", ncols=2, frameon=False)
         figure.suptitle(title, fontsize=10)
     return figure

@@ -64,7 +64,11 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         scope = replace(scope, differences=(*scope.differences, remark))
     settings |= {"layout": about.layout, "rows": rows, "scope": msgspec.to_builtins(scope)}
     settings["is_smoke"] = plan.is_based_on(target, "smoke")
-    return Stage(settings, tested=target, runs=declared(plan, target, paths))
+    adapter = plan.datasets.adapter(plan.dataset(target))
+    settings["has_groups_by_class"] = adapter.has_groups_by_class
+    return Stage(
+        settings, tested=target, manifest=scope.manifest, runs=declared(plan, target, paths)
+    )
 
 
 def _defined_rows(plan: Plan, target: str, table: str) -> list[Section]:

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.tables.headline import method_lines
-from pipelines.tables.measures import measure_runs
 from pipelines.tables.publication import Row, grid, scope_lines, spread
 from pipelines.tables.scope import shared_remarks
+from pipelines.tables.scoring import count_table
 from pipelines.tables.table_config import RowConfig, TableConfig
 
 NUMERIC = ("top-1 (%)", "published (%)", "runs")
@@ -22,6 +22,8 @@ NOTE = (
     "for this dataset, often with another backbone or source. Runs: splits times seeds. Rows with "
     "status smoke come from a smoke test; their scores are meaningless."
 )
+
+RESULTS_VERSION = 2
 
 
 class BuildSummary(Arguments):
@@ -48,16 +50,16 @@ def main(args: BuildSummary) -> None:
 
 
 def _with_finished_runs(row: RowConfig) -> RowConfig:
-    # The summary needs no checksums of the models.
-    runs = [replace(r, model="", initial="") for r in row.runs if Path(r.predictions).is_file()]
-    return replace(row, runs=tuple(runs), retrievals=row.retrievals[: len(runs)])
+    runs = tuple(run for run in row.runs if Path(run.predictions).is_file())
+    unused = ("",) * len(runs)
+    return replace(row, runs=runs, histories=unused, retrievals=unused)
 
 
 def summarise(config: TableConfig) -> Summary:
     finished = replace(config, rows=tuple(map(_with_finished_runs, config.rows)))
     planned = {row.method: len(row.runs) for row in config.rows}
     counts = {row.method: len(row.runs) for row in finished.rows}
-    rows = method_lines(finished, measure_runs(finished))
+    rows = method_lines(finished, count_table(finished))
     for row in rows:
         if planned[row["method"]] and not counts[row["method"]]:
             row["status"] = "not measured"

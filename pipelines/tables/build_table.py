@@ -8,8 +8,10 @@ from pipelines.io.atomic import write_text
 from pipelines.io.command import Output, log, run
 from pipelines.io.parquet import write_table
 from pipelines.tables import claims, headline, measures, publication
+from pipelines.tables.counts_store import write_counts
 from pipelines.tables.definition import BY_METHOD
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
+from pipelines.tables.scoring import count_table
 from pipelines.tables.table_config import TableConfig
 
 RESULTS_VERSION = 2
@@ -20,23 +22,25 @@ class BuildTable(TableConfig, kw_only=True):
     out: Output
     runs: Output
     markdown: Output
+    counts: Output
 
 
 def main(args: BuildTable) -> None:
-    measured = measures.measure_runs(args)
+    measured, scored = measures.measure_runs(args), count_table(args)
     if args.layout in BY_METHOD:
-        lines, columns = headline.method_lines(args, measured), headline.COLUMNS[args.layout]
+        lines, columns = headline.method_lines(args, scored), headline.COLUMNS[args.layout]
         body = headline.markdown(args, lines)
     elif args.layout == "claims":
-        lines, columns = claims.claim_lines(args, measured), claims.ClaimLine._fields
+        lines, columns = claims.claim_lines(args, scored), claims.ClaimLine._fields
         body = claims.markdown(lines)
     else:
-        lines, columns = measures.measure_lines(args, measured), measures.COLUMNS
+        lines, columns = measures.measure_lines(args, scored), measures.COLUMNS
         body = publication.measures_markdown(lines)
     notes = publication.leak_notes(args.overlap, publication.count_tested(measured))
     page = "\n\n".join([f"# {args.target}: {args.title}", "\n".join(body), *notes]) + "\n"
     schema = RUNS_SCHEMA if args.layout in BY_METHOD else ROW_RUNS_SCHEMA
     write_table(args.runs, pd.DataFrame(measured, columns=schema.names), schema, args.stamp())
+    write_counts(args.counts, scored)
     write_text(args.markdown, page)
     write_text(args.out, pd.DataFrame(lines, columns=list(columns)).to_csv(index=False))
     log.info("%s\n%s", args.out, page)

@@ -43,6 +43,7 @@ Name = Annotated[str, msgspec.Meta(pattern="^[a-z][a-z0-9_]*$")]
 # recall_5 is R@5, map is frame-mAP, and gain is the difference to a baseline row.
 _MEASURES = "top1|top5|pretext_top1|percent_of_supervised|gain|map|recall_[0-9]+"
 Measure = Annotated[str, msgspec.Meta(pattern=f"^({_MEASURES})$")]
+RELATIVE_MEASURES = ("gain", "percent_of_supervised")
 Percent = Annotated[int, msgspec.Meta(ge=1, le=100)]
 # Location in published_results.yaml: a column name, or (row, column) to read from another row.
 Column = str | tuple[str, str]
@@ -62,7 +63,7 @@ def main_measure(measures: Sequence[str]) -> str:
     >>> main_measure(["pretext_top1", "top1"]), main_measure(["recall_1", "recall_5", "gain"])
     ('top1', 'recall_1')
     """
-    absolute_measures = [name for name in measures if name not in ("gain", "percent_of_supervised")]
+    absolute_measures = [name for name in measures if name not in RELATIVE_MEASURES]
     if "top1" in measures or not absolute_measures:
         return "top1"
     return absolute_measures[0]

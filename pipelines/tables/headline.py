@@ -4,17 +4,10 @@ from collections.abc import Sequence
 
 import msgspec
 
-from pipelines.evaluation.metrics import paired_gap
+from pipelines.tables.counts_store import TableCounts
+from pipelines.tables.gains import gain_lines
 from pipelines.tables.measures import measure_lines
-from pipelines.tables.publication import (
-    Measured,
-    Row,
-    grid,
-    remarked_grid,
-    rounded,
-    spread,
-    top1_of,
-)
+from pipelines.tables.publication import Row, grid, remarked_grid, spread
 from pipelines.tables.runs_store import comparisons
 from pipelines.tables.table_config import TableConfig
 
@@ -44,7 +37,8 @@ class LeaderboardRow(HeadlineRow):
 
     # Difference to random initialisation on the same splits, in points: the mean over seeds.
     paired_gap_to_random: float
-    gap_low: float  # Lower end of the gap's 95 % interval over seeds; empty with one seed.
+    # Lower end of the gap's 95 % interval over seeds and test recordings; empty with one seed.
+    gap_low: float
     gap_high: float  # Upper end of the gap's 95 % interval.
 
 
@@ -53,16 +47,14 @@ GAP_COLUMNS = ("paired_gap_to_random", "gap_low", "gap_high")
 RENAMED = {"mean": "top1_mean", "std": "top1_std", "published": "published_top1"}
 
 
-def method_lines(table: TableConfig, measured: Measured) -> list[Row]:
+def method_lines(table: TableConfig, scored: TableCounts) -> list[Row]:
     """Return the lines of `LeaderboardRow`; Table 5 omits the gaps from its CSV file."""
-    lines, base = [], top1_of(measured, "random")
-    for row, cells in zip(table.rows, measure_lines(table, measured), strict=True):
+    lines, gains = [], {gain["row"]: gain for gain in gain_lines(scored)}
+    for row, cells in zip(table.rows, measure_lines(table, scored), strict=True):
         line = {RENAMED.get(name, name): cell for name, cell in cells.items() if name != "row"}
         line |= dict.fromkeys(GAP_COLUMNS, "") | {"additional_labels": row.additional_labels}
-        top1 = top1_of(measured, row.method)
-        # A summary of unfinished work may have other runs of the baseline.
-        if top1 and row.method != "random" and base.keys() == top1.keys():
-            line |= zip(GAP_COLUMNS, map(rounded, paired_gap(top1, base)), strict=True)
+        if gain := gains.get(row.name):
+            line |= zip(GAP_COLUMNS, (gain["effect"], gain["low"], gain["high"]), strict=True)
         lines.append(line)
     if table.layout == "leaderboard":
         lines.sort(key=lambda line: -(line["top1_mean"] or -1.0))
@@ -80,7 +72,7 @@ def markdown(table: TableConfig, rows: Sequence[Row]) -> list[str]:
     ]
     lines = [
         "gap: points above random on the same splits and seeds, with the 95 % interval",
-        "over seeds (Student's t) where there are several.",
+        "over seeds and test recordings where there are several seeds.",
         "",
         "Top-1 in percent: mean over splits of the mean over seeds +- sample standard",
         "deviation over splits (over seeds where there is one split).",

@@ -8,9 +8,8 @@ from typing import Any
 import pandas as pd
 
 from pipelines.data.report_overlap import OVERLAP_SCHEMA, RULE, TRAINING
-from pipelines.evaluation.metrics import Repeat
 from pipelines.io.parquet import read_table
-from pipelines.io.scores import rounded_score
+from pipelines.io.scores import rounded_score, score_text
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 
 Row = dict[str, Any]
@@ -18,20 +17,19 @@ Row = dict[str, Any]
 Measured = Sequence[Mapping[str, Any]]
 
 
-def top1_of(measured: Measured, method: str = "") -> dict[Repeat, float]:
-    """Return top-1 in percent of all runs, or of those of one method."""
-    return {
-        Repeat(item["split"], item["seed"], item["draw"]): item["top1"]
-        for item in measured
-        if method in ("", item["method"])
-    }
-
-
 def rounded(value: float | None) -> float | str:
     """Round a score to two decimals. A count stays an integer, and None becomes an empty cell."""
     if value is None:
         return ""
     return value if isinstance(value, int) else rounded_score(value, 2)
+
+
+def one_decimal(score: float | str) -> str:
+    """Format a score as rounded from its CSV cell, so that all reports show the same digit."""
+    if score == "":
+        return ""
+    text = score_text(rounded_score(float(score), 2), 1)
+    return "0.0" if text == "-0.0" else text
 
 
 MEASURES_SHOWN = ["row", "method", "measure", "value", "published", "source", "status", "reason"]
@@ -44,7 +42,7 @@ def measures_markdown(rows: Sequence[Row]) -> list[str]:
     lines = [
         "In percent: mean over splits of the mean over seeds and draws of the labels +- sample",
         "standard deviation over splits (over seeds and draws where there is one split); in",
-        "brackets the mean's 95 % interval over seeds and draws.",
+        "brackets the mean's 95 % interval over seeds, draws and test recordings.",
     ]
     return [*remarked_grid(cells, MEASURES_SHOWN), "", *lines]
 

@@ -89,9 +89,8 @@ def comparisons(runs: Sequence[RunConfig]) -> pd.DataFrame:
             right = outcomes(method_runs)
             if right.index.equals(base.index):
                 gained, lost = int((right & ~base).sum()), int((base & ~right).sum())
-                gap = 100 * (gained - lost) / len(base)
-                lines.append((method, f"{gap:+.2f}", str(gained), str(lost)))
-    header = ("against random", "gap in points", "videos gained", "videos lost")
+                lines.append((method, str(gained), str(lost)))
+    header = ("against random", "videos gained", "videos lost")
     return pd.DataFrame(lines, columns=header)
 
 

@@ -43,3 +43,4 @@ class TableConfig(Arguments, kw_only=True):
     others: tuple[Printed, ...]  # Published values of methods that are not implemented.
     scope: Scope = Scope()
     layout: Layout = "measures"
+    has_groups_by_class: bool = False  # See `Adapter`.

@@ -9,8 +9,7 @@ import numpy as np
 import pandas as pd
 
 from pipelines.clustering.assign_pseudolabels import PSEUDOLABEL_SCHEMA
-from pipelines.evaluation.metrics import Interval, paired_gap, score_tests, summarise
-from pipelines.evaluation.prediction_store import read_predictions
+from pipelines.evaluation.metrics import Interval
 from pipelines.figures.motion_rows import flow_colours, flow_limit
 from pipelines.flow.extract_flow import FlowStore
 from pipelines.io import csv_rows
@@ -18,7 +17,9 @@ from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.parquet import read_table
 from pipelines.settings.methods import REFERENCE_ROWS
-from pipelines.tables.publication import Measured, count_tested, leak_notes, top1_of
+from pipelines.tables.counts import score_interval, summarise
+from pipelines.tables.counts_store import TableCounts, read_counts
+from pipelines.tables.publication import count_tested, leak_notes, one_decimal
 from pipelines.tables.runs_store import RUNS_SCHEMA
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 from pipelines.training.history_store import read_history
@@ -27,6 +28,8 @@ from pipelines.web_pages.clips import Clips, DatasetConfig, encoded, rendered
 
 NUM_CLUSTERS = 4
 NUM_MEMBERS = 5
+
+RESULTS_VERSION = 2
 
 
 class Clustering(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -45,6 +48,7 @@ class BuildTable5Page(Arguments, kw_only=True):
     titles_and_captions: dict[str, tuple[str, str]]  # by method
     table: Path
     runs: Path
+    counts: Path
     overlap: Path
     out: Output
 
@@ -67,7 +71,8 @@ def main(args: BuildTable5Page) -> None:
     rows, not_run = for_display(table, {method: title for method, (title, _) in texts.items()})
     measured: Any = read_table(args.runs, RUNS_SCHEMA, "build_table").to_dict("records")
     clips, remarks = Clips(args.datasets), shared_remarks([row["reason"] for row in rows])
-    bars = [bar(row, remarks, measured, clips) for row in rows]
+    scored = read_counts(args.counts)
+    bars = [bar(row, remarks, scored) for row in rows]
     # The others transfer nothing, or have more labels or another architecture.
     transfer = [bar for bar in bars if bar.method not in ("random", "supervised", *REFERENCE_ROWS)]
     illustrated = [path for _, path in args.histories]
@@ -75,6 +80,7 @@ def main(args: BuildTable5Page) -> None:
         illustrated += [args.clustering.flow, args.clustering.pseudolabels]
     deleted = [path for path in illustrated if not Path(path).is_file()]
     content = {
+        "score": one_decimal,
         "deleted": deleted,
         "target": args.target,
         "bars": bars,
@@ -97,24 +103,20 @@ def main(args: BuildTable5Page) -> None:
     log.info("%s: %.1f MB", args.out, args.out.stat().st_size / 1e6)
 
 
-def bar(row: Mapping[str, str], remarks: Sequence[str], measured: Measured, clips: Clips) -> Bar:
-    """Summarise a row, with an interval over seeds or, for a single seed, over test videos."""
-    method = row["key"]
-    scores, base = top1_of(measured, method), top1_of(measured, "random")
-    mean, _, low, high, *_ = summarise(scores)
-    if low is None:
-        paths = [Path(run["predictions"]) for run in measured if run["method"] == method]
-        predictions = pd.concat(map(read_predictions, paths))
-        is_correct = (predictions["label"] == predictions["predicted"]).astype(float).tolist()
-        groups = [clips.videos[key].group or key for key in predictions["video_id"]]
-        _, low, high, _ = score_tests(is_correct, groups)
+def bar(row: Mapping[str, str], remarks: Sequence[str], scored: TableCounts) -> Bar:
+    """Summarise a row. With one seed, its score has an interval over test recordings alone."""
+    method, gain = row["key"], None
+    counts = scored.counts[method, "top1"]
+    if baseline := scored.baselines.get((method, "top1")):
+        summary = summarise(counts, scored.counts[baseline, "top1"])
+        gain = Interval(summary.mean, summary.low, summary.high)
     description = [row["caption"], without_remarks(row["reason"], remarks)]
     return Bar(
         method,
         row["method"],
         "; ".join(filter(None, description)),
-        Interval(mean, low, high),
-        paired_gap(scores, base) if base and method != "random" else None,
+        score_interval(counts),
+        gain,
         row["published_top1"],
     )
 

@@ -33,6 +33,7 @@ from pipelines.plan import (
     pretraining,
     runs,
     student,
+    table_names,
     tables,
     training,
     trajectories,
@@ -61,7 +62,7 @@ with stopping():
         workflow.is_main_process,
         configuration.files,
     )
-    patterns = wildcard_patterns(plan.tables, plan.settings.targets)
+    patterns = wildcard_patterns(plan.tables, plan.settings.targets, plan.own_tables)
     planned = Rules(plan, workflow, checkpoints)
     session = SnakemakeRun(workflow, plan, planned, configuration)
 

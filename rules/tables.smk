@@ -45,6 +45,24 @@ rule build_table:
         " --counts {output.counts}"
 
 
+rule build_latex_table:
+    input:
+        settings=settings_of(table_names.build_latex_table),
+        table="results/{target}_{table}.csv",
+    output:
+        out="results/{target}_{table}.tex",
+    log:
+        "logs/tables/build_latex_table/{target}_{table}.log",
+    benchmark:
+        "benchmarks/tables/build_latex_table/{target}_{table}.tsv"
+    localrule: True
+    conda:
+        ENVIRONMENT
+    shell:
+        "python -m pipelines.tables.build_latex_table {input.settings} --table {input.table}"
+        " --out {output.out}"
+
+
 rule collect_tables:
     input:
         settings=settings_of(tables.collect_tables),

@@ -7,6 +7,7 @@ from matplotlib.figure import Figure
 
 from pipelines.figures import plotting
 from pipelines.io.command import log, run
+from pipelines.io.csv_rows import cell_text
 
 COLOURS = {"confirmed": plotting.COLOURS[0], "contradicted": plotting.COLOURS[1]}
 UNDECIDED = "#666666"
@@ -19,7 +20,8 @@ class DrawClaims(plotting.FigureArguments, kw_only=True):
 
 
 def main(args: DrawClaims) -> None:
-    plotting.write_figure(forest_plot(pd.read_csv(args.table), args.title), args)
+    table = pd.read_csv(args.table, converters={"claim": cell_text})
+    plotting.write_figure(forest_plot(table, args.title), args)
     log.info("%s: %s", args.png, args.title)
 
 
@@ -37,12 +39,11 @@ def forest_plot(claims: pd.DataFrame, title: str) -> Figure:
             axes.plot(claims["published_effect"], y, "kD", fillstyle="none", label="published")
         axes.set_yticks(y, claims["claim"])
         axes.set_ylim(len(claims) - 0.5, -0.5)
-        axes.set_xlabel("gain over the baseline (points)")
+        axes.set_xlabel("gain over the baseline (points); verdicts are after Holm's correction")
         for row, verdict, colour in zip(y, verdicts, colours, strict=True):
             axes.text(
                 1.02, row, verdict, color=colour, va="center", transform=axes.get_yaxis_transform()
             )
-        axes.text(1.02, 1.0, "after Holm's\ncorrection", va="bottom", transform=axes.transAxes)
         figure.legend(loc="outside lower right", ncols=2, frameon=False)
         figure.suptitle(title, fontsize=10)
     return figure

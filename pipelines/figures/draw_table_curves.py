@@ -10,6 +10,7 @@ from matplotlib.figure import Figure
 
 from pipelines.figures import plotting
 from pipelines.io.command import log, run
+from pipelines.io.csv_rows import cell_text
 from pipelines.io.errors import ContractError
 from pipelines.settings.evaluation import CurveDefinition
 
@@ -32,8 +33,9 @@ class DrawTableCurves(plotting.FigureArguments, kw_only=True):
 
 
 def main(args: DrawTableCurves) -> None:
+    table = pd.read_csv(args.table, converters={"row": cell_text})
     try:
-        figure = draw_table_curves(pd.read_csv(args.table), args.curves, args.title)
+        figure = draw_table_curves(table, args.curves, args.title)
     except ValueError as error:
         raise ContractError(f"{args.table}: {error}") from error
     plotting.write_figure(figure, args)

@@ -9,11 +9,13 @@ from pipelines.io.atomic import digest_of
 from pipelines.io.system import relative
 from pipelines.plan.datasets import Datasets
 from pipelines.plan.job import Job
+from pipelines.plan.own_tables import own_tables
 from pipelines.plan.stage import Stages
 from pipelines.settings.checks import converted
 from pipelines.settings.load import Settings
 from pipelines.settings.sections import Section, as_given, at_path, canonical
 from pipelines.settings.training import LabelsConfig, ScheduleConfig
+from pipelines.tables.definition import yaml_files
 
 
 class Workflow(Protocol):
@@ -39,7 +41,9 @@ class Plan:
         config_files: Iterable[str | Path] = (),
     ) -> None:
         self.settings = settings
-        self.tables = {path.stem: path for path in sorted(tables.glob("[!.]*.yaml"))}
+        self.tables_folder = tables
+        self.tables = yaml_files(tables)  # The built-in ones.
+        self.own_tables = own_tables(self.tables)
         paths = map(relative, config_files)
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
@@ -49,6 +53,10 @@ class Plan:
     @property
     def is_dry(self) -> bool:
         return self.datasets.is_dry
+
+    @property
+    def all_tables(self) -> dict[str, Path]:
+        return self.tables | self.own_tables
 
     def preset(self, target: str) -> str:
         return str(self.settings.targets[target]["preset"])

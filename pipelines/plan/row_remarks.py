@@ -1,12 +1,47 @@
 """Remarks on what a row of a table really gets."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
 
+from pipelines.plan.evaluation import run_file, teacher_of
 from pipelines.plan.plan import Plan
+from pipelines.plan.stage import ADDRESS
+from pipelines.plan.training import teacher_model
+from pipelines.settings.methods import transfer_method
 from pipelines.settings.relative import absolute
 from pipelines.settings.sections import Section, at_path
 from pipelines.tables.definition import RowDefinition, TableDefinition
 from pipelines.tables.runs_store import RunConfig
+
+# What a remark calls a training, by its command. All others are pretraining.
+TRAINING_NAMES = {
+    "train_teacher": "the teacher",
+    "self_train": "self-training",
+    "distill_motion": "distillation",
+    "finetune": "fine-tuning",
+}
+
+
+def trainings(plan: Plan, variants: Sequence[str], runs: Iterable[RunConfig]) -> Section:
+    """Return the history files of all trainings behind some runs; `variants` are by draw."""
+    histories: dict[str, set[str]] = {}
+    for run in runs:
+        target, models = variants[run.draw], [run.model, run.initial]
+        if modality := transfer_method(run.method).teacher:
+            teacher = teacher_of(plan, target, run.split, run.seed, modality)
+            models.append(teacher_model(plan, plan.preset(target), teacher))
+        while models:
+            if model := models.pop():
+                stage = plan.stages[ADDRESS.findall(model)[0]]
+                models.append(stage.made_from.get("init_from", ""))
+                path = Path(model).with_name("history.parquet").as_posix()
+                histories.setdefault(TRAINING_NAMES.get(stage.command, "pretraining"), set()).add(
+                    path
+                )
+        if detector := plan.stages[ADDRESS.findall(run.predictions)[0]].made_from.get("detector"):
+            path = run_file(detector, run.method, run.split, run.seed, "detector_history.parquet")
+            histories.setdefault(TRAINING_NAMES["finetune"], set()).add(path)
+    return {name: sorted(paths) for name, paths in histories.items()}
 
 
 def teacher_labels(dataset: str, runs: Iterable[RunConfig]) -> Iterator[str]:

@@ -4,7 +4,7 @@ import inspect
 import itertools
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
@@ -17,6 +17,7 @@ from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.system import slashed
 from pipelines.plan.job import Job, PlanFunction, Snakemake, Wildcards
+from pipelines.plan.own_tables import PAGES, name_pattern
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import FOLDERS, SETTINGS, SETTINGS_FOLDER, Stage, new_input, scratch_file
 from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK, STUDENT
@@ -25,7 +26,6 @@ NAME = "[a-z][a-z0-9_]*"
 LABELS = rf"{NAME}\.[a-z0-9_]+"
 PART = rf"{LABELS}(\.unlabelled)?(\.\d\d?pc)?"
 TRIAL = rf"(-{NAME}-\d\d+)?"
-PAGES = ("summary", "all_tables")
 ANY_ADDRESS = "0" * 12
 
 
@@ -43,7 +43,9 @@ def stopping() -> Iterator[None]:
         stop(error)
 
 
-def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str, str]:
+def wildcard_patterns(
+    tables: Iterable[str], targets: Collection[str], own_tables: Collection[str] = ()
+) -> dict[str, str]:
     """Return the regular expression of every wildcard."""
     tables = [*tables]
     # Disambiguate file names: `x_idt_table1` is table idt_table1 of target x, not table1 of x_idt.
@@ -53,6 +55,12 @@ def wildcard_patterns(tables: Iterable[str], targets: Iterable[str]) -> dict[str
     for target, ending in itertools.product(targets, endings):
         if target.endswith(f"_{ending}"):
             raise ConfigError(f"targets.{target}: a name must not end in _{ending}; choose another")
+    # The same for a user's table `my_table1`, unless that would exclude a target `x_my`.
+    for name, last in itertools.product(own_tables, tables):
+        start = name.removesuffix(f"_{last}")
+        if start != name and not any(target.endswith(f"_{start}") for target in targets):
+            endings.append(start)
+    tables += [name_pattern(name, [*tables, *own_tables], targets) for name in own_tables]
     return {
         "stage": "[0-9a-f]{12}",
         "folder": "|".join(folder.removeprefix("results/") for folder in sorted(FOLDERS)),

@@ -37,7 +37,7 @@ ENCODER = "encoder"
 def definition(plan: Plan, table: str, target: str = "") -> TableDefinition:
     """Return a table's definition, without the setups that the preset of `target` skips."""
     skipped = plan.setting(plan.preset(target), "tables.skipped_setups") if target else None
-    return read_definition(plan.tables[table], skipped)
+    return read_definition(plan.all_tables[table], skipped, plan.tables_folder)
 
 
 def base_preset(plan: Plan, target: str, table: str) -> str:
@@ -98,6 +98,7 @@ def row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Secti
         "histories": [
             path and Path(path).with_name("history.parquet").as_posix() for path in curves
         ],
+        "trainings": row_remarks.trainings(plan, variants, planned),
         "retrievals": ["" if role == "test" else run.predictions for run in planned],
         "max_labels_per_frame": preset["evaluation"]["detection"]["max_labels_per_frame"],
     }
@@ -173,7 +174,7 @@ def _on_encoder(encoder: str, method: str) -> Section:
 
 def pretrained_row(plan: Plan, table: str, row: str) -> tuple[str, str]:
     """Return the preset and recipe of a table row; `table` is `{target}_{table}`."""
-    for name in plan.tables:
+    for name in plan.all_tables:
         target = table.removesuffix(f"_{name}")
         if target in plan.settings.targets:
             target = definition(plan, name).targets.get(target, target)

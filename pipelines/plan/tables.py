@@ -1,6 +1,6 @@
 """Settings for `rules/tables.smk`: which rows a table has."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 import msgspec
@@ -13,17 +13,19 @@ from pipelines.plan.runs import check_target, check_videos, compared, declared, 
 from pipelines.plan.scope import has_papers_settings, table_scope
 from pipelines.plan.stage import Stage
 from pipelines.plan.table_rows import base_preset, definition, row_config
-from pipelines.settings.methods import TEACHERS, method_name, transfer_method
+from pipelines.settings.methods import REFERENCE_ROWS, TEACHERS, method_name, transfer_method
 from pipelines.settings.sections import Section, canonical
 from pipelines.tables.definition import (
     BY_METHOD,
     ClaimDefinition,
     RowDefinition,
     TableDefinition,
+    find_file,
     main_measure,
     reported_datasets,
     transcript,
 )
+from pipelines.tables.scope import NOT_SELECTED
 
 # The papers' tables about these datasets suit any dataset of labelled clips.
 CLIP_DATASETS = ("ucf101", "hmdb51")
@@ -125,7 +127,7 @@ def _method_rows(plan: Plan, target: str, table: str, methods: Sequence[str]) ->
             if is_published:
                 cells |= _quoted_cells(about, row)
         elif method not in methods:
-            row = replace(row, unavailable="not among the target's methods")
+            row = replace(row, unavailable=NOT_SELECTED)
         yield row_config(plan, target, table, row) | cells
 
 
@@ -151,12 +153,16 @@ def _has_unequal_labels(plan: Plan, preset: str, methods: Sequence[str]) -> bool
 def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
     """Yield each claim's baseline, and its row with the gain over that baseline."""
     for number, claim in enumerate(definition(plan, table).claims, start=1):
-        place = f"{plan.tables[table]}: claim {number}"
-        check_one_of(f"{place}, table", claim.table, plan.tables)
+        path = plan.all_tables[table]
+        place = f"{path}: claim {number}"
+        check_one_of(f"{place}, table", claim.table, plan.all_tables)
+        if table in plan.own_tables:  # Refuse a name that both folders have.
+            find_file(f"{place}, table", claim.table, [path.parent, plan.tables_folder])
         about = definition(plan, claim.table, target)
-        measure, pair = _shared_measure(place, about, claim), []
+        defined = named_rows(plan, target, claim.table)
+        measure, pair = _shared_measure(place, defined, claim), []
         for name in (claim.row, claim.gain_over):
-            plain = replace(about.rows_by_key()[name], measures=(measure,), gain_over="")
+            plain = replace(defined[name], measures=(measure,), gain_over="")
             config = row_config(plan, target, claim.table, plain)
             pair.append(config | {"name": f"{number}/{claim.table}/{name}"})
         row, baseline = pair
@@ -169,14 +175,24 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
             "title": claim.text,
             "measures": (measure, "gain"),
             "gain_over": baseline["name"],
-            "published": _published_gain(about, claim, measure),
+            "published": _published_gain(about, defined, claim, measure),
             "unavailable": reason,
             "note": "; ".join(dict.fromkeys(filter(None, remarks))),
         }
 
 
-def _shared_measure(place: str, table: TableDefinition, claim: ClaimDefinition) -> str:
-    defined = table.rows_by_key()
+def named_rows(plan: Plan, target: str, table: str) -> dict[str, RowDefinition]:
+    """Return a table's rows by key. Where rows are methods, any method of the preset is one."""
+    about = definition(plan, table, target)
+    if about.layout not in BY_METHOD:
+        return about.rows_by_key()
+    methods = (*plan.settings.methods(plan.preset(target)), *REFERENCE_ROWS)
+    return {method: RowDefinition(method, method) for method in methods} | about.rows_by_key()
+
+
+def _shared_measure(
+    place: str, defined: Mapping[str, RowDefinition], claim: ClaimDefinition
+) -> str:
     check_one_of(f"{place}, row", claim.row, defined)
     baseline_names = [name for name in defined if name != claim.row]
     check_one_of(f"{place}, gain_over", claim.gain_over, baseline_names)
@@ -189,8 +205,13 @@ def _shared_measure(place: str, table: TableDefinition, claim: ClaimDefinition) 
     return measure
 
 
-def _published_gain(table: TableDefinition, claim: ClaimDefinition, measure: str) -> Section:
-    rows = [table.rows_by_key()[name] for name in (claim.row, claim.gain_over)]
+def _published_gain(
+    table: TableDefinition,
+    defined: Mapping[str, RowDefinition],
+    claim: ClaimDefinition,
+    measure: str,
+) -> Section:
+    rows = [defined[name] for name in (claim.row, claim.gain_over)]
     if claim.published:
         score, baseline = (transcript().get(cell) for cell in claim.published)
     else:
@@ -200,13 +221,13 @@ def _published_gain(table: TableDefinition, claim: ClaimDefinition, measure: str
 
 def page_figure(plan: Plan, target: str, page: str) -> list[str]:
     """Return the figure that heads a table's HTML file, if it has one."""
-    if page in plan.tables and definition(plan, page).layout == "claims":
+    if page in plan.all_tables and definition(plan, page).layout == "claims":
         return [f"results/figures/claims/{target}/{page}.png"]
     return []
 
 
 def collect_tables(plan: Plan, target: str) -> Stage:
-    """Select the tables that suit the target's dataset, with their curves."""
+    """Select the built-in tables that suit the target's dataset, with their curves."""
     tables = {}
     for name, path in plan.tables.items():
         about, datasets = definition(plan, name), reported_datasets(path)

@@ -31,8 +31,9 @@ from pipelines.io.system import IS_WINDOWS, stop_signals
 from pipelines.io.threads import num_processors
 from pipelines.plan.job import Job, Snakemake
 from pipelines.plan.links import link_all
+from pipelines.plan.own_tables import PAGES, check_request
 from pipelines.plan.plan import Plan
-from pipelines.plan.rules import PAGES, Rules, stop, stopping
+from pipelines.plan.rules import Rules, stop, stopping
 from pipelines.runner import legacy, metadata
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
@@ -266,12 +267,13 @@ class SnakemakeRun:
         plan = self._plan
         for path in sorted(self._rules.asked()):
             job = self._rules.job_of(path)
+            check_request(path, job.wildcards if job else {}, plan.tables, plan.settings.targets)
             is_made = job and (job.name != "link_result" or self._rules.resolved(path))
             if is_made or self._workflow.is_rule(path):
                 continue
             rules = [r for r in self._workflow.rules if self._rules.name_of(r) != "link_result"]
             patterns = [documented_pattern(file) for rule in rules for file in rule.output]
-            tables = [*plan.tables]
+            tables = [*plan.all_tables]
             names = {"table": tables, "page": [*tables, *PAGES], "role": ["test", "validation"]}
             stop(explain(path, patterns, names, [t for t in plan.settings.targets if "-" not in t]))
 

@@ -1,4 +1,4 @@
-"""Command: build a table defined in `workflow/tables/`, with measured and published values."""
+"""Command: build a table from its runs, with measured and published values."""
 
 from pathlib import Path
 
@@ -6,6 +6,7 @@ import pandas as pd
 
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Output, log, run
+from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.parquet import write_table
 from pipelines.tables import claims, headline, measures, publication
 from pipelines.tables.counts_store import write_counts
@@ -37,12 +38,14 @@ def main(args: BuildTable) -> None:
         lines, columns = measures.measure_lines(args, scored), measures.COLUMNS
         body = publication.measures_markdown(lines)
     notes = publication.leak_notes(args.overlap, publication.count_tested(measured))
-    page = "\n\n".join([f"# {args.target}: {args.title}", "\n".join(body), *notes]) + "\n"
+    title, *notes = map(publication.markdown_text, [f"{args.target}: {args.title}", *notes])
+    page = "\n\n".join([f"# {title}", "\n".join(body), *notes]) + "\n"
     schema = RUNS_SCHEMA if args.layout in BY_METHOD else ROW_RUNS_SCHEMA
     write_table(args.runs, pd.DataFrame(measured, columns=schema.names), schema, args.stamp())
     write_counts(args.counts, scored)
     write_text(args.markdown, page)
-    write_text(args.out, pd.DataFrame(lines, columns=list(columns)).to_csv(index=False))
+    cells = [{name: str(line[name]) for name in columns} for line in lines]
+    write_csv_rows(args.out, columns, cells)
     log.info("%s\n%s", args.out, page)
 
 

@@ -1,17 +1,19 @@
 """Table definitions: rows of methods with preset overrides, measures, and published values.
 
-Each table is a file `workflow/tables/<table>.yaml` with the keys of `TableDefinition`. Keys of
-`RowDefinition` at the top level are defaults for all rows. `each` repeats every row per entry:
+Each table is a file `<table>.yaml` with the keys of `TableDefinition`, in `workflow/tables/` or in
+`tables/` of the working folder. Keys of `RowDefinition` at the top level are defaults for all rows.
+`each` repeats every row per entry:
 `{16: {changes: ...}, 32: {changes: ...}}` turns a row `random` into `random_16` and `random_32`.
 `base` names a table to inherit missing keys from.
 
 `changes` overrides the target's preset, with plain or relative values
 (`pipelines.settings.relative`).
 
-A setup, `workflow/tables/setups/<setup>.yaml`, holds overrides that several tables share.
+A setup, `setups/<setup>.yaml` in either folder, holds overrides that several tables share.
 """
 
 import itertools
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -21,6 +23,7 @@ import msgspec
 
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.settings.checks import converted
+from pipelines.settings.config_file import read_config_file
 from pipelines.settings.evaluation import CurveDefinition
 from pipelines.settings.sections import Section
 
@@ -88,13 +91,14 @@ class Printed(NamedTuple):
 
 
 class Setups(NamedTuple):
-    folder: Path
+    folders: Sequence[Path]
     skipped: Mapping[str, str]  # The note that replaces a setup, by its name.
 
 
 class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     name: str  # Unique within the table.
     method: Name  # A row of Table 5, a baseline or a recipe of the preset.
+    title: str = ""  # Its name in LaTeX; by default that of its method, and its own if needed.
     changes: Changes = {}
     # Overrides by target dataset; they take precedence over `changes`.
     changes_on: dict[str, Changes] = {}
@@ -142,7 +146,7 @@ class ClaimDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     title: str
     rows: tuple[RowDefinition, ...]
-    layout: Layout = "measures"
+    layout: Layout = "measures"  # A table with `claims` and no rows has that layout.
     # Rows that Table 5 and the leaderboard show only if the target selects their method.
     references: tuple[RowDefinition, ...] = ()
     claims: tuple[ClaimDefinition, ...] = ()  # For the layout `claims`, instead of rows.
@@ -200,11 +204,38 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         ]
 
 
-def read_definition(path: Path, skipped_setups: Mapping[str, str] | None = None) -> TableDefinition:
-    """Read and check a definition; `skipped_setups` is the setting of that name in a preset."""
-    setups = Setups(path.parent / "setups", skipped_setups or {})
+def yaml_files(folder: Path) -> dict[str, Path]:
+    paths = [*folder.glob("[!.]*.yml"), *folder.glob("[!.]*.yaml")]
+    return dict(sorted({path.stem: path for path in paths if path.is_file()}.items()))
+
+
+def defines_table(path: Path) -> bool:
+    """Tell a table from an unrelated file by its keys, even if it has a syntax error."""
+    text = path.read_bytes().replace(b"\0", b"")  # UTF-16 has a NUL beside each letter.
+    return re.search(rb"\b(method|gain_over|base)\W?:", text) is not None
+
+
+def find_file(key: str, name: str, folders: Sequence[Path]) -> Path:
+    """Return the one file of a table or setup among a user's folder and the built-in one."""
+    by_folder = [*map(yaml_files, folders)]
+    check_one_of(key, name, sorted({stem for files in by_folder for stem in files}))
+    paths = [files[name] for files in by_folder if name in files]
+    if len(paths) > 1 and (key == "setup" or defines_table(paths[0])):
+        raise ConfigError(f"{key}: {name} is also built in; rename {paths[0].as_posix()}")
+    return paths[-1]
+
+
+def read_definition(
+    path: Path, skipped_setups: Mapping[str, str] | None = None, built_in: Path | None = None
+) -> TableDefinition:
+    """Read and check a definition; `skipped_setups` is the setting of that name in a preset.
+
+    A user's table also finds its base and its setups in the folder `built_in`.
+    """
+    folders = [*dict.fromkeys([path.parent, built_in or path.parent])]
+    setups = Setups([folder / "setups" for folder in folders], skipped_setups or {})
     try:
-        content = _read_with_base(path)
+        content = _read_with_base(path, folders)
         variants, table_keys = (
             content.pop("each", {"": {}}),
             {*TableDefinition.__struct_fields__} - {"columns"},
@@ -212,10 +243,23 @@ def read_definition(path: Path, skipped_setups: Mapping[str, str] | None = None)
         defaults = {key: content.pop(key) for key in {*content} - table_keys}
         for key in ("rows", "references"):
             content[key] = [*_rows(content.get(key, ()), variants, defaults, setups)]
-    except (msgspec.DecodeError, ConfigError) as error:
+    except ConfigError as error:
+        if str(error).startswith(str(path)):
+            raise
         raise ConfigError(f"{path}: {error}") from error
+    if content.get("claims") and not content["rows"]:
+        content.setdefault("layout", "claims")
     content["columns"] = defaults.get("columns", {})
     definition = converted(content, TableDefinition, "", file=str(path))
+    _check_table(path, definition)
+    return definition
+
+
+def _check_table(path: Path, definition: TableDefinition) -> None:
+    if definition.rows and (definition.claims or definition.layout == "claims"):
+        raise ConfigError(f"{path}: found both rows and claims; move the claims to their own file")
+    if not (definition.rows or definition.claims or definition.layout in BY_METHOD):
+        raise ConfigError(f"{path}: expected `rows` or `claims`, found neither; see docs/tables.md")
     names = [*map(definition.key, (*definition.rows, *definition.references))]
     twice = sorted({name for name in names if names.count(name) > 1})
     if twice:
@@ -227,7 +271,6 @@ def read_definition(path: Path, skipped_setups: Mapping[str, str] | None = None)
             _check_cell(f"{path}: claim {number}, published", cell)
     if definition.figure is not None:
         _check_figure(f"{path}: figure", definition.figure, definition.rows)
-    return definition
 
 
 def reported_datasets(path: Path) -> set[str]:
@@ -236,19 +279,41 @@ def reported_datasets(path: Path) -> set[str]:
     An invalid file has none; `read_definition` reports the error if the table is built.
     """
     try:
-        content = _read_with_base(path)
+        content = _read_with_base(path, [path.parent])
         parts = [content, *content["rows"], *content.get("each", {}).values()]
         return {name for part in parts for name in part.get("columns", {})}
-    except (msgspec.MsgspecError, ConfigError, KeyError, TypeError, AttributeError):
+    except (ConfigError, KeyError):
         return set()
 
 
-def _read_with_base(path: Path) -> Section:
+class _RowShape(msgspec.Struct):
+    """The keys that are merged before a row is complete and can be checked."""
+
+    setups: tuple[str, ...] = ()
+    changes: Changes = {}
+    measures: tuple[str, ...] = ()
+    columns: dict[str, dict[str, Any]] = {}
+    note: str = ""
+
+
+class _TableShape(_RowShape):
+    base: str = ""
+    rows: tuple[_RowShape, ...] = ()
+    references: tuple[_RowShape, ...] = ()
+    each: dict[Any, _RowShape] = {}
+
+
+def _read_with_base(path: Path, folders: Sequence[Path], heirs: Sequence[Path] = ()) -> Section:
     """Read a definition and inherit missing keys from its `base`."""
-    content = msgspec.yaml.decode(path.read_bytes(), type=dict[str, Any])
+    if path in heirs:
+        raise ConfigError(f"base: {path.stem} inherits from itself; name another table")
+    content = read_config_file(path)
+    try:
+        msgspec.convert(content, _TableShape)
+    except msgspec.ValidationError as error:
+        raise ConfigError(f"{path}: {error}") from error
     if base := content.pop("base", ""):
-        check_one_of("base", base, sorted(other.stem for other in path.parent.glob("*.yaml")))
-        return _read_with_base(path.with_name(f"{base}.yaml")) | content
+        return _read_with_base(find_file("base", base, folders), folders, [*heirs, path]) | content
     return content
 
 
@@ -261,6 +326,8 @@ def _rows(
         complete = _over(_over(defaults, more, setups), row, setups)
         for key in ("name", "gain_over") if ending else ():
             complete |= {key: f"{row[key]}_{ending}"} if key in row else {}
+        if ending and "title" in row:
+            complete["title"] = f"{row['title']}, {more.get('title', ending)}"
         if "columns" not in row:
             complete["columns"] = {
                 dataset: {measure: by[measure] for measure in complete["measures"] if measure in by}
@@ -274,7 +341,7 @@ def _over(defaults: Section, specific: Section, setups: Setups) -> Section:
     """Merge a row over its defaults; `changes` and `note` accumulate."""
     names = specific.get("setups", ())
     applied = [name for name in names if name not in setups.skipped]
-    changes = with_setups(setups.folder, applied, specific.get("changes", {}))
+    changes = with_setups(setups.folders, applied, specific.get("changes", {}))
     notes = specific.get("note"), defaults.get("note"), *map(setups.skipped.get, names)
     note = "; ".join(filter(None, notes))
     combined = (
@@ -315,15 +382,9 @@ def _check_cell(place: str, cell: Cell) -> None:
     check_one_of(f"{source}, column", cell.column, sorted({key[3] for key in printed}))
 
 
-def with_setups(folder: Path, setups: Iterable[str], changes: Changes) -> Changes:
+def with_setups(folders: Sequence[Path], setups: Iterable[str], changes: Changes) -> Changes:
     """Merge the named setups and then `changes`; later values win."""
-    available = sorted(path.stem for path in folder.glob("*.yaml"))
     from_setups: Changes = {}
     for name in setups:
-        check_one_of("setup", name, available)
-        path = folder / f"{name}.yaml"
-        try:
-            from_setups |= msgspec.yaml.decode(path.read_bytes(), type=Changes)
-        except msgspec.ValidationError as error:
-            raise ConfigError(f"{path}: {error}") from error
+        from_setups |= read_config_file(find_file("setup", name, folders))
     return from_setups | changes

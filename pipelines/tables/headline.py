@@ -1,9 +1,11 @@
 """The layouts of Table 5 and the leaderboard, which have one line for each method."""
 
 from collections.abc import Sequence
+from pathlib import Path
 
 import msgspec
 
+from pipelines.io.csv_rows import read_table
 from pipelines.tables.counts_store import TableCounts
 from pipelines.tables.gains import gain_lines
 from pipelines.tables.measures import measure_lines
@@ -58,6 +60,16 @@ def method_lines(table: TableConfig, scored: TableCounts) -> list[Row]:
         lines.append(line)
     if table.layout == "leaderboard":
         lines.sort(key=lambda line: -(line["top1_mean"] or -1.0))
+    return lines
+
+
+def read_lines(path: Path) -> list[Row]:
+    """Read a table's CSV file as text. Lines of methods also get the columns of other tables."""
+    lines = [row.values for row in read_table(path).rows]
+    for line in lines:
+        if "top1_mean" in line:
+            line.update({name: line[renamed] for name, renamed in RENAMED.items()})
+            line.update(row=line["method"], measure="top1")
     return lines
 
 

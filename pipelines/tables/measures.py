@@ -1,8 +1,10 @@
 """Score the rows of a table: one line for each row and measure."""
 
+from collections.abc import Mapping, Sequence
 from statistics import fmean
 from typing import NamedTuple
 
+from pipelines.io.command import log
 from pipelines.settings.methods import FEATURE_METHODS, STUDENT
 from pipelines.tables import publication
 from pipelines.tables.counts import (
@@ -14,7 +16,8 @@ from pipelines.tables.counts import (
     undivided,
 )
 from pipelines.tables.counts_store import TableCounts
-from pipelines.tables.definition import Printed, main_measure
+from pipelines.tables.definition import RELATIVE_MEASURES, Printed, main_measure
+from pipelines.tables.run_remarks import run_remarks
 from pipelines.tables.runs_store import measure
 from pipelines.tables.scope import qualify
 from pipelines.tables.table_config import RowConfig, TableConfig
@@ -35,7 +38,7 @@ SEEDS_ONLY = "the interval does not cover the choice of test recordings"
 
 
 class TableLine(NamedTuple):
-    """A table that `workflow/tables/{table}.yaml` defines, with one line for each row and measure.
+    """A table that a file `{table}.yaml` defines, with one line for each row and measure.
 
     A cell without a value is empty.
     """
@@ -74,8 +77,12 @@ def measure_runs(table: TableConfig) -> publication.Measured:
 
 def measure_lines(table: TableConfig, scored: TableCounts) -> list[publication.Row]:
     """Return the lines of `TableLine`, from which the other layouts are derived."""
+    remarks = {row.name: [] if table.is_smoke else run_remarks(row) for row in table.rows}
+    for name, texts in remarks.items():
+        if texts:
+            log.warning("%s: %s", name, "; ".join(texts))
     lines = [
-        _line(row, name, *_compared(row, name, scored), table.is_smoke)
+        _line(row, name, scored, remarks, table.is_smoke)
         for row in table.rows
         for name in row.measures
     ]
@@ -116,9 +123,15 @@ def percent_of(counts: Counts, supervised: Counts) -> Counts:
 
 
 def _line(
-    row: RowConfig, measure: str, counts: Counts, baseline: Counts, is_smoke: bool
+    row: RowConfig,
+    measure: str,
+    scored: TableCounts,
+    remarks_by_row: Mapping[str, Sequence[str]],
+    is_smoke: bool,
 ) -> publication.Row:
-    """Summarise the runs of one row and measure; `counts` is empty if it was not measured."""
+    """Summarise the runs of one row and measure."""
+    counts, baseline = _compared(row, measure, scored)
+    other = row.gain_over if measure == "gain" else row.supervised
     line: publication.Row = dict.fromkeys(COLUMNS, "") | {
         "row": row.name,
         "method": row.method,
@@ -129,11 +142,12 @@ def _line(
         "published": row.published.get(measure, ""),
     }
     if row.unavailable or not counts:
-        other = row.gain_over if measure == "gain" else row.supervised
         reason = row.unavailable or f"needs the row {other}, which was not measured"
         return line | {"status": "published" if row.is_quoted else "unavailable", "reason": reason}
     numbers = summarise(counts, baseline)._asdict()
-    remarks = [row.note]
+    remarks = [*remarks_by_row[row.name], row.note]
+    if measure in RELATIVE_MEASURES and other != row.name:
+        remarks += [f"in the baseline, {remark}" for remark in remarks_by_row[other]]
     if numbers["low"] is not None and len(recordings_of(counts)) == 1:
         remarks.append(SEEDS_ONLY)
     return line | {

@@ -1,6 +1,7 @@
 """The cells, Markdown and notes that all layouts of tables share."""
 
 import math
+import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -54,25 +55,44 @@ def spread(mean: object, std: object, low: object = "", high: object = "") -> st
     return f"{mean}{deviation}{interval}"
 
 
+def markdown_text(text: object) -> str:
+    r"""Escape what Markdown would interpret within a line or a cell.
+
+    >>> print(markdown_text("a|b *c* _d_ top_1 [1, 2]"))
+    a\|b \*c\* \_d\_ top_1 [1, 2]
+    """
+    markup = r"[\\|*`<~$]|(?<![^\W_])_|_(?![^\W_])|\](?=\()|&(?=#?\w+;)"
+    return re.sub(markup, r"\\\g<0>", " ".join(str(text).split()))
+
+
 def grid(table: pd.DataFrame) -> list[str]:
     """Return the lines of a Markdown table, without reformatting numbers."""
-    return table.to_markdown(index=False, disable_numparse=True).splitlines()
+    return table.map(markdown_text).to_markdown(index=False, disable_numparse=True).splitlines()
 
 
 def remarked_grid(
-    rows: Sequence[Row], columns: Sequence[str], titles: Mapping[str, str] | None = None
+    rows: Sequence[Row],
+    columns: Sequence[str],
+    titles: Mapping[str, str] | None = None,
+    is_compact: bool = False,
 ) -> list[str]:
-    """Return a table's Markdown, with shared remarks above and the rows not run below it."""
+    """Return a table's Markdown, with shared remarks above and the rows not run below it.
+
+    A compact one has no empty columns.
+    """
     rows, not_run = for_display(rows, titles)
     shared = shared_remarks([row["reason"] for row in rows if row["status"] == "measured"])
     rows = [row | {"reason": without_remarks(row["reason"], shared)} for row in rows]
+    if is_compact and rows:
+        columns = [column for column in columns if any(row[column] for row in rows)]
     lines = [*scope_lines(shared), *grid(pd.DataFrame(rows, columns=list(columns)))]
-    return [*lines, "", not_run] if not_run else lines
+    return [*lines, "", markdown_text(not_run)] if not_run else lines
 
 
 def scope_lines(remarks: Sequence[str]) -> list[str]:
     """Format the caveats shared by all measured rows as a Markdown list."""
-    return ["All measured rows:", "", *(f"- {text}" for text in remarks), ""] if remarks else []
+    items = [f"- {markdown_text(text)}" for text in remarks]
+    return ["All measured rows:", "", *items, ""] if remarks else []
 
 
 def count_tested(measured: Measured) -> int:

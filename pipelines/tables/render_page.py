@@ -2,6 +2,8 @@
 
 import base64
 import html
+import itertools
+import re
 from pathlib import Path
 
 from markdown_it import MarkdownIt
@@ -20,6 +22,8 @@ img { width: 60em; max-width: 100%; }
 pre { background: #f4f4f4; padding: 1em; overflow-x: auto; }
 """
 
+RESULTS_VERSION = 2
+
 
 class RenderPage(Arguments):
     markdown: Path
@@ -37,11 +41,21 @@ def main(args: RenderPage) -> None:
     log.info("%s", args.out)
 
 
+def anchor(heading: str) -> str:
+    """Return the id that GitHub gives a heading."""
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+
+
 def html_page(markdown: str) -> str:
     """Render CommonMark with tables; embedded HTML is escaped."""
-    headings = [line.lstrip("# ") for line in markdown.splitlines() if line.startswith("#")]
+    parser = MarkdownIt("commonmark", {"html": False}).enable("table")
+    tokens, headings = parser.parse(markdown), []
+    for token, content in itertools.pairwise(tokens):
+        if token.type == "heading_open":
+            headings.append("".join(part.content for part in content.children or ()))
+            token.attrSet("id", anchor(headings[-1]))
     title = html.escape(headings[0]) if headings else "results"
-    body = MarkdownIt("commonmark", {"html": False}).enable("table").render(markdown)
+    body = parser.renderer.render(tokens, parser.options, {})
     head = f'<meta charset="utf-8">\n<title>{title}</title>\n<style>{STYLE}</style>'
     return (
         f'<!DOCTYPE html>\n<html lang="en">\n<head>\n{head}\n</head>\n'

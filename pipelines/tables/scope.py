@@ -1,5 +1,6 @@
 """Caveats of a table whose data or settings differ from the papers' experiments."""
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -10,6 +11,9 @@ from pipelines.settings.methods import method_name
 from pipelines.settings.values import Config
 
 ONE_SEED = "one seed: differences between rows may be chance"
+NOT_COMPARABLE = "not comparable with the measured rows"
+NOT_SELECTED = "not among the target's methods"
+_MOVED = "the published {} is not comparable"
 
 
 class Coverage(NamedTuple):
@@ -70,14 +74,24 @@ def qualify(rows: Iterable[dict[str, Any]], scope: Scope) -> list[dict[str, Any]
             remarks = [*caveats, *seeds, *remarks]
         if row["status"] == "published":
             if common:
-                remarks.append("not comparable with the measured rows")
+                remarks.append(NOT_COMPARABLE)
         elif published != "" and (
             caveats or row.get("has_other_source") or row["status"] == "smoke"
         ):
-            remarks.append(f"the published {published} is not comparable")
+            remarks.append(_MOVED.format(published))
             published = ""
         qualified.append(row | {"published": published, "reason": "; ".join(filter(None, remarks))})
     return qualified
+
+
+def split_published(reason: str) -> tuple[str, str]:
+    """Return a reason without the published value that `qualify` moved there, and that value.
+
+    >>> split_published("one seed; the published 87.4 is not comparable")
+    ('one seed', '87.4')
+    """
+    moved = re.search(_MOVED.format(r"(\S+)"), reason)
+    return (without_remarks(reason, [moved[0]]), moved[1]) if moved else (reason, "")
 
 
 def shared_remarks(reasons: Sequence[str]) -> list[str]:

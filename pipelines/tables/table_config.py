@@ -33,6 +33,8 @@ class RowConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     caption: str = ""
     additional_labels: str = ""
     is_quoted: bool = False  # Whether the row shows the published value instead of a score.
+    # History files of all trainings behind the runs, by what a remark calls them.
+    trainings: dict[str, tuple[str, ...]] = {}
 
 
 class TableConfig(Arguments, kw_only=True):

@@ -10,13 +10,14 @@ from statistics import median
 from typing import Any
 
 import msgspec
+import pandas as pd
 import torch
 from torch.distributed.elastic.multiprocessing.errors import record
 
 from pipelines.clips.clip_dataset import DrawStarts, LabelFunction
 from pipelines.clips.sampling import random_starts
 from pipelines.io import code_loading
-from pipelines.io.command import Output
+from pipelines.io.command import Output, log
 from pipelines.io.device_speeds import Speed, cpu_name, write_speed
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import module_of
@@ -40,6 +41,7 @@ from pipelines.training.engine import (
     train,
 )
 from pipelines.training.fitting import Fit, choose_fit
+from pipelines.training.history_remarks import failure
 from pipelines.training.history_store import write_history
 from pipelines.training.live_curves import LiveCurves
 from pipelines.training.optimizer import build_optimizer, in_steps, shares_by_depth
@@ -222,6 +224,8 @@ def _publish(
     )
     write_history(args.history, run.history, identity)
     save_model(args.out, meta, merged(state), identity)
+    if predicate := failure(pd.DataFrame(run.history)):
+        log.warning("this training %s; check its learning rate and its loss", predicate)
 
 
 def _record_speed(run: Run, args: TrainingArguments, clips: ClipConfig) -> None:

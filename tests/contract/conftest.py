@@ -23,6 +23,7 @@ FILES = (
     *(f"results/smoke{end}" for end in (".html", "_label_next.html", "_plan.csv", "_table3.html")),
     *(f"results/smoke_{end}" for end in ("table5.html", "leaderboard.csv", "summary.md")),
     "results/smoke_verdicts.html",
+    "results/smoke_table3.tex",
     "results/smoke_all_tables.md",
     "results/rates_sweep.csv",
     "results/days.html",

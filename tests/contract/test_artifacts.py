@@ -239,6 +239,7 @@ def test_csv_holds_what_is_declared(produced, file):
     if file.artifact == "classes":
         # Whole videos have no times, and a column for each class follows.
         del types["start"], types["end"]
+    if file.artifact in ("classes", "counts"):
         types |= dict.fromkeys(header[len(types) :], "float")
 
     assert header == [*types]

@@ -94,6 +94,7 @@ ARTIFACTS = {
     "defined table": ("build_table.out", "tables.measures:TableLine"),
     "runs": ("*_table5_runs.* *_leaderboard_runs.*", "tables.runs_store:MeasuredRun"),
     "row runs": ("build_table.runs", "tables.runs_store:RowRun"),
+    "counts": ("build_table.counts", "tables.counts_store:CountsLine"),
     "sweep": ("build_sweep.out", "tables.build_sweep:TrialRow"),
     "plan": ("build_plan.out", "costs.estimates:PlanRow"),
     # These have no section.
@@ -102,7 +103,7 @@ ARTIFACTS = {
     "detections, for join_events": ("search_recording.out", ""),
     "events and time budget, as from motion find": ("join_events.*", ""),
     "weights": ("*.safetensors *.onnx", ""),
-    "report": ("*.md *.html", ""),
+    "report": ("*.md *.html *.tex", ""),
 }
 # The datasets that an artifact has with its compact codec.
 COMPACT_LAYOUTS = {"frames": H264Layout, "flow": JpegMotionLayout, "edges": JpegMotionLayout}

@@ -16,7 +16,8 @@ def rows_of(make_plan, tmp_path):
 
     def rows(target, table, edit=lambda text: text):
         plan = make_plan()
-        folder = shutil.copytree(plan.tables[table].parent, tmp_path / "tables", dirs_exist_ok=True)
+        folder = shutil.copytree(plan.tables[table].parent, tmp_path / "edited", dirs_exist_ok=True)
+        plan.tables_folder = folder
         plan.tables[table] = folder / f"{table}.yaml"
         plan.tables[table].write_text(edit(plan.tables[table].read_text()))
         return build_table(plan, target, table).settings["rows"]
@@ -224,6 +225,17 @@ def test_any_recipe_follows_the_papers_rows_of_table_5(make_plan):
     assert [*reasons][-3:] == ["motionfit", "motion_teacher", "mosi"]
     assert [name for name in reasons if not reasons[name]] == ["distinit", "motion_teacher", "mosi"]
     assert "timm/" in reasons["stc"]
+
+
+def test_a_row_lists_all_trainings_behind_it(make_plan):
+    plan = make_plan(targets={"demo": {"methods": ["motionfit", "mars", "video_la_idt"]}})
+
+    rows = build_table(plan, "demo", "table5").settings["rows"]
+
+    counts = {row["name"]: {k: len(v) for k, v in row["trainings"].items()} for row in rows}
+    assert counts["motionfit"] == {"the teacher": 1, "self-training": 1, "fine-tuning": 1}
+    assert counts["mars"] == {"the teacher": 1, "fine-tuning": 1}
+    assert counts["video_la_idt"]["pretraining"] > 1
 
 
 def test_all_tables_are_those_that_need_no_other_kind_of_dataset(make_plan):

@@ -95,6 +95,7 @@ def build(tmp_path):
             out=out / "t.csv",
             runs=out / "runs.parquet",
             markdown=out / "t.md",
+            counts=out / "counts.csv",
         )
         return pd.read_csv(out / "t.csv", dtype=str, keep_default_na=False), out
 

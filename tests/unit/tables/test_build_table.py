@@ -3,11 +3,14 @@ import math
 import pytest
 
 from pipelines.action_boxes.detection_store import DetectionRow, write_detections
+from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.evaluation.metrics import Repeat
 from pipelines.evaluation.prediction_store import Retrieved, write_retrieved
 from pipelines.io.parquet import read_stamp, read_table
 from pipelines.tables import build_table
-from pipelines.tables.measures import gain_of, percent_of
+from pipelines.tables.counts import percents, undivided
+from pipelines.tables.counts_store import read_counts
+from pipelines.tables.measures import percent_of
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA
 from pipelines.training.history_store import write_history
 from tests.unit.tables.conftest import row
@@ -17,9 +20,9 @@ from tests.unit.tables.conftest import row
 def build(build):
     """Run the command; returns the table by (row, measure), and the folder of its files."""
 
-    def run(rows, others=()):
+    def run(rows, others=(), **more):
         told = {"title": "a title", "target": "mine", "is_smoke": False}
-        table, out = build(build_table, **told, rows=rows, others=others)
+        table, out = build(build_table, **told, rows=rows, others=others, **more)
         return {(line["row"], line["measure"]): line for line in table.to_dict("records")}, out
 
     return run
@@ -59,11 +62,10 @@ def test_draws_of_few_labels_are_repeats(build, runs):
 
     line = table["few", "top1"]
     assert (line["mean"], line["num_seeds"], line["num_draws"]) == ("75.0", "1", "2")
-    # 12.706 * 35.36 / sqrt(2) to each side.
-    assert (line["low"], line["high"]) == ("-242.66", "392.66")
+    assert 0 < float(line["low"]) < 5 < 95 < float(line["high"]) < 100
     assert table["few", "gain"]["mean"] == "25.0"
     assert read_table(out / "runs.parquet", ROW_RUNS_SCHEMA, "")["draw"].tolist() == [0, 1, 0, 1]
-    assert "75.0 +- 35.36 [-242.66, 392.66]" in (out / "t.md").read_text()
+    assert f"75.0 +- 35.36 [{line['low']}, {line['high']}]" in (out / "t.md").read_text()
 
 
 @pytest.mark.parametrize(("limit", "mean"), [(None, "75.0"), (1, "25.0")])
@@ -172,21 +174,39 @@ def test_rows_without_runs_say_why_and_others_stay(build, runs):
     assert table["CoCLR", "top1"]["status"] == "published"
 
 
-def test_gain_is_paired():
-    base = {Repeat("split1", 0): 60.0, Repeat("split1", 1): 50.0}
-
-    found = gain_of(
-        {Repeat("split1", 0): 61.0, Repeat("split1", 1): 55.0, Repeat("split1", 2): 99.0}, base
+@pytest.mark.parametrize(
+    ("by_class", "expected"),
+    [(False, {"g": (2, 3), "v3": (1, 1)}), (True, {"a/g": (1, 2), "b/g": (1, 1), "v3": (1, 1)})],
+)
+def test_videos_are_counted_by_recording(build, runs, tmp_path, by_class, expected):
+    videos = [
+        ProbedVideo(f"v{number}", "", label, group, {}, 0, 1.0, 1.0, 1, 1, 1, 1, "")
+        for number, (label, group) in enumerate([("a", "g"), ("a", "g"), ("b", "g"), ("b", None)])
+    ]
+    write_manifest(tmp_path / "manifest.parquet", videos, {})
+    rows, scope = (
+        [row("x", [runs.record("mosi", [1, 0, 1, 1])])],
+        {"manifest": str(tmp_path / "manifest.parquet")},
     )
 
-    assert found == {Repeat("split1", 0): 1.0, Repeat("split1", 1): 5.0}
+    _, out = build(rows, scope=scope, has_groups_by_class=by_class)
+
+    assert read_counts(out / "counts.csv").counts["x", "top1"] == {Repeat("split1", 0): expected}
+
+
+def test_gain_is_paired(build, runs):
+    base = row("base", [runs.record("random", [1, 0])])
+    records = [runs.record("mosi", [1, 1]), runs.record("mosi", [0, 0], seed=1)]
+
+    table, _ = build([base, row("x", records, measures=["gain"], gain_over="base")])
+
+    assert table["x", "gain"]["mean"] == "50.0"
 
 
 def test_share_of_the_supervised_mean_on_the_same_split():
     supervised = {Repeat("split1", 0): 80.0, Repeat("split1", 1): 90.0, Repeat("split2", 0): 0.0}
+    scores = {Repeat("split1", 0): 42.5, Repeat("split2", 0): 1.0, Repeat("split3", 0): 1.0}
 
-    found = percent_of(
-        {Repeat("split1", 0): 42.5, Repeat("split2", 0): 1.0, Repeat("split3", 0): 1.0}, supervised
-    )
+    shares = percent_of(*({run: undivided(x[run]) for run in x} for x in (scores, supervised)))
 
-    assert found == {Repeat("split1", 0): pytest.approx(50.0)}
+    assert percents(shares) == {Repeat("split1", 0): pytest.approx(50.0)}

@@ -25,7 +25,7 @@ def test_the_three_files_of_the_leaderboard_tell_the_same(build, runs):
     page = (out / "t.md").read_text()
     assert page.startswith("# mine: a title")
     assert "| mosi " in page
-    assert "+25.00" in page
+    assert "25.0" in page
     assert "2 test videos" in page
     behind = read_table(out / "runs.parquet", RUNS_SCHEMA, "")
     assert behind["method"].tolist() == ["mosi", "random"]
@@ -78,7 +78,7 @@ def test_pairs_are_counted_against_random(build, runs):
 
     pairs = (out / "t.md").read_text().split("against random")[1]
     (line,) = (line for line in pairs.splitlines() if "motionfit" in line)
-    assert line.replace("|", " ").split() == ["motionfit", "+50.00", "3", "1"]
+    assert line.replace("|", " ").split() == ["motionfit", "3", "1"]
     # Other videos cannot be paired.
     assert "mers" not in pairs
 
@@ -132,8 +132,9 @@ def test_the_best_row_comes_first_and_gaps_are_paired_by_seed(build, runs):
 
     first, second, last = table.itertuples()
     assert (first.method, first.top1_mean, first.num_seeds) == ("mosi", "55.0", "2")
-    # Gaps 11 and 9: mean 10, half width 12.7062 * sqrt(2 / 2).
-    assert (first.paired_gap_to_random, first.gap_low, first.gap_high) == ("10.0", "-2.71", "22.71")
+    # Gaps 11 and 9: mean 10, and seeds and videos each add a variance of 1.
+    # The half width is hypot(12.706, 1.984).
+    assert (first.paired_gap_to_random, first.gap_low, first.gap_high) == ("10.0", "-2.86", "22.86")
     assert (second.method, second.paired_gap_to_random) == ("random", "")
     assert (last.status, last.reason) == ("unavailable", "no vectors")
     assert (last.backbone, last.frames, last.resolution) == ("trajectories", "", "")

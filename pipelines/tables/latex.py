@@ -1,0 +1,46 @@
+"""LaTeX source of plain text and of tables. It needs only the package booktabs."""
+
+import unicodedata
+from collections.abc import Sequence
+
+_GREEK = (
+    "alpha beta gamma delta epsilon zeta eta theta iota kappa lambda mu nu xi pi rho sigma tau "
+    "upsilon phi chi psi omega Gamma Delta Theta Lambda Xi Pi Sigma Upsilon Phi Psi Omega"
+)
+_GREEK_LETTERS = "αβγδεζηθικλμνξπρστυφχψωΓΔΘΛΞΠΣΥΦΨΩ"
+_ESCAPES = {
+    **{character: f"\\{character}" for character in "&%$#_{}"},
+    # At the start of a line, these would be options of the previous line's end.
+    **{character: f"{{{character}}}" for character in "[]*"},
+    "\\": r"\textbackslash{}",
+    "~": r"\textasciitilde{}",
+    "^": r"\textasciicircum{}",
+    "<": r"\textless{}",
+    ">": r"\textgreater{}",
+    "|": r"\textbar{}",
+    "`": r"\textasciigrave{}",
+    # pdfLaTeX lacks these characters.
+    **{letter: f"$\\{name}$" for letter, name in zip(_GREEK_LETTERS, _GREEK.split(), strict=True)},
+    "≤": r"$\leq$",
+    "≥": r"$\geq$",
+    "≈": r"$\approx$",
+    "\N{MINUS SIGN}": "$-$",
+}
+
+
+def escaped(text: str) -> str:
+    r"""Return LaTeX that prints a text as it is, on one line.
+
+    >>> print(escaped("20 % of k_1, λ < 1"))
+    20 \% of k\_1, $\lambda$ \textless{} 1
+    """
+    line = " ".join(unicodedata.normalize("NFC", text).split())
+    return "".join(_ESCAPES.get(character, character) for character in line)
+
+
+def tabular(alignments: str, header: Sequence[str], *blocks: Sequence[Sequence[str]]) -> list[str]:
+    """Return the lines of a table, with a rule above each block of rows. Cells are LaTeX."""
+    lines = [rf"\begin{{tabular}}{{{alignments}}}", r"\toprule", " & ".join(header) + r" \\"]
+    for rows in filter(None, blocks):
+        lines += [r"\midrule", *(" & ".join(cells) + r" \\" for cells in rows)]
+    return [*lines, r"\bottomrule", r"\end{tabular}"]

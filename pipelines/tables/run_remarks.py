@@ -1,0 +1,59 @@
+"""Remarks on how a row's runs went: failed trainings, split batches and scores at chance level."""
+
+import math
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+
+from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
+from pipelines.tables.table_config import RowConfig
+from pipelines.training.history_remarks import history_remarks
+from pipelines.training.history_store import read_history
+
+AT_CHANCE = "the score is at chance level"
+# A few test videos can't tell any score from chance. Above this Cohen's kappa, none is remarked on.
+MAX_KAPPA = 0.2
+
+
+def run_remarks(row: RowConfig) -> list[str]:
+    """Return remarks such as "the teacher collapsed ... (1 of 3 runs)"."""
+    remarks = []
+    for training, paths in row.trainings.items():
+        # Histories are no inputs of a table, so a deleted one is not trained again.
+        histories = [read_history(Path(path)) for path in paths if Path(path).is_file()]
+        predicates = Counter(text for history in histories for text in history_remarks(history))
+        for predicate, count in predicates.items():
+            remarks.append(f"{training} {predicate}{_share(count, len(histories))}")
+    num_at_chance = 0
+    for run, retrieval in zip(row.runs, row.retrievals, strict=True):
+        if run.predictions:
+            answers = read_predictions(Path(run.predictions))
+        elif "map" not in row.measures:
+            answers = read_retrieved(Path(retrieval))
+            answers["predicted"] = answers["neighbour_labels"].str[0]
+        else:
+            continue
+        labels, predicted = answers["label"].tolist(), answers["predicted"].tolist()
+        num_at_chance += is_at_chance(labels, predicted, answers["video_id"].nunique())
+    if num_at_chance:
+        remarks.append(f"{AT_CHANCE}{_share(num_at_chance, len(row.runs))}")
+    return remarks
+
+
+def _share(count: int, num_runs: int) -> str:
+    return f" ({count} of {num_runs} runs)" if num_runs > 1 else ""
+
+
+def is_at_chance(labels: Sequence[str], predicted: Sequence[str], num_videos: int) -> bool:
+    """Return whether an accuracy is less than two standard errors above chance.
+
+    Chance is the accuracy of the same predictions in random order, as in Cohen's kappa. So always
+    predicting the largest class is at chance level, however large that class is.
+    """
+    if len({*labels}) < 2:
+        return False
+    accuracy = sum(a == b for a, b in zip(labels, predicted, strict=True)) / len(labels)
+    num_predicted = Counter(predicted)
+    chance = sum(num_predicted[label] for label in labels) / len(labels) ** 2
+    standard_error = math.sqrt(chance * (1 - chance) / num_videos)
+    return accuracy - chance <= min(2 * standard_error, MAX_KAPPA * (1 - chance))

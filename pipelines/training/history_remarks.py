@@ -1,0 +1,35 @@
+"""What a finished training's history says about its model: a collapse, or split batches."""
+
+import numpy as np
+import pandas as pd
+
+# A training has collapsed if one of these monitors ends below its limit. The first two are about 1
+# for embeddings that fill the sphere: a standard deviation in MoDist, and a variance in Video LA.
+COLLAPSE_LIMITS = {"visual_spread": 0.05, "spread": 0.05**2, "feature_rank": 1.05}
+# Shorter trainings, such as smoke tests, are not expected to learn.
+MIN_STEPS = 20
+COLLAPSED = "collapsed to nearly constant outputs"
+AT_CHANCE = "ended at chance level on its own task"
+SPLIT = "split its batches to fit memory, which changes batch norm"
+
+
+def failure(history: pd.DataFrame) -> str:
+    """Return how a training failed, as a predicate such as `COLLAPSED`, or ""."""
+    if history.empty or history["step"].iloc[-1] < MIN_STEPS:
+        return ""
+    last = history.iloc[-1]
+    if any(last.get(name, np.nan) < limit for name, limit in COLLAPSE_LIMITS.items()):
+        return COLLAPSED
+    # Guessing among K >= 2 classes has an accuracy of 1 / K and a cross-entropy of log K. Testing
+    # that relation needs no K. Any real knowledge raises the accuracy above exp(-loss).
+    end = history.reindex(columns=["top1", "loss"]).tail(2)
+    is_guessing = (end["top1"] < 0.55) & np.isclose(end["top1"], np.exp(-end["loss"]), rtol=0.1)
+    return AT_CHANCE if is_guessing.all() else ""
+
+
+def history_remarks(history: pd.DataFrame) -> list[str]:
+    """Return all predicates that a table states about a training."""
+    remarks = [failure(history)]
+    if "num_micro_batches" in history and (history["num_micro_batches"] > 1).any():
+        remarks.append(SPLIT)
+    return [*filter(None, remarks)]

@@ -1,0 +1,108 @@
+"""Tables, setups and claims in the working folder."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from pipelines.io.errors import ConfigError
+from pipelines.plan.own_tables import check_request
+from pipelines.plan.rules import wildcard_patterns
+from pipelines.plan.table_names import build_latex_table
+from pipelines.plan.tables import build_table, collect_tables
+
+TABLE = "title: mine\nrows: [{name: a, method: random}]\n"
+CLAIM = "title: mine\nclaims: [{text: wins, table: table5, row: mosi, gain_over: random}]"
+
+
+@pytest.fixture
+def plan_with(make_plan):
+    def plan(files, encoding="utf-8"):
+        Path("tables/setups").mkdir(parents=True, exist_ok=True)
+        for name, text in files.items():
+            Path(f"tables/{name}.yaml").write_text(text, encoding)
+        return make_plan()
+
+    return plan
+
+
+def rows(plan, table):
+    return build_table(plan, "smoke", table).settings["rows"]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_table_combines_own_and_built_in_parts(plan_with, encoding):
+    table = "base: table2\nsetups: [short, modist_mini]\nsource: null"
+    plan = plan_with({"mine": table, "setups/short": "clips.num_frames: 2"}, encoding)
+
+    assert [row["num_frames"] for row in rows(plan, "mine")] == [2] * 4
+
+
+def test_a_claim_may_name_any_recipe_as_a_row_of_table_5(plan_with):
+    plan = plan_with({"mine": CLAIM})
+
+    baseline, row = rows(plan, "mine")
+
+    assert baseline["runs"] == rows(plan, "table5")[0]["runs"]
+    assert (row["runs"][0]["method"], row["published"]) == ("mosi", {})
+
+
+def test_unrelated_files_change_no_built_in_table(plan_with):
+    before = plan_with({})
+    names = ("notes", "table5", "a (1)", "plan", "setups/mosi_finetuning")
+    plan = plan_with(dict.fromkeys(names, "- [") | {"mine": CLAIM})
+
+    check_request("results/smoke_table5.csv", {"table": "table5"}, plan.tables, ["smoke"])
+    assert rows(plan, "mosi_table1") == rows(before, "mosi_table1")
+    assert collect_tables(plan, "smoke").text() == collect_tables(before, "smoke").text()
+    assert len(rows(plan, "mine")) == 2
+
+
+def test_own_names_never_take_the_path_of_another_result(plan_with):
+    plan = plan_with(dict.fromkeys(["claims", "next", "my_table1", "my_claims"], TABLE))
+    patterns = wildcard_patterns(plan.tables, plan.settings.targets, plan.own_tables)
+    pattern = re.compile("results/(?P<target>{target})_(?P<table>{table})".format_map(patterns))
+
+    for table in plan.all_tables:
+        match = pattern.fullmatch(f"results/smoke_{table}")
+        assert match.groupdict() == {"target": "smoke", "table": table}
+    assert pattern.fullmatch("results/demo_claims_table5")["target"] == "demo_claims"
+    assert not pattern.fullmatch("results/demo_claims")
+    assert not pattern.fullmatch("results/smoke_label_next")
+
+
+@pytest.mark.parametrize("name", ["verdicts", "My-Table", "rate_sweep", "claims"])
+def test_a_table_whose_name_is_taken_or_invalid_is_refused_on_request(plan_with, name):
+    plan = plan_with({name: TABLE})
+
+    with pytest.raises(ConfigError, match=rf"tables/{name}\.yaml.*rename"):
+        check_request(f"results/demo_{name}.csv", {"target": "demo_claims"}, plan.tables, ["demo"])
+
+
+@pytest.mark.parametrize(
+    ("files", "word"),
+    [
+        ({"mine": "title: x"}, "rows"),
+        ({"mine": "title: x\nrows: [random]"}, "rows"),
+        ({"mine": TABLE + "changes: [a]"}, "changes"),
+        ({"mine": TABLE + "\tdraws: 2"}, "line 3"),
+        ({"mine": TABLE + TABLE}, "duplicate"),
+        ({"mine": TABLE + CLAIM.partition("\n")[2]}, "both"),
+        ({"mine": "base: other", "other": "base: mine"}, "itself"),
+        ({"mine": CLAIM, "table5": TABLE}, "rename"),
+        ({"mine": TABLE + "setups: [idt_clips]", "setups/idt_clips": "a: 1"}, "rename"),
+    ],
+)
+def test_a_faulty_table_is_refused_with_its_file(plan_with, files, word):
+    with pytest.raises(ConfigError, match=rf"mine\.yaml.*{word}"):
+        rows(plan_with(files), "mine")
+
+
+def test_rows_have_readable_and_distinct_names_in_latex(plan_with):
+    plan = plan_with({"mine": TABLE.replace("a,", "a, title: Ours,") + "each: {8: {}}"})
+
+    names = {t: build_latex_table(plan, "smoke", t).settings["names"] for t in plan.all_tables}
+
+    assert names["mine"] == {"a_8": "Ours, 8"}
+    assert (names["table5"]["motionfit"], names["mosi_table1"]["xy"]) == ("MotionFit", "MoSI, xy")
+    assert all(len({*by_row.values()}) == len(by_row) for by_row in names.values())

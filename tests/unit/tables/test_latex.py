@@ -1,0 +1,44 @@
+import shutil
+import subprocess
+
+import pytest
+
+from pipelines.tables import build_latex_table, build_table
+from tests.commands import run_command
+from tests.unit.tables.conftest import row, table_config
+
+TEXT = r"[a] 5 % & $x_1^2$ #3 {~} \input{b} <ü> | λ ≤ `"
+DOCUMENT = r"\documentclass{article}\usepackage{booktabs}\begin{document}\input{t}\end{document}"
+
+
+@pytest.fixture(params=["measures", "leaderboard", "claims"])
+def typeset(request, build, runs):
+    layout = request.param
+    base, mine = ("1/t/random", "1/t/mosi") if layout == "claims" else ("random", "mosi")
+    gain = {} if layout == "leaderboard" else {"measures": ["top1", "gain"], "gain_over": base}
+    better = [runs.record("random", [1, 1, 1], seed=seed) for seed in range(2)]
+    worse = [runs.record("mosi", [1, 1, 0], seed=seed) for seed in range(2)]
+    rows = [row(base, better, method="random"), row(mine, worse, title=TEXT, note=TEXT, **gain)]
+    _, out = build(build_table, **table_config(layout, []) | {"rows": rows})
+    texts = {"title": TEXT, "names": {base: "Random", mine: TEXT}, "baselines": {}}
+    run_command(build_latex_table, **texts, layout=layout, table=out / "t.csv", out=out / "t.tex")
+    return out / "t.tex"
+
+
+def test_every_layout_has_the_same_gain_and_escapes_its_texts(typeset):
+    source = typeset.read_text("utf-8")
+
+    # One of three videos is lost: the standard error is 33.3, and t(2) is 4.303.
+    assert "$-$33.3 [$-$176.8, 110.1]" in source
+    assert r"\input" not in source
+    assert source.count(r"5 \% \& \$x\_1") == 3
+
+
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex with booktabs")
+def test_the_table_compiles_and_fits_the_page(typeset):
+    command = ["pdflatex", "-halt-on-error", "-interaction=nonstopmode", DOCUMENT]
+
+    result = subprocess.run(command, cwd=typeset.parent, capture_output=True, check=False)
+
+    assert result.returncode == 0, result.stdout
+    assert b"Overfull" not in result.stdout

@@ -1,0 +1,63 @@
+import math
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
+from pipelines.tables import build_table, run_remarks
+from pipelines.training.history_remarks import AT_CHANCE, COLLAPSED, SPLIT, history_remarks
+from pipelines.training.history_store import write_history
+from tests.unit.tables.conftest import row, table_config
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "expected"),
+    [
+        ({}, {}, []),
+        ({}, {"visual_spread": 0.004, "feature_rank": 2.7}, [COLLAPSED]),
+        ({"visual_spread": 0.004}, {"visual_spread": 0.8}, []),
+        ({}, {"spread": 1e-5}, [COLLAPSED]),
+        ({}, {"feature_rank": 0.0}, [COLLAPSED]),
+        ({"top1": 0.11, "loss": 2.2}, {"top1": 0.115, "loss": 2.2}, [AT_CHANCE]),
+        ({"top1": 0.3, "loss": 2.0}, {"top1": 0.3, "loss": 2.0}, []),
+        ({"top1": 1.0, "loss": 0.01}, {"top1": 1.0, "loss": 0.01}, []),
+        ({"num_micro_batches": math.nan}, {"num_micro_batches": 1}, []),
+        ({"num_micro_batches": 1.2}, {"num_micro_batches": 1}, [SPLIT]),
+    ],
+)
+def test_remarks_follow_from_the_history(first, last, expected):
+    assert history_remarks(pd.DataFrame([first | {"step": 50}, last | {"step": 99}])) == expected
+
+
+@pytest.mark.parametrize(
+    ("labels", "predicted", "expected"),
+    [
+        ("a" * 90 + "b" * 10, "a" * 100, True),
+        ("ab" * 50, "ab" * 27 + "ba" * 23, True),
+        ("ab" * 5000, "ab" * 2700 + "ba" * 2300, False),
+        ("aabb", "aaba", False),
+        ("aa", "ab", False),
+    ],
+    ids=["largest class", "54 of 100", "5400 of 10000", "3 of 4", "one class"],
+)
+def test_chance_level(labels, predicted, expected):
+    assert run_remarks.is_at_chance(labels, predicted, len(labels)) == expected
+
+
+def test_a_row_and_the_gains_over_it_name_its_failed_trainings(build, runs, tmp_path, caplog):
+    paths = [tmp_path / f"{name}.parquet" for name in ("bad", "good", "deleted")]
+    write_history(paths[0], [{"step": 99, "feature_rank": 1.0, "num_micro_batches": 2}], {})
+    write_history(paths[1], [{"step": 99, "feature_rank": 9.0}], {})
+    rows = [
+        row("base", [runs.record("a", [1, 0])], trainings={"the teacher": [*map(str, paths)]}),
+        row("mine", [runs.record("b", [1, 1])], measures=["top1", "gain"], gain_over="base"),
+    ]
+    constant = [PredictionRow("v0", "a", "a", [1.0]), PredictionRow("v1", "b", "a", [1.0])]
+    write_predictions(Path(rows[0]["runs"][0]["predictions"]), constant, {})
+
+    table, _ = build(build_table, **table_config("measures", []) | {"rows": rows})
+
+    for remark in (f"the teacher {COLLAPSED} (1 of 2 runs)", SPLIT, run_remarks.AT_CHANCE):
+        assert [remark in reason for reason in table["reason"]] == [True, False, True]
+        assert remark in caplog.text

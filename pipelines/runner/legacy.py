@@ -9,6 +9,7 @@ path gets a backdated settings file.
 import itertools
 import json
 import logging
+import math
 import os
 import re
 import shutil
@@ -232,7 +233,8 @@ class Adoption:
 
     def _is_newer_than_inputs(self, outputs: list[str], record: Section) -> bool:
         """Compare mtimes as Snakemake does: ignore a newer input if its checksum is unchanged."""
-        oldest = min(Path(path).stat().st_mtime_ns for path in outputs if Path(path).exists())
+        times = [Path(path).stat().st_mtime_ns for path in outputs if Path(path).exists()]
+        oldest = min(times, default=math.inf)  # Outputs may have been deleted to save space.
         for name in record["input"]:
             path = Path(name)
             if (

@@ -18,11 +18,11 @@ def build_latex_table(plan: Plan, target: str, table: str) -> Stage:
     for key, row in rows.items():
         name = _short_name(plan, row.method)
         variant = row.name.removeprefix(f"{row.method}_").replace("_", " ")
-        if about.layout in BY_METHOD:
-            if row.name != row.method:
+        if row.name != row.method:
+            if about.layout in BY_METHOD:
                 name = row.name
-        elif methods.count(row.method) > 1 and row.name != row.method:
-            name = f"{name}, {variant}"
+            elif methods.count(row.method) > 1 or row.name.startswith(f"{row.method}_"):
+                name = f"{name}, {variant}"
         names[key] = row.title or name
     baselines = {key: row.gain_over for key, row in rows.items() if row.gain_over}
     return Stage(

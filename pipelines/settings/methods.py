@@ -97,6 +97,7 @@ METHOD_NAMES = {
     "video_ir": "Pretrained by instance recognition (IR)",
     "video_la": "Pretrained by local aggregation (Video LA)",
     "video_la_idt": "Pretrained on trajectories (Video LA + IDT)",
+    "video_la_idt_fixed": "Pretrained on trajectories (Video LA + IDT, fixed clusters)",
     **{name: method.label for name, method in FEATURE_METHODS.items()},
 }
 

@@ -22,8 +22,9 @@ MEASURE_NAMES = {
     "gain": "Gain",
     "map": "Frame-mAP",
 }
-# Names of more characters than this are wrapped.
-MAX_UNWRAPPED = 34
+# About this many characters fit into a line of the class article. Names wrap to stay within it.
+LINE_CHARACTERS = 78
+MIN_NAME_CHARACTERS = 20
 MIN_SHOWN_P_VALUE = 0.001
 
 
@@ -53,7 +54,7 @@ def main(args: BuildLatexTable) -> None:
     ]
     notes = _footnotes(rows)
     not_run = {
-        line.get("claim") or args.names.get(line["row"], line["row"]): None
+        line.get("claim") or args.names[line["row"]]: None
         for line in lines
         if line["status"] == "unavailable" and not line["reason"].startswith(NOT_SELECTED)
     }
@@ -149,7 +150,11 @@ def _footnotes(rows: Sequence[LatexRow]) -> list[str]:
 def _tabular(first_column: str, *blocks: Sequence[LatexRow]) -> list[str]:
     rows = [row for block in blocks for row in block]
     columns = [*dict.fromkeys(title for row in rows for title in row.cells if row.cells[title])]
-    is_wrapped = any(len(row.name) > MAX_UNWRAPPED for row in rows) and len(columns) > 1
+    widths = [
+        max(len(title), *(len(row.cells.get(title, "")) for row in rows)) for title in columns
+    ]
+    room = max(LINE_CHARACTERS - sum(width + 1 for width in widths), MIN_NAME_CHARACTERS)
+    is_wrapped = any(len(row.name + row.marks) > room for row in rows)
 
     def cells(row: LatexRow) -> list[str]:
         name = escaped(row.name) + (f"$^{{{row.marks}}}$" if row.marks else "")
@@ -157,7 +162,8 @@ def _tabular(first_column: str, *blocks: Sequence[LatexRow]) -> list[str]:
             name = rf"\raggedright\hangindent=1em {name}"
         return [name, *(row.cells.get(title, "") for title in columns)]
 
-    alignments = (r"p{0.37\linewidth}" if is_wrapped else "l") + "r" * len(columns)
+    name_column = rf"p{{{room / LINE_CHARACTERS:.2f}\linewidth}}" if is_wrapped else "l"
+    alignments = name_column + "r" * len(columns)
     header = [*map(escaped, [first_column, *columns])]
     return tabular(alignments, header, *([*map(cells, block)] for block in blocks))
 

@@ -47,7 +47,7 @@ def write_counts(path: Path, table: TableCounts) -> None:
     for key, counts in table.counts.items():
         for repeat, run in counts.items():
             for index, quantity in enumerate(QUANTITIES):
-                line = CountsLine(*key, table.baselines.get(key, ""), *repeat, quantity)
+                line = (*key, table.baselines.get(key, ""), *repeat, quantity)
                 lines.append([*line, *(run.get(name, ("", ""))[index] for name in recordings)])
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")

@@ -237,9 +237,9 @@ def test_csv_holds_what_is_declared(produced, file):
         header, *rows = csv.reader(handle)
     types = declared(file)
     if file.artifact == "classes":
-        # Whole videos have no times, and a column for each class follows.
+        # Whole videos have no times.
         del types["start"], types["end"]
-    if file.artifact in ("classes", "counts"):
+    if file.artifact in ("classes", "counts"):  # A column for each class or recording follows.
         types |= dict.fromkeys(header[len(types) :], "float")
 
     assert header == [*types]

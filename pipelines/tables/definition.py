@@ -212,7 +212,8 @@ def yaml_files(folder: Path) -> dict[str, Path]:
 def defines_table(path: Path) -> bool:
     """Tell a table from an unrelated file by its keys, even if it has a syntax error."""
     text = path.read_bytes().replace(b"\0", b"")  # UTF-16 has a NUL beside each letter.
-    return re.search(rb"\b(method|gain_over|base)\W?:", text) is not None
+    keys = {*re.findall(rb"\b(\w+)\W?:", text)}
+    return b"base" in keys or {b"title", b"rows", b"method"} <= keys or b"gain_over" in keys
 
 
 def find_file(key: str, name: str, folders: Sequence[Path]) -> Path:

@@ -50,7 +50,7 @@ def test_a_claim_may_name_any_recipe_as_a_row_of_table_5(plan_with):
 def test_unrelated_files_change_no_built_in_table(plan_with):
     before = plan_with({})
     names = ("notes", "table5", "a (1)", "plan", "setups/mosi_finetuning")
-    plan = plan_with(dict.fromkeys(names, "- [") | {"mine": CLAIM})
+    plan = plan_with(dict.fromkeys(names, "- method: [") | {"mine": CLAIM})
 
     check_request("results/smoke_table5.csv", {"table": "table5"}, plan.tables, ["smoke"])
     assert rows(plan, "mosi_table1") == rows(before, "mosi_table1")

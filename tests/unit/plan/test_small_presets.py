@@ -180,7 +180,14 @@ def test_claims_have_the_runs_of_their_tables_and_the_papers_effects(tables_of):
 
     assert claims[0]["runs"] == tables.rows("table5")["motionfit"]["runs"]
     assert claims[0]["published"]["gain"] == pytest.approx(87.4 - 58.9)
-    assert [row["method"] for row in claims if row["published"]["gain"] < 5] == ["video_la_idt"]
+    # The papers compare other rows than these claims do.
+    assert [row["name"].split("/")[0] for row in claims if not row["published"]] == [
+        "5",
+        "7",
+        "8",
+        "17",
+    ]
+    assert all(row["published"]["gain"] >= 5 for row in claims if row["published"])
 
 
 def test_table_5_says_where_its_values_and_labels_come_from(make_plan, tmp_path):

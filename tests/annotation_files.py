@@ -1,6 +1,34 @@
-"""Inspect what was read from an annotation file."""
+"""Write ELAN files, and inspect what was read from an annotation file."""
+
+from pathlib import Path
 
 from pipelines.observations.reading import read_input
+
+
+def write_eaf(path, tiers, links=(), vocabulary=""):
+    """Write {"tier@participant": [(start, end, text)]}; `links` are (video, origin), in seconds.
+
+    As in files from labs' scripts, the annotations have no IDs.
+    """
+    times = {time for rows in tiers.values() for row in rows for time in row[:2]}
+    slots = "".join(f'<TIME_SLOT TIME_SLOT_ID="t{t}" TIME_VALUE="{1000 * t}"/>' for t in times)
+    media = "".join(
+        f'<MEDIA_DESCRIPTOR MEDIA_URL="{v}" TIME_ORIGIN="{1000 * t}"/>' for v, t in links
+    )
+    text = f"<HEADER>{media}</HEADER><TIME_ORDER>{slots}</TIME_ORDER>"
+    for name, rows in tiers.items():
+        participant = name.partition("@")[2]
+        text += f'<TIER TIER_ID="{name}" PARTICIPANT="{participant}" LINGUISTIC_TYPE_REF="lt">'
+        for start, end, value in rows:
+            text += (
+                f'<ANNOTATION><ALIGNABLE_ANNOTATION TIME_SLOT_REF1="t{start}" '
+                f'TIME_SLOT_REF2="t{end}"><ANNOTATION_VALUE>{value}</ANNOTATION_VALUE>'
+                "</ALIGNABLE_ANNOTATION></ANNOTATION>"
+            )
+        text += "</TIER>"
+    text += f'<LINGUISTIC_TYPE LINGUISTIC_TYPE_ID="lt" CONTROLLED_VOCABULARY_REF="{vocabulary}"/>'
+    Path(path).write_text(f"<ANNOTATION_DOCUMENT>{text}</ANNOTATION_DOCUMENT>")
+    return path
 
 
 def events_of(annotations):

@@ -23,9 +23,11 @@ from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import (
     MODIFIER_SEPARATOR,
     Annotations,
+    Chapter,
     CodingScheme,
     Observation,
     behaviour_of,
+    companions,
 )
 from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, read_skipped, skipped_text
@@ -174,7 +176,8 @@ def to_annotations(
         subjects=scheme.subjects | subjects if any(subjects) else frozenset(),
     )
     observations, problems, remarks = [], [*problems], [*remarks]
-    for location, name, videos, session_events, parts, remedy in sessions:
+    for session in sessions:
+        location, name, videos, session_events, parts, remedy = session
         by_video, outside = defaultdict(list), []
         for event in session_events:
             if not (pieces := within_videos(event.start, event.end, videos)):
@@ -197,13 +200,64 @@ def to_annotations(
             )
         if outside and len(outside) == len(session_events):
             continue
-        for part in parts:
+        for part in _as_chapters(session):
             one = part._replace(events=by_video.pop(part.video, []), name=name, scheme=scheme)
             has_gaps = part.has_gaps or bool(outside)
             observations.append(one._replace(has_gaps=has_gaps, has_modifiers=True))
     if problems and not observations:
         raise DatasetError(problems[0])
-    return Annotations(observations, [*problems, *remarks])
+    return Annotations(_with_presumed(observations, scheme.subjects), [*problems, *remarks])
+
+
+def _as_chapters(session: Session) -> Sequence[Observation]:
+    """Tell each part of an observation with several videos what happens in the others."""
+    if len(session.parts) == 1:
+        return session.parts
+    intervals = {part.video: part.intervals for part in session.parts}
+    begins = {video: begin for video, begin, _ in session.videos}
+    split_bouts, times = defaultdict(list), defaultdict[tuple[str, str], list[float]](list)
+    for event in session.events:
+        pieces = [
+            (video, piece)
+            for video, start, end in within_videos(event.start, event.end, session.videos)
+            for piece in within([Event(start, end, "")], intervals.get(video, ()), True)
+        ]
+        duration, elapsed = sum(piece.end - piece.start for _, piece in pieces), 0.0
+        for video, (start, end, *_) in pieces:
+            times[event.label, event.subject] += begins[video] + start, begins[video] + end
+            if len(pieces) > 1:
+                first = start - elapsed
+                bout = event._replace(start=first, end=round(first + duration, 6))
+                split_bouts[video].append(bout)
+            elapsed += end - start
+    whole = [Event(min(of_kind), max(of_kind), *kind) for kind, of_kind in times.items()]
+    name, parts = f"{session.location}, {session.videos[0].video}", []
+    for part in session.parts:
+        begin, number = begins[part.video], [*begins].index(part.video)
+        extents = [one._replace(start=one.start - begin, end=one.end - begin) for one in whole]
+        parts.append(part._replace(chapter=Chapter(name, number, split_bouts[part.video], extents)))
+    return parts
+
+
+def _with_presumed(
+    observations: Sequence[Observation], declared: frozenset[str]
+) -> list[Observation]:
+    """Presume that the subjects with events in a video were there with their companions.
+
+    BORIS declares subjects for a whole project, even if each has its own trial. All are presumed
+    present only if those with events are one group, in which each was seen with every other.
+    """
+    by_video = defaultdict[str, set[str]](set)
+    for one in observations:
+        by_video[one.video] |= one.session_subjects - {""}
+    together = companions(by_video.values())
+    if all(group == together.keys() for group in together.values()):
+        return [one._replace(presumed_subjects=declared) for one in observations]
+    presumed = {
+        video: (declared & {""}).union(*(together[name] for name in names)) or frozenset({""})
+        for video, names in by_video.items()
+    }
+    return [one._replace(presumed_subjects=presumed[one.video]) for one in observations]
 
 
 def listed_subjects(variables: Mapping[str, object]) -> tuple[str, ...]:

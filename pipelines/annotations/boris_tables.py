@@ -8,16 +8,20 @@ The versions identify videos differently, see BORIS's `boris/export_observation.
 | aggregated, 7 to 8.6.5 | each event's own | | |
 | aggregated from 8.6.8, all from 8.9.4 | `Source` | | |
 | all from 8.9.11 | `Source` | `Media duration (s)` | `Time offset (s)` since 8.22.17 |
+
+The tables without lengths have `Total length`, that of all videos together.
 """
 
 import csv
 import re
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from itertools import repeat
 from pathlib import Path
 
+from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.boris import (
     NO_SUBJECT,
     OFFSET_REMEDY,
@@ -45,21 +49,42 @@ _OFFSET = "Time offset (s)"
 _NO_VIDEO = {"", "NA", "LIVE", "Not found"}
 _NO_TIME = {"NA", "nan"}  # the time cells of BORIS observations of still images
 _PLAYER = re.compile(r"[|\s]*player #\d+: ?")
+_TITLES = {
+    title.casefold(): title
+    for title in (
+        *(*TABULAR, *AGGREGATED, _OFFSET, "Observation id", "Observation type", "Source", "Status"),
+        *("Media duration (s)", "Total length", "FPS", "FPS (frame/s)", "Behavior type"),
+        *("Media file", "Media file name", "Media file path", "Image index", "Image index start"),
+    )
+}
 
 Rows = Sequence[Mapping[str, str]]
 
 
+def _titles(header: Sequence[str]) -> list[str]:
+    """Restore BORIS's spelling of the titles, if their case was changed."""
+    titles = [_TITLES.get(class_key(text), text) for text in header]
+    # A plain table may have the columns subject, behavior and time too.
+    is_export = "Total length" in titles or {"Observation id", "Source"} <= {*titles}
+    is_export &= any(title.startswith("Media ") for title in titles)
+    if not is_export or len({*titles}) < len({*header}):
+        return [*header]
+    return [re.sub("(?i)^modifier", "Modifier", title) for title in titles]
+
+
 def _columns(file: EventFile) -> tuple[str, ...]:
-    return next(filter(file.has_columns, (TABULAR, AGGREGATED)), ())
+    return next(
+        (needed for needed in (TABULAR, AGGREGATED) if file.has_columns(needed, _titles)), ()
+    )
 
 
 def _read(file: EventFile) -> Annotations:
     """Read the events of all observations, skipping live and image observations."""
-    path, table = file.path, file.table(_columns(file))
+    path, table = file.path, file.table(_columns(file), _titles)
     reader = csv.reader(table.form.above.splitlines(), delimiter=table.form.separator)
     above: defaultdict[str, list[str]] = defaultdict(list)
     for title, *cells in filter(None, reader):
-        above[title].append("".join(cells[:1]))
+        above[title].append("".join(cells[:1]).strip())
     by_observation: defaultdict[tuple[str, ...], list[dict[str, str]]] = defaultdict(list)
     for line, values in table.rows:
         if (values.get("Time") or values.get(AGGREGATED[2])) in _NO_TIME:
@@ -67,6 +92,8 @@ def _read(file: EventFile) -> Annotations:
         key = tuple(values.get(name, "") for name in ("Observation id", "Source", _OFFSET))
         by_observation[key].append(values | {"place": f"{path} line {line}"})
     sessions, problems, not_of_videos = [], [], []
+    has_offsets = _OFFSET in above or _OFFSET in table.columns
+    lacks_offset = False
     for (row_name, *_), rows in by_observation.items():
         name = row_name or "".join(above["Observation id"])
         location = f"{path}, observation {name}"
@@ -85,18 +112,14 @@ def _read(file: EventFile) -> Annotations:
         if not videos:
             not_of_videos.append(name)
             continue
-        lengths = _lengths(rows[0], location)
-        seconds = lengths if len(lengths) == len(videos) else repeat(0.0)
-        subjects, has_gaps = listed_subjects(rows[0]), bool(unpaired or remedy)
-        parts = [
-            Observation(placed.video, subjects=subjects, seconds=length, has_gaps=has_gaps)
-            for placed, length in zip(videos, seconds, strict=False)
-        ]
+        parts = _parts(location, rows[0], videos, bool(unpaired or remedy))
+        total = 0.0 if remedy or parts[-1].seconds else _last_length(rows[0], videos, events)
+        parts[-1] = parts[-1]._replace(fallback_seconds=total)
         if events:
+            lacks_offset |= not has_offsets and not any(map(_frame, rows))
             sessions.append(Session(location, name, videos, events, parts, remedy or OFFSET_REMEDY))
     remarks = without_videos(path, not_of_videos)
-    has_offsets = _OFFSET in above or _OFFSET in table.columns
-    if sessions and not has_offsets and not any(_frame(row.values) for row in table.rows):
+    if lacks_offset:
         remarks.append(
             f"{path}: this version of BORIS does not export time offsets; if an observation has "
             "one, use the project file instead of the table"
@@ -105,6 +128,17 @@ def _read(file: EventFile) -> Annotations:
 
 
 EXPORT = Format(TABLE_ENDINGS, _read, _columns)
+
+
+def _parts(
+    location: str, row: Mapping[str, str], videos: Sequence[PlacedVideo], has_gaps: bool
+) -> list[Observation]:
+    lengths, subjects = _lengths(row, location), listed_subjects(row)
+    seconds = lengths if len(lengths) == len(videos) else repeat(0.0)
+    return [
+        Observation(placed.video, subjects=subjects, seconds=length, has_gaps=has_gaps)
+        for placed, length in zip(videos, seconds, strict=False)
+    ]
 
 
 def _events(rows: Rows) -> tuple[list[Event], list[LogEntry]]:
@@ -123,11 +157,47 @@ def _events(rows: Rows) -> tuple[list[Event], list[LogEntry]]:
         else:
             entries[status].append(entry)
     states, unpaired = paired(entries["START"], entries["STOP"])
+    if unpaired and (alternating := _alternating(entries)):
+        states, unpaired = alternating, []
     return events + states, unpaired
+
+
+def _alternating(entries: Mapping[str, Sequence[LogEntry]]) -> list[Event]:
+    """Pair each state's entries in order of time; [] if a status contradicts that.
+
+    BORIS 7 gives simultaneous entries the status of the first. So a bout that starts just as
+    the previous one stops has STOP, STOP in place of STOP, START.
+    """
+    by_state, events = defaultdict(list), []
+    for entry in sorted([*entries["START"], *entries["STOP"]]):
+        by_state[entry[1:]].append(entry)
+    for status, of_status in entries.items():
+        for entry in of_status:
+            is_running = bisect_left(by_state[entry[1:]], entry) % 2 == 1
+            if is_running != (status == "STOP") or len(by_state[entry[1:]]) % 2:
+                return []
+    for of_state in by_state.values():
+        pairs = zip(of_state[::2], of_state[1::2], strict=True)
+        events += [start.until(stop.time) for start, stop in pairs]
+    return events
 
 
 def _lengths(row: Mapping[str, str], location: str) -> list[float]:
     return [_seconds(text, location) for text in _first_player(row.get("Media duration (s)", ""))]
+
+
+def _last_length(
+    row: Mapping[str, str], videos: Sequence[PlacedVideo], events: Sequence[Event]
+) -> float:
+    """Return the seconds of `Total length` that remain for the last video; 0 if unknown."""
+    try:
+        total = _seconds(row.get("Total length", ""), row["place"])
+    except DatasetError:
+        return 0.0
+    # BORIS writes the last event's time instead if that is greater, as it may be with an offset.
+    if videos[0].begin > 0 and any(event.end >= total for event in events):
+        return 0.0
+    return max(0.0, round(total - (videos[-1].begin - videos[0].begin), 6))
 
 
 def _status(row: Mapping[str, str]) -> str:
@@ -224,7 +294,7 @@ def _video_of(row: Mapping[str, str]) -> str:
 
 
 def _time(row: Mapping[str, str]) -> float:
-    return _seconds(row.get("Time") or row[AGGREGATED[2]], row["place"])
+    return _seconds(row.get("Time") or row.get(AGGREGATED[2], ""), row["place"])
 
 
 def _seconds(text: str, location: str) -> float:

@@ -6,15 +6,17 @@ Follows the schema http://www.mpi.nl/tools/elan/EAFv3.0.xsd.
 import math
 import os
 import re
-from collections import defaultdict, deque
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections import ChainMap, defaultdict, deque
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from itertools import count, pairwise, product
 from pathlib import Path
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
+from pipelines.annotations.elan_document import Document, Tier
+from pipelines.annotations.elan_tiers import read_alone
 from pipelines.annotations.intervals import Span
-from pipelines.annotations.observation import Annotations, CodingScheme, Observation
+from pipelines.annotations.observation import Annotations, Observation, Readings
 from pipelines.annotations.recording_table import recording_name
 from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, read_skipped, skipped_text
@@ -44,85 +46,94 @@ def _read(file: EventFile) -> Annotations:
         raise DatasetError(f"{path}: expected a file of ELAN, found {error}") from error
     if document.tag != "ANNOTATION_DOCUMENT":
         raise DatasetError(f"{path}: expected a file of ELAN, found XML of {document.tag}")
-    media = document.findall("HEADER/MEDIA_DESCRIPTOR")
-    linked = min(media, key=_media_rank, default=Element("MEDIA_DESCRIPTOR"))
-    # Without linked media, assume that the file is named after its video.
-    url = linked.get("RELATIVE_MEDIA_URL") or linked.get("MEDIA_URL") or recording_name(path)
-    video = re.sub(r"^file:/*(?=/|[A-Za-z]:)", "", url)
     try:
-        # Video time is annotation time plus TIME_ORIGIN.
-        placed = [PlacedVideo(video, -int(linked.get("TIME_ORIGIN") or 0) / 1000)]
-        spans = _spans(document)
+        videos, spans = _linked_videos(path, document), _spans(document)
     except ValueError as error:
         raise DatasetError(f"{path}: expected times in milliseconds, found {error}") from error
-    tiers = [t for t in document.iterfind("TIER") if t.get(_TYPE) != _COMMENT_TIER]
-    events, remarks, categories = [], [], dict[str, dict[str, str]]()
-    for tier in tiers:
-        name, subject = tier.get("TIER_ID", ""), tier.get("PARTICIPANT", "")
-        tier_type, num_left_out = tier.get(_TYPE), 0
-        if name != "default" or len(tier):  # ELAN puts an empty tier into every new file.
-            entries = {label: label for _, label in _labels(tier) if label}
-            categories.setdefault(name.replace(subject, "").strip("@_ ()"), {}).update(entries)
-        for annotation, label in _labels(tier):
-            span = spans.get(annotation.get("ANNOTATION_ID", ""), (math.nan, math.nan))
-            start, end = (time / 1000 for time in span)
-            is_shortest = tier_type == _CLASS_TIER and span[1] - span[0] == _SHORTEST_MS
-            if is_shortest or tier_type == _POINT_TIER:
-                end = start
-            checked(Event(start, end, label), str(path))
-            parts = within_videos(start, end, placed) if label else []
-            events += [Event(first, last, label, subject) for _, first, last in parts]
-            # Empty reference annotations are normal, so they don't cause a warning.
-            if not parts and annotation.tag == _WITH_TIMES:
-                num_left_out += 1
-        if num_left_out:
-            remarks.append(
-                f"{path}: {num_left_out} annotations in tier {name} have no text or no time "
-                "within the video, and are left out"
-            )
-    subjects = tuple(dict.fromkeys(filter(None, (tier.get("PARTICIPANT") for tier in tiers))))
-    scheme = _scheme(tiers, events)
-    whole = Observation(video, events, scheme=scheme, subjects=subjects, categories=categories)
+    types = {one.get("LINGUISTIC_TYPE_ID"): one for one in document.iterfind("LINGUISTIC_TYPE")}
+    with_vocabulary = {name for name in types if types[name].get("CONTROLLED_VOCABULARY_REF")}
+    class_types, tiers = {_CLASS_TIER, _POINT_TIER}, []
+    for element in document.iterfind("TIER"):
+        if (tier_type := element.get(_TYPE)) == _COMMENT_TIER:
+            continue
+        tier = Tier(
+            element.get("TIER_ID", ""),
+            element.get("PARTICIPANT", ""),
+            *_events(path, element, spans, videos[0]),
+            has_vocabulary=tier_type in with_vocabulary,
+            has_class_type=tier_type in class_types,
+            is_exported=tier_type in class_types and class_types <= types.keys(),
+        )
+        tiers.append(tier)
     skipped = read_skipped(document.findtext(f"HEADER/PROPERTY[@NAME='{_SKIPPED}']", ""))
-    return Annotations(_by_participant(whole, tiers), remarks, skipped)
+    return read_alone(path, Document(videos, tiers))._replace(skipped=skipped)
 
 
 DOCUMENT = Format({".eaf"}, _read, is_project=True)
 
 
-def _class_of(tier: Element) -> str:
-    return tier.get("TIER_ID", "").removesuffix(f" ({tier.get('PARTICIPANT', '')})")
+def _events(
+    path: Path, tier: Element, spans: Mapping[Element, Span], video: PlacedVideo
+) -> tuple[list[Event], int]:
+    """Return a tier's annotations with their texts, and the number without a time in the video."""
+    events, num_untimed, subject = [], 0, tier.get("PARTICIPANT", "")
+    for annotation in tier.iterfind("ANNOTATION/*"):
+        text = (annotation.findtext("ANNOTATION_VALUE") or "").strip()
+        if not text and annotation.tag == _PART:  # an attribute that was not filled in
+            continue
+        span = spans.get(annotation, (math.nan, math.nan))
+        start, end = (time / 1000 for time in span)
+        is_shortest = tier.get(_TYPE) == _CLASS_TIER and span[1] - span[0] == _SHORTEST_MS
+        if is_shortest or tier.get(_TYPE) == _POINT_TIER:
+            end = start
+        checked(Event(start, end, text or tier.get("TIER_ID", "")), str(path))
+        parts = within_videos(start, end, [video])
+        events += [Event(first, last, text, subject) for _, first, last in parts]
+        if not parts:
+            num_untimed += 1
+    return events, num_untimed
 
 
-def _scheme(tiers: Sequence[Element], events: Sequence[Event]) -> CodingScheme:
-    """Return a closed scheme if each behaviour has a tier, so that others were not labelled."""
-    if class_tiers := [tier for tier in tiers if tier.get(_TYPE) in {_CLASS_TIER, _POINT_TIER}]:
-        return CodingScheme.closed(map(_class_of, class_tiers), events)
-    classes = frozenset(map(_class_of, tiers))
-    if not events or any(event.label not in classes for event in events):
-        return CodingScheme()
-    return CodingScheme(classes, is_closed=True, unused=classes - {event.label for event in events})
+def _linked_videos(path: Path, document: Element) -> list[PlacedVideo]:
+    """Return the relative and the absolute path of each linked video, or else of other media."""
+    media, videos = document.findall("HEADER/MEDIA_DESCRIPTOR"), []
+    best_rank = min(map(_media_rank, media), default=0)
+    for linked in (one for one in media if _media_rank(one) == best_rank):
+        # Video time is annotation time plus TIME_ORIGIN.
+        begin = -int(linked.get("TIME_ORIGIN") or 0) / 1000
+        urls = [*filter(None, map(linked.get, ("RELATIVE_MEDIA_URL", "MEDIA_URL")))]
+        names = [re.sub(r"^file:/*(?=/|[A-Za-z]:)", "", url) for url in urls]
+        videos += [PlacedVideo(name, begin) for name in names or [recording_name(path)]]
+    # Without linked media, assume that the file is named after its video.
+    return videos or [PlacedVideo(recording_name(path))]
 
 
-def _by_participant(whole: Observation, tiers: Sequence[Element]) -> list[Observation]:
-    """Split an observation if a behaviour has a tier for only some of the participants."""
-    parts, with_tier = [], whole.coded_behaviours & {*map(_class_of, tiers)}
-    for subject in dict.fromkeys([*whole.subjects, *sorted(whole.coded_subjects)]):
-        events = [event for event in whole.events if event.subject == subject]
-        tier_classes = {_class_of(tier) for tier in tiers if tier.get("PARTICIPANT", "") == subject}
-        part = whole._replace(events=events, subjects=(subject,), name=subject)
-        parts.append(part.without_behaviours(with_tier - tier_classes - part.coded_behaviours))
-    return parts if any(part.unobserved for part in parts) else [whole]
+def relinked(readings: Readings, with_video: Callable[[Readings], Container[Path]]) -> Readings:
+    """Use the next link of each file whose first video is missing, such as a second camera.
+
+    `with_video` returns those of some files whose video is found.
+    """
+    links = {file: one.document.videos for file, one in readings.items() if one.document}
+    waiting, result = [file for file in links if len(links[file]) > 1], {**readings}
+    index = 0
+    while waiting:
+        tried = {f: _moved(readings[f], links[f][0], links[f][index], f) for f in waiting}
+        found = with_video(tried)
+        result |= {file: tried[file] for file in waiting if file in found}
+        index += 1
+        waiting = [file for file in waiting if file not in found and index < len(links[file])]
+    return result
 
 
-def _labels(tier: Element) -> Iterator[tuple[Element, str]]:
-    """Yield a tier's (annotation, label) pairs; if none has text, the tier names the class."""
-    annotations = tier.findall("ANNOTATION/*")
-    texts = [(one.findtext("ANNOTATION_VALUE") or "").strip() for one in annotations]
-    is_class = tier.get(_TYPE) in {_CLASS_TIER, _POINT_TIER} or not any(texts)
-    for annotation, text in zip(annotations, texts, strict=True):
-        default = _class_of(tier) if is_class and annotation.tag == _WITH_TIMES else ""
-        yield annotation, text or default
+def _moved(reading: Annotations, old: PlacedVideo, new: PlacedVideo, path: Path) -> Annotations:
+    if new == old:
+        return reading
+    observations = []
+    for one in reading.observations:
+        events = one.retimed(lambda time: round(time + old.begin - new.begin, 6)).events
+        observations.append(one._replace(video=new.video, events=events))
+    remark = f"{path}: {old.video} was not found, so its link to {new.video} is used"
+    return reading._replace(observations=observations, remarks=[*reading.remarks, remark])
 
 
 def _media_rank(media: Element) -> int:
@@ -130,8 +141,8 @@ def _media_rank(media: Element) -> int:
     return {"video": 0, "audio": 2, "image": 2}.get(kind, 1)
 
 
-def _spans(document: Element) -> dict[str, Span]:
-    """Return the start and end of each annotation in milliseconds, by its ID.
+def _spans(document: Element) -> dict[Element, Span]:
+    """Return the start and end of each annotation in milliseconds.
 
     As in ELAN, unaligned subdivisions split the time between their aligned neighbours, or their
     parent's interval, equally.
@@ -141,7 +152,10 @@ def _spans(document: Element) -> dict[str, Span]:
         for slot in document.iterfind("TIME_ORDER/TIME_SLOT")
         if (value := slot.get("TIME_VALUE"))
     }
-    spans: dict[str, Span] = {}
+    spans: dict[Element, Span] = {}
+    # Scripts write annotations without IDs, or number those of each tier from 1.
+    by_id: dict[str, Span] = {}
+    by_tier: dict[str | None, dict[str, Span]] = {}
     for tier in _parents_first(document.findall("TIER")):
         aligned = tier.findall(f"ANNOTATION/{_WITH_TIMES}")
         slots = [(one.get("TIME_SLOT_REF1", ""), one.get("TIME_SLOT_REF2", "")) for one in aligned]
@@ -151,14 +165,20 @@ def _spans(document: Element) -> dict[str, Span]:
                 times |= {slot: start for slot, (start, _) in zip(chain, pieces, strict=False)}
         for one, (start, end) in zip(aligned, slots, strict=True):
             if start in times and end in times:
-                spans[one.get("ANNOTATION_ID", "")] = times[start], times[end]
+                spans[one] = times[start], times[end]
 
-        parts = {one.get("ANNOTATION_ID", ""): one for one in tier.iterfind(f"ANNOTATION/{_PART}")}
+        references = tier.findall(f"ANNOTATION/{_PART}")
+        parts = {one.get("ANNOTATION_ID", f"#{n}"): one for n, one in enumerate(references)}
         links = [(one.get("PREVIOUS_ANNOTATION", ""), name) for name, one in parts.items()]
         first_parts = [name for previous, name in links if previous not in parts]
+        parents = ChainMap(by_tier.get(tier.get("PARENT_REF"), {}), by_id)
         for names in _chains(links, first_parts):
-            if span := spans.get(parts[names[0]].get("ANNOTATION_REF", "")):
-                spans |= zip(names, _equal_parts(span, len(names)), strict=True)
+            if span := parents.get(parts[names[0]].get("ANNOTATION_REF", "")):
+                pieces = _equal_parts(span, len(names))
+                spans |= {parts[name]: piece for name, piece in zip(names, pieces, strict=True)}
+        timed = [one for one in (*aligned, *references) if one in spans]
+        by_tier[tier.get("TIER_ID")] = {one.get("ANNOTATION_ID", ""): spans[one] for one in timed}
+        by_id |= by_tier[tier.get("TIER_ID")]
     return spans
 
 

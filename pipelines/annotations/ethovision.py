@@ -3,14 +3,19 @@
 import math
 import re
 import unicodedata
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
+from itertools import combinations
 from typing import NamedTuple
 
+from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.columns import title
 from pipelines.annotations.event_logs import Log, find_log, read_log
 from pipelines.annotations.frame_labels import read_frame_labels
 from pipelines.annotations.frame_layout import FrameLayout, flag_of
+from pipelines.annotations.intervals import shared
 from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.recording_table import recording_name
 from pipelines.annotations.sheets import NUMBER, sheet_format
@@ -37,7 +42,7 @@ def find_trial(sheet: Sheet) -> Trial | None:
     if (index := next(headers, None)) is None:
         return None
     times = cells[index].index("trial time")
-    properties = {row.cells[0].casefold(): row.cells[1] for row in sheet.head[:index]}
+    properties = {class_key(row.cells[0]): row.cells[1] for row in sheet.head[:index]}
     header, *rows = sheet.head[index:]
     if not NUMBER.match(rows[0].cells[times]):  # units
         header = header._replace(line=rows.pop(0).line)
@@ -63,6 +68,7 @@ def _read(trial: Trial) -> Annotations:
     names = tuple(properties.get(f"{kind} name", "") for kind in ("trial", "arena", "subject"))
     if isinstance(table, Log) and not table.columns:
         return Annotations([], [f"{path}: the log of {' '.join(names)} is empty, and is left out"])
+    names += properties.get("arena settings", ""), _animal(properties)
     duration = properties.get("trial duration", "").lstrip("+ ")
     end = parse_seconds(duration, f"{path}, trial duration") if duration else math.inf
     annotations = read_log(table, end) if isinstance(table, Log) else read_frame_labels(table)
@@ -81,6 +87,13 @@ def _read(trial: Trial) -> Annotations:
 
 
 TRIALS = sheet_format(find_trial, _read)
+
+
+def _animal(properties: Mapping[str, str]) -> str:
+    """Return the value of a user-defined variable such as `Mouse ID`; "" without one."""
+    built_in = "subject name", "subject id", "subject not found", "track"
+    names = (name for name in properties if name not in built_in)
+    return next((properties[n] for n in names if n == "id" or title(n).role == "subject"), "")
 
 
 def _video_offset(properties: Mapping[str, str], location: str) -> float:
@@ -105,6 +118,29 @@ def _video_offset(properties: Mapping[str, str], location: str) -> float:
     )
 
 
+def _distinct_animals(observations: Sequence[Observation]) -> dict[tuple[str, ...], str]:
+    """Name the trials that have one video, arena name and subject name, but different animals.
+
+    Arena settings tell them apart only in simultaneous trials: a later phase may have other zones.
+    """
+    by_arena = defaultdict(list)
+    for one in observations:
+        if one.trial:
+            by_arena[one.video, one.trial[1:3]].append(one)
+    names: dict[tuple[str, ...], str] = {}
+    for trials in by_arena.values():
+        animals = {one.trial: one.trial[4] for one in trials}
+        settings = {one.trial: one.trial[3] for one in trials}
+        if all(animals.values()) and len({*animals.values()}) > 1:
+            names |= animals
+        elif all(settings.values()) and any(
+            settings[one.trial] != settings[other.trial] and shared(one.intervals, other.intervals)
+            for one, other in combinations(trials, 2)
+        ):
+            names |= settings
+    return names
+
+
 def with_arenas(
     observations: Sequence[Observation], compared: Sequence[Observation]
 ) -> Iterator[Observation]:
@@ -123,15 +159,20 @@ def with_arenas(
         return len(names) > len({one.video for one in trials})
 
     varying = [*filter(has_several, (1, 2))]
+    animals = _distinct_animals(used)
+    # Two observers may name their settings differently, so each input is searched on its own.
+    for path in sorted({one.file for one in compared}):
+        animals |= _distinct_animals([one for one in compared if one.file == path])
     for one in used:
         if not one.trial:
             yield one
             continue
         owner = " ".join(one.trial[index] for index in varying).strip()
+        name = " ".join(f"{one.trial[0]} {owner}".split())
+        owner = f"{animals.get(one.trial, '')} {owner}".strip()
         subjects = {
             subject: owner if subject in owner else f"{owner} {subject}".strip()
             for subject in sorted(one.coded_subjects) or [""]
         }
-        name = " ".join(f"{one.trial[0]} {owner}".split())
         named = tuple(subjects.values()) if owner else ()
         yield one.renamed({}, subjects)._replace(name=name, subjects=named)

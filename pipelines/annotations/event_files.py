@@ -65,7 +65,8 @@ def read_file(file: EventFile, file_format: Format | None = None) -> Annotations
     # If no format matches, the likeliest reader says what is missing.
     likeliest = label_studio.EXPORT if file.ending == ".json" else event_table.TABLE
     file_format = file_format or format_of(file) or likeliest
-    observations, remarks, skipped, _ = file_format.read(file)
+    reading = file_format.read(file)
+    observations = reading.observations
     if is_model_labelled(file):
         # `motion find` writes one observation of each video. Further ones are by people.
         firsts = {one.video: one for one in reversed(observations)}
@@ -73,4 +74,4 @@ def read_file(file: EventFile, file_format: Format | None = None) -> Annotations
     saved = 0.0 if file.rows else file.path.stat().st_mtime
     if file_format.is_project:
         saved += SAME_TIME_SECONDS
-    return Annotations(observations, remarks, skipped, saved)
+    return reading._replace(observations=observations, saved=saved)

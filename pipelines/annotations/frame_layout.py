@@ -169,7 +169,7 @@ def _keys(header: Sequence[str]) -> dict[str, int]:
             keys.setdefault("frame", index)
         elif name == "video":
             keys.setdefault("video", index)
-        # Fly is a behaviour too.
+        # Titles such as `mouse` name the subject, but `fly` may be a 0/1 column for flying.
         elif name in (*SYNONYMS["subject"], "track_id") or (
             column.role == "subject" and name != "fly"
         ):

@@ -4,13 +4,14 @@ Every reader returns observations. Time budgets, agreement, training and the exp
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from enum import IntEnum
 from functools import reduce
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key, one_spelling
+from pipelines.annotations.elan_document import Document
 from pipelines.annotations.intervals import ALWAYS, Span, merged, shared, within, without
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped
 from pipelines.annotations.timed_events import NOTHING, Event
@@ -46,6 +47,16 @@ class CodingScheme(NamedTuple):
         return cls(frozenset(declared | added), is_closed=True)
 
 
+class Chapter(NamedTuple):
+    """One of several videos that were coded in sequence. Times count from this video's start."""
+
+    session: str = ""  # identifies the sequence; empty for a video that was coded alone
+    number: int = 0
+    split_bouts: Sequence[Event] = ()  # the whole bouts of which this video has only a piece
+    # For each subject and label, the time from its first to its last event in all the videos.
+    extents: Sequence[Event] = ()
+
+
 class Observation(NamedTuple):
     """The events that one observer, a person or a model, recorded for one video."""
 
@@ -71,8 +82,11 @@ class Observation(NamedTuple):
     is_guessed: bool = False  # whether its columns may be zones or stimuli instead of behaviours
     replaces_earlier: bool = False  # whether it supersedes the file's earlier ones of this video
     tracks: Mapping[str, str] = {}  # subject -> its name in the track file, if that differs
-    trial: tuple[str, ...] = ()  # EthoVision's names of the trial, arena and subject
+    trial: tuple[str, ...] = ()  # EthoVision's trial, arena, subject, arena settings and animal
     categories: Mapping[str, Mapping[str, str]] = {}  # column or tier -> entry -> class
+    chapter: Chapter = Chapter()
+    presumed_subjects: frozenset[str] = frozenset()  # those of the scheme that were likely present
+    fallback_seconds: float = 0.0  # the observation's length, which may include unnamed videos
 
     @property
     def title(self) -> str:
@@ -81,6 +95,11 @@ class Observation(NamedTuple):
     @property
     def coded_subjects(self) -> set[str]:
         return {event.subject for event in self.events if event.label != NOTHING}
+
+    @property
+    def session_subjects(self) -> set[str]:
+        """The subjects with events in this video or another chapter."""
+        return self.coded_subjects | {event.subject for event in self.chapter.extents}
 
     @property
     def coded_behaviours(self) -> set[str]:
@@ -110,6 +129,15 @@ class Observation(NamedTuple):
     def without_behaviours(self, behaviours: Iterable[str]) -> "Observation":
         return self._replace(unobserved={**self.unobserved, **{b: [ALWAYS] for b in behaviours}})
 
+    def with_events_of(self, subjects: Container[str]) -> "Observation":
+        def kept(events: Iterable[Event]) -> list[Event]:
+            return [event for event in events if event.subject in subjects]
+
+        chapter = self.chapter._replace(
+            split_bouts=kept(self.chapter.split_bouts), extents=kept(self.chapter.extents)
+        )
+        return self._replace(events=kept(self.events), chapter=chapter)
+
     def retimed(self, seconds: Callable[[float], float]) -> "Observation":
         """Convert all times to seconds in the video."""
 
@@ -134,17 +162,24 @@ class Observation(NamedTuple):
         def mapped(names: Iterable[str], new: Mapping[str, str]) -> frozenset[str]:
             return frozenset(new.get(name, name) for name in names)
 
-        events = [
-            Event(start, end, labels.get(label, label), subjects.get(subject, subject))
-            for start, end, label, subject in self.events
-        ]
+        def named(events: Iterable[Event]) -> list[Event]:
+            return [
+                Event(start, end, labels.get(label, label), subjects.get(subject, subject))
+                for start, end, label, subject in events
+            ]
+
+        chapter = self.chapter._replace(
+            split_bouts=named(self.chapter.split_bouts), extents=named(self.chapter.extents)
+        )
         scheme = self.scheme._replace(
             behaviours=mapped(self.scheme.behaviours, labels),
             unused=mapped(self.scheme.unused, labels),
             subjects=mapped(self.scheme.subjects, subjects),
         )
         return self._replace(
-            events=events,
+            events=named(self.events),
+            chapter=chapter,
+            presumed_subjects=mapped(self.presumed_subjects, subjects),
             scheme=scheme,
             subjects=tuple(dict.fromkeys(subjects.get(name, name) for name in self.subjects)),
             skipped_subjects=mapped(self.skipped_subjects, subjects),
@@ -159,10 +194,14 @@ class Annotations(NamedTuple):
     remarks: Sequence[str] = ()  # warnings about what was skipped or guessed
     skipped: Skipped = NONE_SKIPPED  # recordings that `motion find` could not search
     saved: float = 0.0  # modification time, by which files are ranked
+    document: Document | None = None  # of ELAN, from which the observations are derived
 
     @property
     def videos(self) -> set[str]:
         return {observation.video for observation in self.observations}
+
+
+Readings = Mapping[Path, Annotations]
 
 
 def behaviour_of(label: str) -> str:

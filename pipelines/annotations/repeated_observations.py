@@ -1,7 +1,7 @@
 """Combine several observations of one video, so that no time is counted twice.
 
 The rules are in docs/marks.md. Labels by frame and detections state which subjects and behaviours
-they cover. For the others, that is inferred from their events.
+they cover. For the others, that is inferred from their events, including those in other chapters.
 """
 
 from collections.abc import Sequence
@@ -19,15 +19,16 @@ def combined(observations: Sequence[Observation]) -> tuple[list[Observation], li
     last_in_file = {one.file: one for one in observations}
     replaced = [o for o in observations if o.replaces_earlier and o is not last_in_file[o.file]]
     observations = [one for one in observations if one not in replaced]
-    with_events = merged(span for one in observations if one.events for span in one.intervals)
+    coded = [one for one in observations if one.events or one.chapter.extents]
+    with_events = merged(span for one in coded for span in one.intervals)
     counted, left_out = list[Observation](), [one.title for one in replaced]
-    together = companions(one.coded_subjects for one in observations)
+    together = companions(one.session_subjects for one in observations)
     for one in reversed(observations):
         # A focal sample covers the subjects that it codes, and those coded with them elsewhere.
-        focal = (together[subject] for subject in one.coded_subjects)
-        is_focal = one.coded_subjects and not one.subjects
+        focal = (together[subject] for subject in one.session_subjects)
+        is_focal = one.session_subjects and not one.subjects
         others = frozenset(together).difference(*focal) if is_focal else frozenset()
-        is_blank = not (one.events or one.subjects or _is_explicit(one))
+        is_blank = not (one.events or one.chapter.extents or one.subjects or _is_explicit(one))
         if is_blank and shared(one.intervals, with_events):
             left_out.append(f"{one.title} (no events)")
         else:
@@ -45,7 +46,7 @@ def _is_explicit(one: Observation) -> bool:
 
 def _subjects(one: Observation) -> set[str]:
     if not _is_explicit(one):
-        return one.coded_subjects
+        return one.session_subjects
     return ({*one.subjects, *one.coded_subjects} or {""}) - one.skipped_subjects
 
 
@@ -64,8 +65,8 @@ def _not_repeated(
     """Return the parts of an observation that no later one codes again, and what was dropped."""
     parts, dropped = [], set()
     for subject in sorted(_subjects(observation)):
-        events = [event for event in observation.events if event.subject == subject]
-        part = observation._replace(events=events, subjects=(subject,))
+        part = observation.with_events_of({subject})._replace(subjects=(subject,))
+        events = part.events
         repeats = [other for other in later if _repeats(part, other)]
         if not repeats:
             continue
@@ -74,9 +75,9 @@ def _not_repeated(
             parts.append(part)
         labels = {event.label for event in {*events} - {*part.events}} or {"no events"}
         dropped |= {f"{subject}: {label}" if subject else label for label in labels}
-        observation = observation._replace(
-            events=[event for event in observation.events if event.subject != subject],
-            skipped_subjects=observation.skipped_subjects | {subject},
+        subjects = {event.subject for event in (*observation.events, *observation.chapter.extents)}
+        observation = observation.with_events_of(subjects - {subject})._replace(
+            skipped_subjects=observation.skipped_subjects | {subject}
         )
     return ([observation, *parts] if _subjects(observation) or not dropped else parts), dropped
 
@@ -104,15 +105,18 @@ def _remainder(earlier: Observation, later: Observation) -> Observation:
 def _repeats(first: Observation, second: Observation) -> bool:
     """Return whether `second` codes a behaviour of the only subject of `first` at the same time."""
     subjects = _common_subjects(first, second)
-    second = second._replace(events=[event for event in second.events if event.subject in subjects])
+    second = second.with_events_of(subjects)
     common_time = shared(first.intervals, second.intervals)
     if not subjects or not common_time:
         return False
     coded = [within(one.events, common_time) for one in (first, second)]
     behaviours = [_behaviours(first), _behaviours(second)]
-    if not (coded[0] or _is_explicit(first)) or not (coded[1] or _is_explicit(second)):
+    extents = [[*one.chapter.extents] for one in (first, second)]
+    if not all(extents):
+        extents = coded
+    if not (extents[0] or _is_explicit(first)) or not (extents[1] or _is_explicit(second)):
         return False
-    if not (_is_explicit(first) or _is_explicit(second) or shared(*map(_extent, coded))):
+    if not (_is_explicit(first) or _is_explicit(second) or shared(*map(_extent, extents))):
         return False
     if any(shared(first.observed(b), second.observed(b)) for b in behaviours[0] & behaviours[1]):
         return True
@@ -129,7 +133,9 @@ def _repeats(first: Observation, second: Observation) -> bool:
 
 
 def _behaviours(one: Observation) -> set[str]:
-    return {*filter(one.observed, one.behaviours)} if _is_explicit(one) else one.coded_behaviours
+    if _is_explicit(one):
+        return {*filter(one.observed, one.behaviours)}
+    return one.coded_behaviours | {behaviour_of(event.label) for event in one.chapter.extents}
 
 
 def _extent(events: Sequence[Event]) -> list[Span]:

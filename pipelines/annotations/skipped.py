@@ -35,7 +35,7 @@ def warn_of_skipped(skipped: Skipped) -> None:
 
 
 def skipped_text(skipped: Skipped) -> str:
-    """Format the list for a free-text field of BORIS or ELAN; "" if it is empty.
+    """Format the skipped recordings for a free-text field of BORIS or ELAN; "" if there are none.
 
     >>> read_skipped(f"Notes. {skipped_text({'a.mp4': 'truncated'})} More notes.")
     {'a.mp4': 'truncated'}
@@ -44,7 +44,7 @@ def skipped_text(skipped: Skipped) -> str:
 
 
 def read_skipped(text: str) -> Skipped:
-    """Return the list that `skipped_text` wrote anywhere in a text."""
+    """Parse the skipped recordings from a free-text field, ignoring any other text in it."""
     with suppress(ValueError, RecursionError):
         value, _ = json.JSONDecoder().raw_decode(text.partition(_HEADING)[2])
         return msgspec.convert(value, dict[str, str])

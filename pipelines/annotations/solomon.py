@@ -17,7 +17,7 @@ _ACTOR = re.compile(
     "owner|human|handler|experimenter|stranger|partner|focal|mother|father|parent|dam|pup(py)?|cat|"
     "(fe)?male|resident|intruder|left|right"
 )
-_REMEDY = "To tell them apart, end the titles with a colon, as in 'Rex:'; in ELAN, set participants"
+_REMEDY = "To tell them apart, end the titles with a colon, as in 'Rex:'"
 
 
 def class_names(path: Path, entries: Mapping[str, Sequence[str]]) -> Categories:
@@ -31,7 +31,7 @@ def class_names(path: Path, entries: Mapping[str, Sequence[str]]) -> Categories:
         categories[column] = {entry: prefix + entry for entry in of_column}
         for name in categories[column].values():
             first = first_columns.setdefault(class_key(name), column)
-            if _key(first) != _key(column):
+            if category_key(first) != category_key(column):
                 raise DatasetError(f"{path}: found {name} below {first} and {column}. {_REMEDY}")
     return categories
 
@@ -44,7 +44,7 @@ def _actor(column: str) -> str:
     return " ".join(actors + numbers) if actors else ""
 
 
-def _key(column: str) -> str:
+def category_key(column: str) -> str:
     """Return one name for titles that are no categories, such as `label` and `Behaviour 2`."""
     return "behaviour" if names_classes(column) and not _actor(column) else class_key(column)
 
@@ -59,28 +59,35 @@ def with_common_categories(
     """
     every = [*observations, *compared]
     columns = [item for one in every for item in one.categories.items()]
-    of_sheets = {_key(column) for one in every if one.origin for column in one.categories}
-    related = companions([of_sheets, *({*map(_key, one.categories)} for one in every)])
+    of_sheets = {category_key(column) for one in every if one.origin for column in one.categories}
+    related = companions([of_sheets, *({*map(category_key, one.categories)} for one in every)])
     prefixes, homes = dict[str, str](), defaultdict[str, set[str]](set)
     for column, names in columns:
         if any(entry != name for entry, name in names.items()):
-            prefixes[_key(column)] = f"{column.rstrip(':')} "
-    for column, names in columns:
-        for entry in names:
-            homes[prefixes.get(_key(column), "") + entry].add(_key(column))
+            prefixes[category_key(column)] = f"{column.rstrip(':')} "
+
+    def class_of(sheet: Observation, column: str, entry: str) -> str:
+        prefix = prefixes.get(category_key(column), "")
+        # ELAN's entries may have their tier already.
+        return prefix + (entry if sheet.origin else entry.removeprefix(prefix))
+
+    for one in every:
+        for column, names in one.categories.items():
+            for entry in names:
+                homes[class_of(one, column, entry)].add(category_key(column))
     remarks = [
         f"{name} below {listed(sorted(keys))} is one class. {_REMEDY}"
         for name, keys in homes.items()
-        if any(len(keys & related[key]) > 1 for key in keys)
+        if len(keys & of_sheets) > 1
     ]
 
     def aligned(sheet: Observation) -> Observation:
         new_names: dict[str, str] = {}
         for column, names in sheet.categories.items():
-            new_names |= {names[entry]: prefixes.get(_key(column), "") + entry for entry in names}
+            new_names |= {names[entry]: class_of(sheet, column, entry) for entry in names}
         if changed := [new for old, new in new_names.items() if new != old]:
             remarks.append(f"{sheet.file}: named as in the other sheets: {listed(changed, 3)}")
-        sheet, keys = sheet.renamed(new_names, {}), {*map(_key, sheet.categories)}
+        sheet, keys = sheet.renamed(new_names, {}), {*map(category_key, sheet.categories)}
         coded = {*map(class_key, sheet.behaviours)}
         missing = {other for key in keys for other in related[key]} - keys
         lacking = [name for name in homes if homes[name] & missing and not homes[name] & keys]

@@ -15,13 +15,13 @@ from pipelines.api.arguments import Paths, check_number, listed_videos, output_p
 from pipelines.api.event_frames import event_input
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import csv_bytes
-from pipelines.io.errors import ConfigError, option
+from pipelines.io.errors import ConfigError, check_one_of, option
 from pipelines.io.scores import score_text
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.observations.compare_observers import Compared, compare, read_pairs
 from pipelines.observations.reading import Selection, budget_classes, read_observations
 from pipelines.observations.time_budget import COLUMNS, Budget, budget_bytes, budget_rows
-from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
+from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 
 Events = pd.DataFrame | str | Path
 Names = str | Sequence[str]
@@ -36,6 +36,8 @@ def time_budget(
     observations: Names = (),
     modifiers: bool = False,
     frame_rate: float = 24.0,
+    tiers: Names = (),
+    zeros: str = "companions",
 ) -> pd.DataFrame:
     """Compute the count, duration and latency of each behaviour, as `motion budget` does.
 
@@ -48,6 +50,9 @@ def time_budget(
         observations: Names of the BORIS observations to read; * is a wildcard.
         modifiers: Whether each BORIS modifier of a behaviour is a class of its own.
         frame_rate: Frame rate of a Label Studio project.
+        tiers: Names of the ELAN tiers to read; * is a wildcard.
+        zeros: Which subjects without events in a recording count as observed, unless the file lists
+            them: the "companions" of those with events, "all" subjects of the file, or "none".
 
     Returns:
         A row per recording, subject, class and time bin; bin 0 is the whole recording. Recordings
@@ -57,13 +62,14 @@ def time_budget(
         PipelineError: If the events can't be read, or `out` would overwrite other work.
     """
     check_number("bin_seconds", bin_seconds, MIN_BIN_SECONDS)
+    check_one_of("zeros", zeros, ZEROS)
     check_number("frame_rate", frame_rate)
     out = output_path(out, [".csv"])
     if out:
         check_budget_files(out)
-    selection = _selection(observations, modifiers)
+    selection = Selection(_names(observations), modifiers, _names(tiers))
     source = event_input("events", events, frame_rate)
-    recordings, skipped = read_observations(source, _videos(videos), selection)
+    recordings, skipped = read_observations(source, _videos(videos), selection, zeros)
     warn_of_skipped(skipped)
     classes = budget_classes([one for recording in recordings for one in recording])
     rows = budget_rows(recordings, classes, bin_seconds)
@@ -91,6 +97,9 @@ def agreement(
     second_observations: Names = (),
     modifiers: bool = False,
     frame_rate: float = 24.0,
+    tiers: Names = (),
+    first_tiers: Names = (),
+    second_tiers: Names = (),
 ) -> pd.DataFrame:
     """Measure the agreement of two observers, or of one and a model, as `motion compare` does.
 
@@ -103,6 +112,9 @@ def agreement(
         second_observations: The same for `second`.
         modifiers: Whether each BORIS modifier of a behaviour is a class of its own.
         frame_rate: Frame rate of a Label Studio project.
+        tiers: Names of the ELAN tiers to read; * is a wildcard.
+        first_tiers: Replaces `tiers` for `first`, for example if one file has both observers.
+        second_tiers: The same for `second`.
 
     Returns:
         A row per class, and a last row "all classes", with the columns `label`, `kappa`, `time_f1`,
@@ -119,7 +131,10 @@ def agreement(
         _check_table(out, Compared._fields)
     if second is None and isinstance(first, pd.DataFrame):
         raise ConfigError("second: expected the events of another observer, found None")
-    sides = _selection(first_observations, modifiers), _selection(second_observations, modifiers)
+    sides = (
+        Selection(_names(first_observations), modifiers, _names(first_tiers or tiers)),
+        Selection(_names(second_observations), modifiers, _names(second_tiers or tiers)),
+    )
     one = event_input("first", first, frame_rate)
     other = one if second is None else event_input("second", second, frame_rate)
     pairs, skipped = read_pairs((one, other), _videos(videos), sides)
@@ -165,8 +180,8 @@ def _check_table(out: Path, columns: Sequence[str]) -> None:
     check_replaceable(out, f"{','.join(columns)}\n".encode())
 
 
-def _selection(names: Names, modifiers: bool) -> Selection:
-    return Selection([names] if isinstance(names, str) else [*names], modifiers)
+def _names(names: Names) -> list[str]:
+    return [names] if isinstance(names, str) else [*names]
 
 
 def _videos(videos: Paths | None) -> list[str]:

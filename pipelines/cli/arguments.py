@@ -21,6 +21,16 @@ def seconds(text: str) -> float:
     return float(match[1]) * SECONDS[match[2]]
 
 
+def add_tiers(parser: argparse.ArgumentParser, default: str, option: str = "--tiers") -> None:
+    parser.add_argument(
+        option,
+        nargs="+",
+        default=(),
+        metavar="NAME",
+        help=f"names of the ELAN tiers to read; * is a wildcard (default: {default})",
+    )
+
+
 def add_machine_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that `apply_machine_options` reads."""
     parser.add_argument(

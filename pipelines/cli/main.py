@@ -34,6 +34,7 @@ from pipelines.cli import download, make, recordings, train
 from pipelines.cli.arguments import (
     add_backbone_option,
     add_machine_options,
+    add_tiers,
     apply_machine_options,
     output_file,
     print_line,
@@ -173,6 +174,7 @@ def build_parser() -> argparse.ArgumentParser:
     label.add_argument(
         "--table", type=Path, help="path of that folder's annotation table, if it is elsewhere"
     )
+    add_tiers(label, "as for `motion train`")
     download.add_command(commands)
     make.add_command(commands)
     return parser
@@ -354,7 +356,7 @@ def _export(args: argparse.Namespace) -> None:
 
 def _label(args: argparse.Namespace) -> None:
     if args.into is None:
-        train.label_here(args.labels, args.unlabelled)
+        train.label_here(args.labels, args.unlabelled, args.tiers)
     from pipelines.data.own.manual_labels import add_labels
 
     if not args.labels.is_file():

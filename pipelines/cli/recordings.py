@@ -8,13 +8,15 @@ from pathlib import Path
 from pipelines.cli.arguments import (
     add_backbone_option,
     add_machine_options,
+    add_tiers,
     output_file,
     print_line,
     seconds,
 )
+from pipelines.cli.train import configured_tiers
 from pipelines.inference.paths import check_model
 from pipelines.io.errors import ConfigError, as_command
-from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
+from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 
 
 def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
@@ -53,6 +55,7 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         "label", nargs="?", default="", metavar="CLASS", help="default: the rarest class"
     )
     ask.add_argument("--table", default="", help="the dataset's `annotations` setting, if any")
+    add_tiers(ask, "as for `motion train`")
 
     compare = commands.add_parser("compare", help="measure the agreement of two annotation files")
     compare.set_defaults(command=_compare)
@@ -68,6 +71,8 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
     _add_observations(compare, "--first-observations")
     _add_observations(compare, "--second-observations")
     _add_reading(compare)
+    add_tiers(compare, "--tiers", "--first-tiers")
+    add_tiers(compare, "--tiers", "--second-tiers")
     compare.add_argument("-o", "--out", type=output_file(".csv"), help="output table, .csv")
 
     budget = commands.add_parser("budget", help="compute the time budget of annotated events")
@@ -76,6 +81,13 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
     _add_bin(budget)
     _add_observations(budget, "--observations")
     _add_reading(budget)
+    budget.add_argument(
+        "--zeros",
+        choices=ZEROS,
+        default="companions",
+        help="which subjects without events in a recording count as observed: the companions of "
+        "those with events (default), all subjects of the file, or none",
+    )
     budget.add_argument(
         "-o",
         "--out",
@@ -105,6 +117,7 @@ def _add_observations(parser: argparse.ArgumentParser, option: str) -> None:
 
 
 def _add_reading(parser: argparse.ArgumentParser) -> None:
+    add_tiers(parser, "all")
     parser.add_argument(
         "--modifiers",
         action="store_true",
@@ -167,6 +180,8 @@ def _budget(args: argparse.Namespace) -> None:
         observations=args.observations,
         modifiers=args.modifiers,
         frame_rate=args.frame_rate,
+        tiers=args.tiers,
+        zeros=args.zeros,
     )
     print_line(f"{out}\n{out.with_suffix('.html')}")
 
@@ -178,7 +193,8 @@ def _ask(args: argparse.Namespace) -> None:
         raise ConfigError(f"{args.root}: expected a folder of recordings, found {actual}")
     from pipelines.labelling.ask_about_recordings import ask_in_browser
 
-    ask_in_browser(args.model_folder, args.root, args.label, args.table)
+    tiers = args.tiers or configured_tiers(args.root)
+    ask_in_browser(args.model_folder, args.root, args.label, args.table, tiers)
 
 
 @as_command()
@@ -194,6 +210,9 @@ def _compare(args: argparse.Namespace) -> None:
         second_observations=args.second_observations,
         modifiers=args.modifiers,
         frame_rate=args.frame_rate,
+        tiers=args.tiers,
+        first_tiers=args.first_tiers,
+        second_tiers=args.second_tiers,
     )
     rows = agreement_cells(table)
     titles = "", "kappa", "time F1", "event F1", "matched", "only first", "only second"

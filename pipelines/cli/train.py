@@ -3,10 +3,11 @@
 import argparse
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
-from pipelines.cli.arguments import add_machine_options
+from pipelines.cli.arguments import add_machine_options, add_tiers
 from pipelines.io import shared_imports
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
@@ -58,6 +59,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         help="for recordings, also train a video network, which alone makes a fast model (needs "
         "the extra [train])",
     )
+    add_tiers(parser, "those of the last run, or else all")
     parser.add_argument("--name", help="name of the results (default: the folder's name)")
     parser.add_argument(
         "--force", action="store_true", help="train again even if the results are up to date"
@@ -66,7 +68,9 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 
 
 def _train(args: argparse.Namespace) -> None:
-    _, options = write_settings(args.clips, args.unlabelled, args.name, args.student, args.network)
+    _, options = write_settings(
+        args.clips, args.unlabelled, args.name, args.student, args.network, args.tiers
+    )
     options += ["--cores", str(num_processors())] if args.cores else []
     options += launch.RETRAIN if args.force else []
     launch.run_here(options, SHARED_IMPORTS)
@@ -78,6 +82,7 @@ def train(
     name: str | None = None,
     student: bool = False,
     network: bool = False,
+    tiers: str | Sequence[str] = (),
 ) -> "Model":
     """Train a model on a folder of videos, evaluate it, and load it.
 
@@ -92,6 +97,7 @@ def train(
         student: Also train the model's fast student, `results/NAME_student`, for `load_model`.
         network: For recordings, also train the video network. It joins the detector if
             cross-validation favours that, and alone is the fast model `results/NAME_fast`.
+        tiers: Names of the ELAN tiers to read; * is a wildcard. They are saved in `NAME.yaml`.
 
     Raises:
         ConfigError: If a folder or a required package is missing.
@@ -102,8 +108,9 @@ def train(
         >>> model.predict("new_clip.mp4").probabilities  # doctest: +SKIP
         {'kick': 0.93, 'punch': 0.07}
     """
+    tiers = [tiers] if isinstance(tiers, str) else tiers
     name, options = write_settings(
-        Path(clips), Path(unlabelled) if unlabelled else None, name, student, network
+        Path(clips), Path(unlabelled) if unlabelled else None, name, student, network, tiers
     )
     _run(launch.command(options))
     from pipelines.inference.model_folder import load_model
@@ -111,7 +118,7 @@ def train(
     return load_model(f"results/{name}_model")
 
 
-def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
+def label_here(clips: Path, unlabelled: Path | None, tiers: Sequence[str] = ()) -> NoReturn:
     """Serve the labelling interface until Ctrl-C."""
     from pipelines.io.csv_rows import TABLE_ENDINGS
 
@@ -128,18 +135,26 @@ def label_here(clips: Path, unlabelled: Path | None) -> NoReturn:
 
     table = None
     if clips.is_dir():
-        labelled, pool, table = _configured_folders(clips)
+        labelled, pool, dataset = _configured_folders(clips)
         if not unlabelled:
             clips, unlabelled = labelled, pool
-        table = table if labelled.samefile(clips) else None
-    label_in_browser(clips, unlabelled, table)
+        if labelled.samefile(clips) and dataset.get("annotations"):
+            table = str(dataset["annotations"])
+    label_in_browser(clips, unlabelled, table, tiers or configured_tiers(clips.parent))
 
 
-def _configured_folders(folder: Path) -> tuple[Path, Path | None, str | None]:
+def configured_tiers(folder: Path) -> list[str]:
+    """Return the ELAN tiers that `motion train` reads in a folder; empty for all."""
+    *_, dataset = _configured_folders(folder)
+    tiers = dataset.get("tiers") or []
+    return [*map(str, tiers)] if isinstance(tiers, list) else [str(tiers)]
+
+
+def _configured_folders(folder: Path) -> tuple[Path, Path | None, Section]:
     """Find the configuration file in the working directory that uses `folder`.
 
     Returns:
-        Its folder of labelled clips, its folder of unlabelled clips and its annotation table.
+        Its folder of labelled clips, its folder of unlabelled clips and the former's settings.
     """
     import yaml
 
@@ -152,12 +167,11 @@ def _configured_folders(folder: Path) -> tuple[Path, Path | None, str | None]:
                 if name in datasets
             )
             if any(map(folder.samefile, (clips, *pool))):
-                table = datasets[path.stem].get("annotations")
-                return clips, next(iter(pool), None), str(table) if table else None
+                return clips, next(iter(pool), None), datasets[path.stem]
         except (OSError, KeyError, TypeError, ValueError, AttributeError, yaml.YAMLError):
             # Skip YAML files that are not `motion train` configurations.
             continue
-    return folder, None, None
+    return folder, None, {}
 
 
 def write_settings(
@@ -166,6 +180,7 @@ def write_settings(
     name: str | None,
     student: bool = False,
     network: bool = False,
+    tiers: Sequence[str] = (),
 ) -> tuple[str, list[str]]:
     """Create or extend the configuration file `NAME.yaml`, keeping its existing settings.
 
@@ -192,8 +207,10 @@ def write_settings(
     path = Path(f"{name}.yaml")
     written = _read_settings(path, name, clips)
     settings = written or _initial_settings(name, _root(clips))
-    if unlabelled or student or network:
-        _check_options(settings["datasets"][name], bool(unlabelled), student, network)
+    if tiers:
+        settings = merged(settings, {"datasets": {name: {"tiers": [*tiers]}}})
+    if unlabelled or student or network or tiers:
+        _check_options(settings["datasets"][name], bool(unlabelled), student, network, tiers)
     source = settings.get("targets", {}).get(name, {}).get("source") or [name]
     if unlabelled:
         pool = f"{name}{POOL}"
@@ -217,7 +234,9 @@ def write_settings(
     return name, [*(f"results/{page}.html" for page in pages), "--configfile", str(path)]
 
 
-def _check_options(dataset: Section, unlabelled: bool, student: bool, network: bool) -> None:
+def _check_options(
+    dataset: Section, unlabelled: bool, student: bool, network: bool, tiers: Sequence[str]
+) -> None:
     """Refuse the options that don't suit a folder, before they are saved in its settings."""
     from pipelines.data.own.annotation_files import USUAL_TABLE
     from pipelines.data.own.csv_adapter import annotated_recordings
@@ -225,7 +244,9 @@ def _check_options(dataset: Section, unlabelled: bool, student: bool, network: b
     from pipelines.video.tracker_names import is_track_file
 
     root, table = str(Path(dataset["root"]).expanduser()), dataset.get("annotations", USUAL_TABLE)
-    recordings = annotated_recordings(CsvOptions(root=root, annotations=table))
+    recordings = annotated_recordings(CsvOptions(root=root, annotations=table, tiers=tuple(tiers)))
+    if tiers and not recordings:
+        raise ConfigError(f"{root}: --tiers expects annotations of ELAN, found none; omit it")
     if recordings and (unlabelled or student):
         option = "--unlabelled" if unlabelled else "--student"
         raise ConfigError(f"{root} contains recordings, but {option} is only for clips; omit it")

@@ -248,7 +248,9 @@ def ask_handlers(asking: Asking) -> dict[str, Handler]:
     }
 
 
-def prepare(model_path: Path, root: Path, label: str = "", table: str = "") -> Asking:
+def prepare(
+    model_path: Path, root: Path, label: str = "", table: str = "", tiers: Sequence[str] = ()
+) -> Asking:
     """Load the model and list the recordings in `root`; an empty `label` means the rarest class."""
     members = load_model(model_path, "cpu").members
     model = next((member for member in members if isinstance(member, Events)), None)
@@ -267,7 +269,8 @@ def prepare(model_path: Path, root: Path, label: str = "", table: str = "") -> A
             f"{model_path}: expected a model that can rank similar segments, found a fast model. "
             "Use the one whose name ends in _model"
         )
-    recordings = annotated_recordings(CsvOptions(root=str(root), annotations=table or USUAL_TABLE))
+    options = CsvOptions(root=str(root), annotations=table or USUAL_TABLE, tiers=tuple(tiers))
+    recordings = annotated_recordings(options)
     if not recordings:
         raise ConfigError(
             f"{root}: expected the folder that the model was trained on, found no annotated "
@@ -276,9 +279,11 @@ def prepare(model_path: Path, root: Path, label: str = "", table: str = "") -> A
     return Asking(model, root, recordings, label, results_of(model_path))
 
 
-def ask_in_browser(model_path: Path, root: Path, label: str, table: str) -> NoReturn:
+def ask_in_browser(
+    model_path: Path, root: Path, label: str, table: str, tiers: Sequence[str] = ()
+) -> NoReturn:
     """Serve the questions until Ctrl-C."""
-    asking = prepare(model_path, root, label, table)
+    asking = prepare(model_path, root, label, table, tiers)
 
     def scan() -> None:
         """End the command if the scan fails: its questions would lack recordings."""

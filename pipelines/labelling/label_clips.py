@@ -4,7 +4,7 @@ import logging
 import threading
 import warnings
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, NoReturn
@@ -174,7 +174,9 @@ def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
     }
 
 
-def label_in_browser(path: Path, unlabelled: Path | None, table: str | None) -> NoReturn:
+def label_in_browser(
+    path: Path, unlabelled: Path | None, table: str | None, tiers: Sequence[str] = ()
+) -> NoReturn:
     """Serve the labelling interface for a folder of clips, or for a recording, until Ctrl-C.
 
     Labels are saved in the annotation table of `path`, also for the clips in `unlabelled`.
@@ -190,7 +192,7 @@ def label_in_browser(path: Path, unlabelled: Path | None, table: str | None) -> 
     closing = f"To train a model on these labels: {command_line(train)}"
     if not path.is_dir():
         lines.append("Training needs at least two annotated recordings in this folder.")
-        serve(annotation_handlers(RecordingSource(path), title), "\n".join(lines), closing)
+        serve(annotation_handlers(RecordingSource(path, tiers), title), "\n".join(lines), closing)
     clips = ClipFolder(path, unlabelled, table or USUAL_TABLE)
     if unlabelled:
         lines.append(f"It shows the clips of {path} and {unlabelled}; labels go to {clips.table}.")

@@ -113,9 +113,9 @@ def labelled_elsewhere(folder: Path) -> Path | None:
 
 
 class RecordingSource:
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, tiers: Sequence[str] = ()) -> None:
         self.path = path
-        options = CsvOptions(root=str(path.parent))
+        options = CsvOptions(root=str(path.parent), tiers=tuple(tiers))
         self.table = path.parent / options.annotations
         annotated = {one.path for one in annotated_recordings(options) if one.events or one.marked}
         if path.name in annotated and not read_events(self.table, path):

@@ -19,17 +19,20 @@ from pipelines.annotations.observation import (
     spellings,
 )
 from pipelines.annotations.skipped import Skipped, skipped_notes, whole_recordings
-from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
+from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
 from pipelines.data.own.annotation_files import Source
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed, option
 from pipelines.observations import metrics
+from pipelines.observations.chapters import Sides, joined_chapters
 from pipelines.observations.reading import (
+    ADD_EMPTY,
     EVERYTHING,
     EventInput,
     Selection,
     on_timeline,
     sources_of,
     video_info,
+    with_tiers,
 )
 from pipelines.video.video_names import matching_names
 
@@ -130,18 +133,25 @@ def read_pairs(
 ) -> tuple[list[Pair], Skipped]:
     """Pair the recordings that both inputs name, and list the others. `videos` give durations."""
     first, second = (side.path for side in inputs)
-    every = [one for side in inputs for file in side.readings.values() for one in file.observations]
+    inputs = with_tiers(inputs, selections)
+    # `file` tells the two inputs apart, for naming the animals of EthoVision's trials.
+    every = [
+        one._replace(file=side.path)
+        for side in inputs
+        for reading in side.readings.values()
+        for one in reading.observations
+    ]
     read = [sources_of(inputs[side], videos, selections[side], every) for side in (0, 1)]
     sources = read[0][0], read[1][0]
     every = [one for side in sources for source in side.values() for one in source.observations]
     labels, subjects = spellings(every)
     remarks = [*joined_names(labels), *joined_names(subjects)]
     partners, skipped = _partners(sources, [read[0][1], read[1][1]], (first, second))
-    pairs, without_length = [], []
-    left_out: set[str] = set()
+    recordings, without_length = [], []
     for names in partners:
         both = [side[name] for side, name in zip(sources, names, strict=True)]
-        _check_are_two(both[0], both[1], names[0])
+        if selections[0].tiers == selections[1].tiers:
+            _check_are_two(both[0], both[1], names[0])
         spelled = [one.renamed(labels, subjects) for source in both for one in source.observations]
         named, on_identities = with_identities(spelled)
         remarks += on_identities
@@ -158,10 +168,8 @@ def read_pairs(
             times = (t for side in sides for one in side for e in one.events for t in e[:2])
             end = max(filter(math.isfinite, times), default=0.0) + POINT_SECONDS / 2
             sides = [[one.clipped([(0.0, end)]) for one in side] for side in sides]
-        for subject in _subjects(sides[0], sides[1], names[0]):
-            pair, uncompared = _pair(sides[0], sides[1], subject)
-            pairs.append(pair)
-            left_out |= uncompared
+        recordings.append((names[0], sides))
+    pairs, left_out = _pairs(joined_chapters(recordings))
     for remark in remarks:
         log.warning("%s", remark)
     if left_out:
@@ -182,6 +190,17 @@ def read_pairs(
     return pairs, skipped
 
 
+def _pairs(recordings: Sequence[Sides]) -> tuple[list[Pair], set[str]]:
+    """Return a pair for each recording and subject, and the behaviours never compared."""
+    pairs, left_out = [], set[str]()
+    for name, (first, second) in recordings:
+        for subject in _subjects(first, second, name):
+            pair, uncompared = _pair(first, second, subject)
+            pairs.append(pair)
+            left_out |= uncompared
+    return pairs, left_out
+
+
 def _check_are_two(first: Source, second: Source, recording: str) -> None:
     """Refuse to compare an observation with itself, also in a copy of its project."""
     events = [[one.events for one in source.observations] for source in (first, second)]
@@ -189,10 +208,11 @@ def _check_are_two(first: Source, second: Source, recording: str) -> None:
     for one, other in product(first.observations, second.observations):
         is_same = one.file.exists() and other.file.exists() and one.file.samefile(other.file)
         if one.name == other.name and (is_same or is_copy):
+            kind = "tiers" if one.file.suffix.lower() == ".eaf" else "observations"
             raise ConfigError(
                 f"{one.file}: expected two observations of {recording}, found "
                 f"{one.name or 'the same'} on both sides. Give two files, or choose with "
-                f"{option('first_observations')} and {option('second_observations')}"
+                f"{option(f'first_{kind}')} and {option(f'second_{kind}')}"
             )
 
 
@@ -216,8 +236,7 @@ def _partners(
     for side, path in enumerate(paths):
         left_out |= dict.fromkeys(
             sorted(sources[side].keys() - {names[side] for names in matches}),
-            f"only {path} names it. If the other observer saw no event there, add a row with "
-            f"label {NOTHING} to their table",
+            f"only {path} names it. If the other observer saw no event there, {ADD_EMPTY}",
         )
     return [(a, b) for a, b in matches if a in sources[0] and b in sources[1]], left_out
 

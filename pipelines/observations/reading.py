@@ -2,29 +2,28 @@
 
 import logging
 import os
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.boris import SUBJECTS_VARIABLE
+from pipelines.annotations.elan import relinked
+from pipelines.annotations.elan_tiers import check_tiers, select_tiers, with_common_classes
 from pipelines.annotations.event_files import read_annotations
-from pipelines.annotations.observation import Observation, behaviour_of, companions
+from pipelines.annotations.observation import Observation, Readings, behaviour_of
 from pipelines.annotations.other_programs import PREDICTED
 from pipelines.annotations.recording_table import recording_name
 from pipelines.annotations.skipped import Skipped
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.own.annotation_files import (
     USUAL_TABLE,
-    Readings,
     Source,
     by_recording,
     located,
     read_files,
 )
-from pipelines.data.own.recordings import check_times
+from pipelines.data.own.recordings import SLACK_SECONDS, check_times
 from pipelines.io.errors import (
     ConfigError,
     DatasetError,
@@ -34,6 +33,7 @@ from pipelines.io.errors import (
     option,
 )
 from pipelines.io.system import slashed
+from pipelines.observations.subjects import with_subjects
 from pipelines.tracks.recording_lookup import RecordingLookup
 from pipelines.tracks.recording_times import frame_clock, recording_length
 from pipelines.tracks.settings_review import review_settings
@@ -43,6 +43,12 @@ from pipelines.video.video_files import VIDEOS, files_below
 from pipelines.video.video_names import VideoNames, is_rounded, matching_names
 
 log = logging.getLogger(__name__)
+
+# How to state that a recording was observed and has no events.
+ADD_EMPTY = (
+    f"add a row with label {NOTHING}, from 0 to the video's end, to an event table. With another "
+    "format, put such a table into the same folder, and give that folder"
+)
 
 
 class VideoInfo(NamedTuple):
@@ -59,9 +65,24 @@ class EventInput(NamedTuple):
 class Selection(NamedTuple):
     patterns: Sequence[str] = ()  # glob patterns for observation names; empty selects all
     splits_modifiers: bool = False  # whether each modifier of a behaviour is a class of its own
+    tiers: Sequence[str] = ()  # patterns for ELAN's tiers; empty selects all
 
 
 EVERYTHING = Selection()
+
+
+def with_tiers(inputs: Sequence[EventInput], selections: Sequence[Selection]) -> list[EventInput]:
+    """Select the ELAN tiers of each input, and name their classes alike in all inputs."""
+    patterns = [tuple(selection.tiers) for selection in selections]
+    is_shared, selected = len({*patterns}) == 1, []
+    for events, tiers in zip(inputs, patterns, strict=True):
+        check_tiers((one.readings for one in inputs if is_shared or one is events), tiers)
+        names_observer = all(patterns) and not is_shared
+        selected.append(select_tiers(events.readings, tiers, names_observer))
+    named, remarks = with_common_classes(*selected)
+    for remark in remarks:
+        log.warning("%s", remark)
+    return [EventInput(one.path, readings) for one, readings in zip(inputs, named, strict=True)]
 
 
 def sources_of(
@@ -74,7 +95,13 @@ def sources_of(
 
     A recording is the path of a video or track file, or its name if it was not found.
     """
-    path, read = events
+    path = events.path
+
+    def with_video(readings: Readings) -> set[Path]:
+        recordings = _recordings(path, readings, videos)
+        return {file for (file, _), video in recordings.items() if Path(video).is_file()}
+
+    read = relinked(events.readings, with_video)
     observations, remarks = located(read, _recordings(path, read, videos), compared)
     names, wanted = sorted({one.name for one in observations} - {""}), set[str]()
     for pattern in selection.patterns:
@@ -178,6 +205,8 @@ def video_info(observations: Sequence[Observation]) -> VideoInfo | None:
         DatasetError, UnreadableVideoError: If it is unreadable and the files have no duration.
     """
     name, seconds = observations[0].video, max(one.seconds for one in observations)
+    fallback = max(one.fallback_seconds for one in observations)
+    seconds = seconds or fallback
     candidates = [Path(one.video) for one in observations]
     longest = max(observations, key=lambda one: one.num_frames)
     is_named = is_track_file(longest.file) and longest.video == recording_name(longest.file)
@@ -187,7 +216,13 @@ def video_info(observations: Sequence[Observation]) -> VideoInfo | None:
         try:
             for remark in review_settings(video) if is_track_file(video) else ():
                 log.warning("%s", remark)
-            return VideoInfo(video, *recording_length(video))
+            info = VideoInfo(video, *recording_length(video))
+            if fallback > info.seconds + SLACK_SECONDS:
+                log.warning(
+                    f"{name} lasts {info.seconds:.0f} s, but its observation {fallback:.0f} s. The "
+                    "export may omit videos, which shifts its times; use the BORIS project instead"
+                )
+            return info
         except (DatasetError, UnreadableVideoError) as error:
             if not seconds:
                 raise
@@ -218,10 +253,14 @@ def on_timeline(observations: Sequence[Observation], info: VideoInfo | None) -> 
 
 
 def read_observations(
-    events: EventInput, videos: Sequence[str], selection: Selection = EVERYTHING
+    events: EventInput,
+    videos: Sequence[str],
+    selection: Selection = EVERYTHING,
+    zeros: str = "companions",
 ) -> tuple[list[list[Observation]], Skipped]:
     """Read each recording's observations for a time budget; also return the skipped recordings."""
     path = events.path
+    (events,) = with_tiers([events], [selection])
     sources, skipped = sources_of(events, videos, selection)
     if not sources:
         raise DatasetError(f"{path}: expected events of one or more recordings, found none")
@@ -247,44 +286,10 @@ def read_observations(
     if unnamed := [video for video in videos if Path(video).resolve() not in named]:
         log.warning(
             f"Left out, since {path} does not name them: {listed(unnamed, 5)}. If they have no "
-            f"events, give each a row with label {NOTHING}"
+            f"events, {ADD_EMPTY}"
         )
     recordings = [on_timeline(sources[name].observations, info) for name, info in infos.items()]
-    return _with_subjects(recordings), {**skipped, **unusable}
-
-
-def _with_subjects(recordings: Sequence[Sequence[Observation]]) -> list[list[Observation]]:
-    """Infer the observed subjects where a file does not list them for each observation.
-
-    In BORIS these are all subjects of the project, as in its own budgets. Otherwise they are those
-    with events in the recording, and those that a file has with one of them in another recording.
-    """
-    coded = [set().union(*(one.coded_subjects for one in recording)) for recording in recordings]
-    by_file: defaultdict[tuple[Path, str], set[str]] = defaultdict(set)
-    for one in (one for recording in recordings for one in recording):
-        by_file[one.file, one.video] |= one.coded_subjects
-    together = companions(by_file.values())
-    groups = {frozenset(group) for group in together.values()}
-    completed, assumed = [], []
-    for recording, subjects in zip(recordings, coded, strict=True):
-        usual = set().union(*(together[subject] for subject in subjects - {""}), subjects)
-        usual = usual or (set(*groups) if len(groups) == 1 else {""})
-        observations = []
-        for observation in recording:
-            if not observation.subjects:
-                watched = tuple(sorted(observation.scheme.subjects or usual))
-                observation = observation._replace(subjects=watched)
-                name = Path(observation.video).name
-                assumed += [f"{one} in {name}" for one in watched if one and one not in subjects]
-            observations.append(observation)
-        completed.append(observations)
-    if assumed:
-        log.warning(
-            f"Counted as observed, with no events: {listed([*dict.fromkeys(assumed)], 5)}. If an "
-            "animal was absent, list those that were present: in BORIS in the independent "
-            f"variable '{SUBJECTS_VARIABLE}', in a table as rows with label {NOTHING}"
-        )
-    return completed
+    return with_subjects(recordings, zeros), {**skipped, **unusable}
 
 
 def budget_classes(observations: Sequence[Observation]) -> list[str]:

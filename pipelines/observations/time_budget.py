@@ -1,10 +1,11 @@
 """Time budgets: frequency, duration and latency of each behaviour, per subject and time bin."""
 
+import logging
 import math
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from itertools import product
+from itertools import islice, product
 from statistics import fmean, stdev
 from typing import NamedTuple
 
@@ -13,13 +14,16 @@ from pipelines.annotations.intervals import seconds as length_of
 from pipelines.annotations.observation import Observation, observed_time
 from pipelines.annotations.timed_events import Event, seconds_text
 from pipelines.io.csv_rows import csv_bytes
+from pipelines.observations.chapters import on_cut_bouts, whole_bouts
+
+log = logging.getLogger(__name__)
 
 
 class Budget(NamedTuple):
     """Statistics of one class, subject and time bin, in seconds; None with too few events.
 
     An event's count, duration and preceding gap belong to the bin in which it starts. Only `total`
-    and `percent` split it across bins.
+    and `percent` split it across bins. The same holds for the videos of one BORIS observation.
     """
 
     subject: str
@@ -56,7 +60,7 @@ def time_budget(
     lengths = [None, bin_seconds] if seconds > bin_seconds + 1 else [None]
     for subject, label in product(subjects_of(observations), classes):
         spans = observed_time(observations, subject, label)
-        events = sorted(within(by_kind[subject, label], spans, is_closed=True))
+        events = whole_bouts(within(by_kind[subject, label], spans, is_closed=True), observations)
         for length in lengths if spans else ():
             yield from _binned(events, subject, label, seconds, length, spans)
 
@@ -69,6 +73,8 @@ def budget_rows(
     recordings: Sequence[Sequence[Observation]], classes: Sequence[str], bin_seconds: float
 ) -> list[tuple[object, ...]]:
     """Return the `COLUMNS` for each recording, subject, class and time bin."""
+    for remark in on_cut_bouts(recordings):
+        log.warning("%s", remark)
     return [
         (observations[0].video, *row)
         for observations in recordings
@@ -106,7 +112,8 @@ def _binned(
         return length_of(shared([(start, end)], spans))
 
     started, gaps, totals = defaultdict(list), defaultdict(list), [0.0] * num_bins
-    for event, previous in zip(events, [None, *events], strict=False):
+    num_continued = sum(event.start < 0 for event in events)  # from an earlier chapter
+    for event, previous in islice(zip(events, [None, *events], strict=False), num_continued, None):
         number = bin_of(event.start)
         # A point event at the very end of the observed time belongs to the last observed bin.
         if number > 0 and not observed_between(borders[number], borders[number + 1]):
@@ -114,7 +121,7 @@ def _binned(
         started[number].append(event)
         if previous and not without([(min(previous.end, event.start), event.start)], spans):
             gaps[number].append(max(0.0, event.start - previous.end))
-    for start, end in merged(events):
+    for start, end in shared(merged(events), spans):
         for number in range(bin_of(start), bin_of(end) + 1):
             totals[number] += max(0.0, min(end, borders[number + 1]) - max(start, borders[number]))
     for number, total in enumerate(totals):

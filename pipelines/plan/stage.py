@@ -50,6 +50,7 @@ NEW_SETTINGS: Mapping[str, object] = {
     "entry.exclude_classes": None,
     "entry.frame_rate": 24.0,
     "entry.fully_marked": False,
+    "entry.tiers": None,
     "entry.unused_videos": None,
     "entry.videos_per_class": None,
     **{f"{labels}.groups_per_class": None for labels in _LABEL_SECTIONS},

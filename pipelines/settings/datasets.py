@@ -109,6 +109,8 @@ class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):
     fully_marked: bool = False
     # The `frameRate` of the Label Studio project, whose exports use frame numbers.
     frame_rate: Annotated[float, Meta(gt=0)] = 24.0
+    # Names of the ELAN tiers to read, such as [posture, "hand*"]; null means all.
+    tiers: tuple[str, ...] | None = None
 
 
 class FolderOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="folder"):

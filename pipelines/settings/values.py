@@ -93,3 +93,5 @@ BackboneName = Literal[
 # Default length of the bins of a time budget.
 BIN_SECONDS = 600
 MIN_BIN_SECONDS = 1.0
+# Which subjects without events in a recording get rows in its time budget.
+ZEROS = ("companions", "all", "none")

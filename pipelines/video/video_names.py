@@ -65,10 +65,10 @@ def _as_uploaded(name: str) -> str:
     return re.sub(r"[^-\w.]", "", _stem(name).strip().replace(" ", "_"))
 
 
-def _simplified(name: str) -> str:
+def simplified(name: str) -> str:
     """Remove accents and conversion suffixes, and unify separators.
 
-    >>> _simplified("Käfig 1 (a).mp4.re-encoded.640px.avi")
+    >>> simplified("Käfig 1 (a).mp4.re-encoded.640px.avi")
     'kafig_1_a'
     """
     stem, before = _stem(name), ""
@@ -100,7 +100,7 @@ _FORMS: Sequence[Callable[[str], str]] = (
     _casefolded,
     _stem,
     _as_uploaded,
-    _simplified,
+    simplified,
     _number,
     _prefix,
 )

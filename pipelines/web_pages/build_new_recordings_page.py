@@ -69,12 +69,14 @@ def _report(
         _timeline(observations, shown, classes)
         for observations, shown in zip(recordings[:MAX_RECORDINGS], events, strict=False)
     ]
+    bouts = [bout for parts in recordings for one in parts for bout in one.chapter.split_bouts]
+    num_continued = sum(bout.start < 0 for bout in bouts)
     content = {
         **shared_parts(timelines, classes),
         **{"source": "", "films": [], "track_use": [], **more},
         "name": name,
         "classes": classes,
-        "num_events": sum(map(len, events)),
+        "num_events": sum(map(len, events)) - num_continued,
         "num_recordings": len(recordings),
         "num_shown": len(timelines),
         "minutes": sum(observations[0].seconds for observations in recordings) / 60,

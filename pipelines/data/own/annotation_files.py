@@ -11,14 +11,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key, joined_names
+from pipelines.annotations.coding_passes import pass_names
 from pipelines.annotations.ethovision import with_arenas
 from pipelines.annotations.event_files import format_of, read_file
 from pipelines.annotations.intervals import ALWAYS, shared
 from pipelines.annotations.jabs import with_identities
 from pipelines.annotations.observation import (
-    Annotations,
     Observation,
     Origin,
+    Readings,
     behaviour_of,
     observed_time,
     spellings,
@@ -34,7 +35,6 @@ from pipelines.settings.datasets import CsvOptions
 from pipelines.video import simba_project
 
 USUAL_TABLE = CsvOptions(root=".").annotations
-Readings = Mapping[Path, Annotations]
 
 
 class Source(NamedTuple):
@@ -130,7 +130,7 @@ def by_recording(
         counted, left_out = combined(_without_corrected(preferred, classes))
         unused = {one.file for one in candidates} - {one.file for one in counted}
         sources[video] = Source(counted, left_out, sorted(unused))
-    _extend_passes(sources, classes)
+    remarks += _extend_passes(sources, classes, root)
     return sources, [*_on_unlabelled(sources), *remarks, *_on_repeats(sources)]
 
 
@@ -190,10 +190,16 @@ def _without_corrected(
     ]
 
 
-def _extend_passes(sources: Mapping[str, Source], classes: Mapping[Path, set[str]]) -> None:
-    """If groom.csv or groom/VIDEO.csv leaves rear to another file once, let it always do so."""
+def _extend_passes(
+    sources: Mapping[str, Source], classes: Mapping[Path, set[str]], root: Path
+) -> list[str]:
+    """Mark a behaviour as unlabelled, in place, where the file of its coding pass is missing.
+
+    If groom/day1.csv leaves rear to rear/day1.csv, then groom/day2.csv says nothing about rear
+    either. Return warnings about recordings whose files belong to no such pass.
+    """
     every = [one for source in sources.values() for one in source.observations]
-    passes = {one.file: str(one.file).replace(Path(one.video).stem, "") for one in every}
+    passes = pass_names(every, root)
     left, coded = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
     for one in every:
         coded[passes[one.file]] |= classes[one.file]
@@ -203,6 +209,21 @@ def _extend_passes(sources: Mapping[str, Source], classes: Mapping[Path, set[str
         for index, one in enumerate(observations):
             name = passes[one.file]
             observations[index] = one.without_behaviours(left[name] - coded[name])
+    remarks = []
+    for label in sorted({label for name in left for label in left[name] - coded[name]}):
+        videos = [
+            video
+            for video, source in sources.items()
+            if observed_time(source.observations, None, label)
+            and not any(label in coded[passes[file]] for file in source.files)
+        ]
+        if videos:
+            remarks.append(
+                f"{label} has separate files, but counts as absent in {listed(videos, 3)}. "
+                "If it was not coded there, keep all files of each coding pass in one folder, "
+                "named after their videos"
+            )
+    return remarks
 
 
 def _on_copied_rows(observations: Iterable[Observation]) -> Iterator[str]:
@@ -211,7 +232,7 @@ def _on_copied_rows(observations: Iterable[Observation]) -> Iterator[str]:
         if copied := [event for event, count in counts.items() if count > 1]:
             yield (
                 f"{one.file}: {len(copied)} events are listed more than once, such as "
-                f"{copied[0].label} at {copied[0].start:g} in {one.video}. Each row counts in a "
+                f"{copied[0].label} at {copied[0].start:g} in {one.video}. Each counts in a "
                 "budget; remove those that are copies"
             )
 
@@ -229,6 +250,12 @@ def _on_repeats(sources: Mapping[str, Source]) -> Iterator[str]:
         if left_out:
             used = ", ".join(dict.fromkeys(one.title for one in observations))
             yield f"{video} is coded twice. Used: {used}. Superseded: {', '.join(left_out)}"
+        trials = {one.trial[0] for one in observations if one.trial and not one.subjects}
+        if len(trials) > 1 or (left_out and any(one.trial for one in observations)):
+            yield (
+                f"Trials of {video} are taken to show the same animal. If they don't, give each "
+                "export its own Subject name"
+            )
         for first, second in combinations(observations, 2):
             common = first.coded_behaviours & second.coded_behaviours
             overlap = any(shared(first.observed(label), second.observed(label)) for label in common)

@@ -15,11 +15,14 @@ from msgspec.structs import replace
 
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.answers import ANSWERS, Answer, has_answers, read_answers
+from pipelines.annotations.elan import relinked
+from pipelines.annotations.elan_tiers import check_tiers, select_tiers, with_common_classes
 from pipelines.annotations.event_files import is_event_file
 from pipelines.annotations.intervals import ALWAYS, Span, Unobserved, merged, shared, without
 from pipelines.annotations.observation import (
     Observation,
     Origin,
+    Readings,
     is_partly_observed,
     observed_time,
     observed_together,
@@ -32,7 +35,6 @@ from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
 from pipelines.data.manifest import video_id_of
 from pipelines.data.own.annotation_files import (
     USUAL_TABLE,
-    Readings,
     Source,
     by_recording,
     located,
@@ -41,7 +43,7 @@ from pipelines.data.own.annotation_files import (
 from pipelines.data.own.duplicates import backups
 from pipelines.data.own.recording_tracks import Tracked, match_tracks
 from pipelines.data.own.split_record import is_generated
-from pipelines.io.errors import DatasetError, listed
+from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.tracks.track_files import (
     find_track_files,
@@ -195,6 +197,10 @@ def _match_videos_or_tracks(root: Path, readings: Readings, videos: Sequence[str
     return of_tracks
 
 
+def _files_with_recording(root: Path, readings: Readings, videos: Sequence[str]) -> set[Path]:
+    return readings.keys() - _match_videos_or_tracks(root, readings, videos).unmatched.keys()
+
+
 @lru_cache(maxsize=4)
 def _read(
     root: Path,
@@ -210,6 +216,12 @@ def _read(
     others = [file for file in files if file not in answers]
     asked = table if table.exists() else root
     readings, unread, invalid = read_files(others, asked, options.frame_rate)
+    try:
+        check_tiers([readings], options.tiers or ())
+    except ConfigError as unknown:  # The tier may be in a file that can't be read.
+        raise ConfigError("\n".join(map(str, [unknown, *invalid.values()]))) from None
+    (readings,), on_tiers = with_common_classes(select_tiers(readings, options.tiers or ()))
+    readings = relinked(readings, lambda tried: _files_with_recording(root, tried, videos))
     matches = _match_videos_or_tracks(root, readings, videos)
     names, observations, unmatched, ambiguous, remarks = matches
     if error := (invalid | ambiguous).get(table):
@@ -224,7 +236,7 @@ def _read(
     if not observations and (errors or missing):
         raise errors[0] if errors else _no_videos_error(root, [*unmatched], sorted(missing))
     sources, on_files = by_recording(observations, table, root)
-    remarks += [*on_files, *(remark for reading in readings.values() for remark in reading.remarks)]
+    remarks += [*on_tiers, *on_files, *(text for one in readings.values() for text in one.remarks)]
     by_path = _by_track(root, sources)
     paths = sorted({*names.paths, *sources}) if sources else []
     recordings = [_recording(path, by_path[path], options) for path in paths]
@@ -426,8 +438,9 @@ def check_times(events: Iterable[Event], length: float, video: str) -> None:
         if event.start > length + SLACK_SECONDS:
             raise DatasetError(
                 f"{video}: expected events within its {length:.0f} s, found "
-                f"{event.label} at {event.start:g} s. Give times in seconds, such as 62.5 or "
-                f"1:02.5; for frame numbers, name the columns start_frame and end_frame{hint}"
+                f"{event.label} at {event.start:g} s. Check that it is the video that was "
+                "annotated. In a table, give times in seconds, such as 62.5 or 1:02.5; for frame "
+                f"numbers, name the columns start_frame and end_frame{hint}"
             )
         if length + SLACK_SECONDS < event.end < float("inf"):
             log.warning(

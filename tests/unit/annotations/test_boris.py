@@ -148,6 +148,30 @@ def test_tables_of_all_versions_tell_where_the_video_begins(tmp_path, text):
     assert len(found.remarks) == ("index" not in text)
 
 
+@pytest.mark.parametrize(
+    ("entries", "spans", "is_whole"),
+    [
+        ("START|1 STOP|2 STOP|2 STOP|3", [(1, 2), (2, 3)], True),
+        ("START|1 START|1 START|2 STOP|3", [(1, 1), (2, 3)], True),
+        ("START|1 START|1 STOP|3 STOP|3", [(1, 3)], False),  # copied rows
+    ],
+)
+def test_boris_7_gives_simultaneous_entries_one_status(tmp_path, entries, spans, is_whole):
+    rows = [f"day1.mp4|0||groom|{entry}" for entry in entries.split()]
+    header = "Media file path|Time offset (s)|Subject|Behavior|Status|Time"
+    annotations = read_table(tmp_path, "\n".join([header, *rows]))
+    assert times(annotations) == [("day1.mp4", *span) for span in spans]
+    assert bool(annotations.remarks) != is_whole
+
+
+def test_a_table_may_have_titles_in_another_case_but_needs_its_times(tmp_path):
+    header = "time|media file path|total length|subject|behavior|status"
+    row = "|day1.mp4|60||peck|POINT"
+    assert times(read_table(tmp_path, f"{header}\n5{row}")) == [("day1.mp4", 5, 5)]
+    with pytest.raises(DatasetError, match="line 2"):
+        read_table(tmp_path, f"{header}\n{row}")
+
+
 def test_a_state_that_a_table_cuts_off_is_left_out(tmp_path):
     text = """Source|Time offset (s)|Subject|Behavior|Behavior type|Time
 player #1:day1.mp4|0.0||groom|STOP|1.0

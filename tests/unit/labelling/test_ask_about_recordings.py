@@ -84,6 +84,6 @@ def test_motion_ask_passes_on_its_arguments(tmp_path, monkeypatch):
         lambda *args: started.extend(args),
     )
 
-    main(build_parser().parse_args(["ask", str(tmp_path), str(tmp_path), "groom"]))
+    main(build_parser().parse_args(["ask", str(tmp_path), str(tmp_path), "groom", "--tiers", "a"]))
 
-    assert started == [tmp_path, tmp_path, "groom", ""]
+    assert started == [tmp_path, tmp_path, "groom", "", ["a"]]

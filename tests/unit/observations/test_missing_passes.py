@@ -55,6 +55,14 @@ def test_a_recording_without_the_file_of_a_pass_is_not_labelled_for_it(name):
     assert counts() == {"day1 groom": 1, "day1 rear": 1, "day2 groom": 1}
 
 
+def test_a_file_outside_the_passes_gets_a_warning(caplog):
+    for name, label in (("groom/day1", "groom"), ("rear/day1", "rear"), ("late/day2", "groom")):
+        write(f"{name}.csv", f"start,end,label\n1,3,{label}\n")
+
+    assert counts()["day2 rear"] == 0
+    assert any("rear" in text and "day2" in text for text in caplog.messages)
+
+
 @pytest.mark.parametrize(
     ("tiers", "barks"),
     [
@@ -93,11 +101,11 @@ def test_a_participant_is_labelled_only_for_its_own_class_tiers():
     assert counts() == {"day1 Rex groom": 1, "day1 Rex rear": 1, "day1 Luna groom": 0}
 
 
-def test_tiers_that_may_be_animals_are_pooled_with_a_warning(caplog):
+def test_tiers_that_may_be_animals_stay_apart_with_a_warning(caplog):
     eaf("day1", tier("Mother", "groom"), tier("Infant", "groom"))
 
-    assert counts() == {"day1 groom": 2}
-    assert "groom below infant, mother is one class" in caplog.text
+    assert counts() == {"day1 Infant groom": 1, "day1 Mother groom": 1}
+    assert "participants" in caplog.text
 
 
 @pytest.mark.parametrize(

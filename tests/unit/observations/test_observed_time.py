@@ -127,6 +127,55 @@ def test_a_watched_animal_has_zeros_and_an_absent_one_no_row():
     }
 
 
+@pytest.mark.parametrize(
+    ("words", "rows"),
+    [
+        ([], ["1 female", "1 male", "2 female", "2 male", "3 pup"]),
+        (["--zeros", "none"], ["1 female", "1 male", "2 male", "3 pup"]),
+        (["--observations", "c"], ["3 pup"]),
+        (["--observations", "c", "--zeros", "all"], ["3 female", "3 male", "3 pup"]),
+    ],
+)
+def test_an_animal_is_not_observed_in_the_trials_of_strangers(caplog, words, rows):
+    path = project(
+        a=observation(("male", "groom", 5, 20), ("female", "groom", 1, 2), videos=["1.mp4"]),
+        b=observation(("male", "groom", 5, 20), videos=["2.mp4"]),
+        c=observation(("pup", "groom", 5, 20), videos=["3.mp4"]),
+    )
+    assert [key.removesuffix(" groom") for key in budget(path, *words)] == rows
+    assert ("--zeros" in caplog.text) != ("--zeros" in words)
+
+
+def test_a_bout_across_videos_counts_where_it_starts(caplog):
+    videos = ["a.mp4", "b.mp4", "c.mp4"]
+    path = project(a=observation(("", "groom/self", 50, 130, 140, 145), videos=videos))
+
+    assert budget(path, columns=("events", "total", "mean_duration", "mean_gap", "latency")) == {
+        "a groom": (1, 10, 80, None, 50),
+        "b groom": (0, 60, None, None, None),
+        "c groom": (1, 15, 5, 10, 20),
+    }
+    assert "twice" not in caplog.text
+
+
+def test_a_bout_that_may_continue_in_another_observation_gets_a_warning(caplog):
+    later = observation(("", "groom", 0, 20), videos=["day2.mp4"])
+    path = project(a=observation(("", "groom", 50, 60)), b=later)
+
+    assert budget(path) == {"day1 groom": (60, 1, 10), "day2 groom": (60, 1, 20)}
+    assert "twice" in caplog.text
+
+
+def test_an_export_of_boris_7_states_the_length_of_its_video(caplog):
+    header = "Observation id,Media file,Total length,Subject,Behavior,Start (s),Stop (s)"
+    Path("a.csv").write_text(f"{header}\na,day 1.mp4,60.000,,groom,1,2\n")
+    assert budget("a.csv") == {"day 1 groom": (60, 1, 1)}
+
+    write_film(Path("day_1.avi"), greys(30), fps=10)
+    assert budget("a.csv") == {"day_1 groom": (3, 1, 1)}
+    assert "60 s" in caplog.text
+
+
 def test_in_a_table_animals_that_live_together_are_watched_together():
     rows = "1,1,2,groom,a", "1,1,2,groom,b", "2,1,2,groom,a", "3,1,2,groom,c", "4,,,nothing,a"
     for number in "1234":

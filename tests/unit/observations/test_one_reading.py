@@ -80,8 +80,8 @@ def deepethogram(folder, labels, name="day1_labels.csv"):
     )
 
 
-def ethovision(folder, labels, arena="Arena 1"):
-    head = [["Arena name", arena], ["Video file", "D:\\day1.avi"]]
+def ethovision(folder, labels, arena="Arena 1", more=()):
+    head = [["Arena name", arena], ["Video file", "D:\\day1.avi"], *more]
     rows = ([n / FPS, n / FPS, *row] for n, row in enumerate(frames(labels)))
     return save(folder / "raw.txt", [*head, ["Trial time", "Recording time", *labels], *rows])
 
@@ -279,6 +279,26 @@ def test_each_arena_may_have_a_file(root):
     ethovision(root / "b", {"groom": "....????"}, "Arena 2")
     budget = pipelines.time_budget(root)[["subject", "observed", "total"]]
     assert budget.values.tolist() == [["Arena 1", 8, 2], ["Arena 2", 4, 0]]
+
+
+@pytest.mark.parametrize("line", ["Arena settings", "Mouse ID"])
+def test_trials_of_one_video_may_show_different_animals(root, line):
+    for name, text in {"a": ".##.....", "b": "..###..."}.items():
+        path = ethovision(root / name, {"groom": text}, more=[["Trial name", name], [line, name]])
+
+    assert pipelines.time_budget(root)[["subject", "total"]].values.tolist() == [["a", 2], ["b", 3]]
+    assert len(annotated(CsvOptions(root=str(root))).recordings[0].events) == 2
+    alone = shutil.copy(path, root.with_suffix(".txt"))
+    assert pipelines.agreement(alone, root, videos=root)["kappa"].tolist() == [1, 1]
+
+
+@pytest.mark.parametrize(("setting", "text", "total"), [("a", "#.......", 1), ("b", "????#...", 3)])
+def test_a_repeated_trial_or_a_later_phase_has_the_same_animal(root, caplog, setting, text, total):
+    ethovision(root / "a", {"groom": ".##.????"}, more=[["Trial name", 1], ["Arena settings", "a"]])
+    ethovision(root / "b", {"groom": text}, more=[["Trial name", 2], ["Arena settings", setting]])
+
+    assert pipelines.time_budget(root)[["subject", "total"]].values.tolist() == [["", total]]
+    assert "Subject name" in caplog.text
 
 
 def test_an_export_does_not_extend_the_interval_of_its_project(root):

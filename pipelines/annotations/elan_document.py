@@ -1,0 +1,43 @@
+"""What an ELAN file states, before its annotations have classes."""
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pipelines.annotations.timed_events import Event, PlacedVideo
+
+
+class Tier(NamedTuple):
+    name: str
+    subject: str  # ELAN's participant
+    events: Sequence[Event]  # labelled with their text, which may be empty
+    num_untimed: int  # annotations without a time within the video
+    has_vocabulary: bool  # whether its texts are from a controlled vocabulary
+    has_class_type: bool  # whether its linguistic type says that it is named after a class
+    is_exported: bool  # whether it is such a tier in a file of `motion find`
+
+    @property
+    def class_name(self) -> str:
+        return self.name.removesuffix(f" ({self.subject})")
+
+    @property
+    def category(self) -> str:
+        """The name without the participant: `posture` for `posture@Rex` and `postureRex`."""
+        # The participants A and m are no part of `Arm`.
+        start = "(?<![a-zA-Z])" if self.subject[:1].islower() else ""
+        return re.sub(f"{start}{re.escape(self.subject)}(?![a-z])", "", self.name).strip("@_ ()")
+
+    @property
+    def texts(self) -> set[str]:
+        return {event.label for event in self.events} - {""}
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether it has annotations, and all are without text."""
+        return bool(self.events) and not self.texts
+
+
+class Document(NamedTuple):
+    videos: Sequence[PlacedVideo]  # the linked files; the events have the times of the first
+    tiers: Sequence[Tier]
+    omitted: Sequence[Tier] = ()  # the tiers that were not selected

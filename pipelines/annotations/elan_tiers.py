@@ -1,0 +1,303 @@
+"""Select ELAN's tiers, and name the classes of their annotations.
+
+An annotation's class is its text (`sit` on the tier `posture`), its tier (`groom`, with no text or
+a note), or both (`hand moving`, if `foot` has `moving` too). One file may not show which applies,
+so all files that are read together decide. The rules are in docs/marks.md.
+"""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import combinations
+from pathlib import Path
+
+from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.elan_document import Document, Tier
+from pipelines.annotations.frame_layout import names_classes
+from pipelines.annotations.observation import Annotations, CodingScheme, Observation, Readings
+from pipelines.annotations.solomon import category_key
+from pipelines.annotations.timed_events import NOTHING, Event
+from pipelines.io.errors import ConfigError, did_you_mean, listed
+
+_COMMENTS = re.compile(r"(?i)(?<![a-z])(note|comment|remark)s?(?![a-z])")
+_SELECT = "select tiers with --tiers (`tiers` in Python and YAML)"
+
+
+def check_tiers(inputs: Iterable[Readings], patterns: Sequence[str]) -> None:
+    """Raise a ConfigError if a pattern matches no tier in any file."""
+    tiers = [tier for document in _documents(inputs) for tier in document.tiers]
+    names = sorted({tier.name for tier in tiers})
+    for pattern in patterns:
+        if not any(_match(pattern, tier) for tier in tiers):
+            raise ConfigError(
+                f"expected a tier {pattern}, found {listed(names) or 'no file of ELAN with tiers'}"
+                f"{did_you_mean(pattern, names)}"
+            )
+
+
+def select_tiers(
+    readings: Readings, patterns: Sequence[str], names_observer: bool = False
+) -> Readings:
+    """Return the readings with only the matching tiers, for `with_common_classes`.
+
+    With `names_observer`, the single pattern `*_anna` also renames `hand_anna` to `hand`.
+    """
+    selected = {**readings}
+    for file, reading in readings.items():
+        if not (patterns and reading.document):
+            continue
+        tiers, omitted = [], [*reading.document.omitted]
+        for tier in reading.document.tiers:
+            match = next(filter(None, (_match(pattern, tier) for pattern in patterns)), None)
+            if not match:
+                omitted.append(tier)
+            elif names_observer and len(patterns) == 1:
+                tiers.append(tier._replace(name="".join(match.groups()).strip("_- ") or tier.name))
+            else:
+                tiers.append(tier)
+        # The tiers of `motion find` are named after classes, not after the lab's tiers.
+        if tiers or not any(tier.is_exported for tier in omitted):
+            document = reading.document._replace(tiers=tiers, omitted=omitted)
+            selected[file] = reading._replace(document=document)
+    return selected
+
+
+def _match(pattern: str, tier: Tier) -> re.Match[str] | None:
+    expression = "(.*)".join(map(re.escape, pattern.split("*")))
+    return re.fullmatch(expression, tier.name) or re.fullmatch(expression, tier.category)
+
+
+def _documents(inputs: Iterable[Readings]) -> list[Document]:
+    return [one.document for readings in inputs for one in readings.values() if one.document]
+
+
+def read_alone(path: Path, document: Document) -> Annotations:
+    reading = Annotations([], document=document)
+    return _read(path, reading, _Classes([document], set()))
+
+
+def with_common_classes(*inputs: Readings) -> tuple[list[Readings], list[str]]:
+    """Name the classes alike in the ELAN files of all inputs; also return warnings."""
+    declared = {
+        label
+        for readings in inputs
+        for reading in readings.values()
+        if not reading.document or any(tier.is_exported for tier in reading.document.tiers)
+        for observation in reading.observations
+        for label in observation.behaviours
+    }
+    classes = _Classes(_documents(inputs), declared)
+    named: list[Readings] = [
+        {file: _read(file, reading, classes) for file, reading in readings.items()}
+        for readings in inputs
+    ]
+    return named, [*classes.remarks()]
+
+
+def _key(tier: Tier) -> str:
+    """Identify a tier across files and participants."""
+    return category_key(tier.category)
+
+
+def _qualified(tier: Tier, text: str) -> str:
+    return f"{tier.category.rstrip(': ')} {text}"
+
+
+def _may_name_class(tier: Tier) -> bool:
+    """Return False for tiers such as `behaviour`, whose texts can't be notes on a class."""
+    is_generic = tier.category in ("", "default") or names_classes(tier.category)
+    return not (is_generic or tier.has_vocabulary or _COMMENTS.search(tier.name))
+
+
+def _has_notes(tiers: Sequence[Tier]) -> bool:
+    """Return whether the texts of one tier, in all files, are notes rather than classes."""
+    counts = Counter(event.label for tier in tiers for event in tier.events)
+    num_blank = counts.pop("", 0)
+    if not num_blank or not all(map(_may_name_class, tiers)):
+        return False
+    if any(tier.is_blank for tier in tiers):
+        return num_blank >= max(counts.values(), default=0)
+    return num_blank >= counts.total()
+
+
+class _Classes:
+    """The classes of several documents. `declared` are those of other formats and of models."""
+
+    def __init__(self, documents: Sequence[Document], declared: set[str]) -> None:
+        self._tiers = [tier for document in documents for tier in document.tiers]
+        self._declared = {*map(class_key, declared)}
+        by_key = defaultdict(list)
+        for tier in self._tiers:
+            if not tier.is_exported:
+                by_key[_key(tier)].append(tier)
+        self._with_notes = {key for key, tiers in by_key.items() if _has_notes(tiers)}
+        self._ambiguous = self._shared_texts(documents)
+        self.used = {
+            label
+            for tier in self._tiers
+            if not tier.is_exported
+            for label in self.of(tier).values()
+        }
+        omitted = [tier for document in documents for tier in document.omitted]
+        of_omitted = {tier.class_name for tier in omitted}
+        for tier in omitted:
+            of_omitted.update(tier.texts, (_qualified(tier, text) for text in tier.texts))
+        # Other files may have the classes of unselected tiers. They are not absent from these.
+        self.unselected = (of_omitted & declared) - self.used
+
+    def has_notes(self, tier: Tier) -> bool:
+        return not tier.is_exported and _key(tier) in self._with_notes
+
+    def of(self, tier: Tier) -> dict[str, str]:
+        """Map a tier's texts to classes. An empty text may have none."""
+        labels, key = self._unqualified(tier), _key(tier)
+        if tier.is_exported or not tier.category:  # It is named after a class or its participant.
+            return labels
+        for text, label in labels.items():
+            if class_key(label) in (NOTHING, class_key(tier.class_name)):
+                continue
+            qualified = _qualified(tier, text)
+            is_declared = class_key(qualified) in self._declared
+            is_declared &= class_key(text) not in self._declared
+            if is_declared or (key, class_key(text)) in self._ambiguous:
+                labels[text] = qualified
+        return labels
+
+    def _unqualified(self, tier: Tier) -> dict[str, str]:
+        texts = dict.fromkeys(event.label for event in tier.events)
+        if tier.is_blank or self.has_notes(tier):
+            return dict.fromkeys(texts, tier.class_name)
+        return {text: text or tier.class_name for text in texts if text or tier.has_class_type}
+
+    def _shared_texts(self, documents: Sequence[Document]) -> set[tuple[str, str]]:
+        """Return (tier, text) for the texts of two tiers that a participant has in one file."""
+        texts = defaultdict[str, set[str]](set)
+        for tier in self._tiers:
+            texts[_key(tier)].update(map(class_key, self._unqualified(tier).values()))
+        templates = {
+            frozenset((tier.subject, _key(tier)) for tier in document.tiers if not tier.is_exported)
+            for document in documents
+        }
+        shared = set()
+        for template in templates:
+            for (subject, key), (other_subject, other) in combinations(template, 2):
+                if subject == other_subject:
+                    # A comment that repeats a class does not rename that class.
+                    keys = [*filter(_COMMENTS.search, (key, other))] or [key, other]
+                    shared |= {(one, text) for one in keys for text in texts[key] & texts[other]}
+        return shared
+
+    def remarks(self) -> Iterator[str]:
+        qualified, homes = set(), defaultdict[tuple[str, str], set[str]](set)
+        for tier in self._tiers:
+            for text, label in self.of(tier).items():
+                if label == _qualified(tier, text):
+                    qualified.add(label)
+                elif not tier.is_exported and class_key(label) != NOTHING:
+                    homes[label, tier.subject].add(class_key(tier.category))
+        if qualified:
+            yield (
+                "These classes keep their tier, since the text alone is ambiguous: "
+                f"{listed(sorted(qualified), 5)}. If the tiers are animals, set their participants "
+                f"in ELAN. To read fewer, {_SELECT}"
+            )
+        pooled = {
+            f"{label} ({listed(sorted(names), 3)})"
+            for (label, _), names in homes.items()
+            if len(names) > 1
+        }
+        if pooled:
+            yield (
+                f"Tiers with different names give one class: {listed(sorted(pooled), 3)}. To count "
+                f"them separately, {_SELECT}"
+            )
+        names = {tier.name for tier in self._tiers if tier.texts and not tier.is_exported}
+        if comments := sorted(filter(_COMMENTS.search, names)):
+            yield f"The texts of {listed(comments, 3)} are classes too. To omit them, {_SELECT}"
+
+
+def _read(path: Path, reading: Annotations, classes: _Classes) -> Annotations:
+    if not (document := reading.document):
+        return reading
+    tiers = document.tiers
+    if document.omitted and not tiers:
+        remark = f"{path} has none of the selected tiers, and is left out"
+        return reading._replace(observations=[], remarks=[remark])
+    events, categories = [], dict[str, dict[str, str]]()
+    for tier in tiers:
+        labels = classes.of(tier)
+        events += [e._replace(label=labels[e.label]) for e in tier.events if e.label in labels]
+        if tier.name != "default" or tier.events:  # ELAN puts an empty tier into every new file.
+            entries = {label: label for label in labels.values()}
+            categories.setdefault(tier.category, {}).update(entries)
+    whole = Observation(
+        document.videos[0].video,
+        events,
+        scheme=_scheme(tiers, events),
+        subjects=tuple(dict.fromkeys(tier.subject for tier in tiers if tier.subject)),
+        categories=categories,
+    )
+    observations = _by_participant(whole, tiers)
+    if document.omitted:
+        unselected = classes.unselected - whole.behaviours
+        observations = [one.without_behaviours(unselected) for one in observations]
+    if any(one.is_predicted for one in reading.observations):
+        observations[0] = observations[0]._replace(is_predicted=True)
+    remarks = [f"{path}: {remark}" for remark in _on_tiers(tiers, classes)]
+    return reading._replace(observations=observations, remarks=remarks)
+
+
+def _on_tiers(tiers: Sequence[Tier], classes: _Classes) -> Iterator[str]:
+    """Warn of annotations that are left out, and of texts that could be notes or classes."""
+    class_names = {class_key(tier.class_name) for tier in tiers}
+    has_blank_tiers = any(tier.is_blank for tier in tiers)
+    for tier in tiers:
+        labels = classes.of(tier)
+        num_blank = sum(event.label not in labels for event in tier.events)
+        if num_left_out := tier.num_untimed + num_blank:
+            yield (
+                f"{num_left_out} annotations in tier {tier.name} have no text or no time within "
+                "the video, and are left out"
+            )
+        is_doubtful = num_blank or has_blank_tiers or tier.is_exported
+        is_doubtful = is_doubtful or tier.class_name in classes.used
+        if classes.has_notes(tier):
+            if notes := sorted(tier.texts - {tier.class_name}):
+                yield (
+                    f"tier {tier.name} is one class, and its texts are taken for notes: "
+                    f"{listed(notes, 3)}. If they are classes, fill in or delete that tier's empty "
+                    "annotations in all files, or give it a controlled vocabulary"
+                )
+        elif is_doubtful and _may_name_class(tier):
+            texts = sorted(text for text in tier.texts if class_key(text) not in class_names)
+            if texts:
+                yield (
+                    f"the texts of tier {tier.name} are taken for classes: {listed(texts, 3)}. If "
+                    f"they are notes on {tier.class_name}, remove the texts from that tier"
+                )
+
+
+def _scheme(tiers: Sequence[Tier], events: Sequence[Event]) -> CodingScheme:
+    """Return a closed scheme if each behaviour has a tier, so that others were not labelled."""
+    if declared := [tier.class_name for tier in tiers if tier.has_class_type]:
+        return CodingScheme.closed(declared, events)
+    classes = frozenset(tier.class_name for tier in tiers)
+    if not events or any(event.label not in classes for event in events):
+        return CodingScheme()
+    return CodingScheme(classes, is_closed=True, unused=classes - {event.label for event in events})
+
+
+def _by_participant(whole: Observation, tiers: Sequence[Tier]) -> list[Observation]:
+    """Split an observation if a behaviour has a tier for only some of the participants."""
+    qualified, by_subject = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+    for tier in tiers:
+        qualified[_key(tier)].update(_qualified(tier, text) for text in tier.texts)
+    for tier in tiers:
+        by_subject[tier.subject] |= {tier.class_name, *qualified[_key(tier)]}
+    parts, with_tier = [], whole.coded_behaviours & set().union(*by_subject.values())
+    for subject in dict.fromkeys([*whole.subjects, *sorted(whole.coded_subjects)]):
+        events = [event for event in whole.events if event.subject == subject]
+        part = whole._replace(events=events, subjects=(subject,), name=subject)
+        lacking = with_tier - by_subject[subject] - part.coded_behaviours
+        parts.append(part.without_behaviours(lacking))
+    return parts if any(part.unobserved for part in parts) else [whole]

@@ -1,0 +1,90 @@
+"""Count a bout once if it continues from one file of a camera (a chapter) into the next."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from operator import add
+
+from pipelines.annotations.boris import SLACK_SECONDS
+from pipelines.annotations.observation import Observation
+from pipelines.annotations.timed_events import Event
+from pipelines.io.errors import listed
+
+# A recording's name, and its observations in each of two files.
+Sides = tuple[str, list[list[Observation]]]
+# An event that is this close to a video's start or end may continue beyond it.
+_EDGE_SECONDS = 0.1
+
+
+def whole_bouts(events: Iterable[Event], observations: Sequence[Observation]) -> list[Event]:
+    """Extend one video's events into the other chapters, so that some may start before 0."""
+    extended = [*events]
+    for one in observations:
+        for bout in one.chapter.split_bouts:
+            start, end = max(bout.start, 0.0), min(bout.end, one.seconds or bout.end)
+            pieces = [
+                event
+                for event in extended
+                if (event.start, event.label, event.subject) == (start, bout.label, bout.subject)
+                and event.start < event.end
+                and abs(event.end - end) <= SLACK_SECONDS
+            ]
+            if pieces:
+                extended[extended.index(pieces[0])] = bout
+    return sorted(extended)
+
+
+def joined_chapters(recordings: Iterable[Sides]) -> list[Sides]:
+    """Put the videos that both files play in sequence on one timeline."""
+    runs: list[list[Sides]] = []
+    awaited: dict[frozenset[object], list[Sides]] = {}
+
+    def places(sides: list[list[Observation]], step: int) -> frozenset[object]:
+        every = (one for side in sides for one in side)
+        return frozenset((one.chapter.session, one.chapter.number + step) for one in every)
+
+    for name, sides in sorted(recordings, key=lambda item: item[1][0][0].chapter.number):
+        if not (run := awaited.pop(places(sides, 0), [])):
+            runs.append(run)
+        run.append((name, sides))
+        if all(one.chapter.session and one.seconds for side in sides for one in side):
+            awaited[places(sides, 1)] = run
+    return [_joined(run) if len(run) > 1 else run[0] for run in runs]
+
+
+def _joined(run: Sequence[Sides]) -> Sides:
+    joined: list[list[Observation]] = [[], []]
+    begin = 0.0
+    for _, sides in run:
+        for timeline, side in zip(joined, sides, strict=True):
+            for one in side:
+                bouts = whole_bouts(one.events, [one])
+                if begin:  # An earlier chapter has added those that started in it.
+                    bouts = [bout for bout in bouts if bout.start >= 0]
+                timeline.append(one._replace(events=bouts).retimed(partial(add, begin)))
+        begin += sides[0][0].seconds
+    return run[0][0], joined
+
+
+def on_cut_bouts(recordings: Sequence[Sequence[Observation]]) -> Iterator[str]:
+    """Warn of bouts that may continue in another video, although no file says so."""
+    at_end, at_start = defaultdict(list), defaultdict(list)
+    for observations in recordings:
+        video, seconds = observations[0].video, observations[0].seconds
+        split = {bout for one in observations for bout in one.chapter.split_bouts}
+        events = whole_bouts((e for one in observations for e in one.events), observations)
+        for start, end, label, subject in {*events} - split:
+            if start < end and start <= _EDGE_SECONDS:
+                at_start[label, subject].append(video)
+            if start < end and end >= seconds - _EDGE_SECONDS:
+                at_end[label, subject].append(video)
+    examples = set()
+    for label, subject in at_end.keys() & at_start.keys():
+        first = min(at_end[label, subject])
+        if later := [video for video in at_start[label, subject] if video > first]:
+            examples.add(f"{label} in {first} and {min(later)}")
+    if examples:
+        yield (
+            f"A bout ends one video and starts another: {listed(sorted(examples), 2)}. If a camera "
+            "split one recording into these files, it counts twice; total durations are unaffected"
+        )

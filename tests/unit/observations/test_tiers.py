@@ -1,0 +1,158 @@
+"""ELAN's tiers give the same classes in budgets, agreement and training."""
+
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from pipelines.cli.main import build_parser, main
+from pipelines.cli.train import configured_tiers, write_settings
+from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.events.detections import Detections, Searched
+from pipelines.events.detector import DetectedEvent
+from pipelines.events.event_exports import write_events
+from pipelines.io.errors import ConfigError
+from pipelines.labelling.labelled_clips import RecordingSource
+from pipelines.settings.datasets import CsvOptions
+from tests.annotation_files import write_eaf
+from tests.unit.observations.test_missing_passes import two_days  # noqa: F401
+from tests.unit.observations.test_observed_time import budget, kappas
+
+pytestmark = pytest.mark.usefixtures("two_days")
+
+EARLY, LATE = [(0, 5, "moving")], [(5, 10, "moving")]
+DAY1 = [("lab/day1.avi", 0)]
+
+
+def bouts(*texts):
+    return [(2 * number + 1, 2 * number + 2, text) for number, text in enumerate(texts)]
+
+
+def counts(*tiers):
+    """Return a budget's counts, after checking that training has the same events."""
+    rows = budget("lab", *(["--tiers", *tiers] if tiers else []), columns=["events"])
+    counted = {row: events for row, (events,) in rows.items()}
+    assert Counter(counted) == Counter(
+        " ".join(filter(None, [one.video_id, event.subject, event.label]))
+        for one in annotated_recordings(CsvOptions(root="lab", tiers=tiers))
+        for event in one.events
+    )
+    return counted
+
+
+def test_only_ambiguous_texts_keep_their_tier_and_in_all_files():
+    write_eaf("lab/day1.eaf", {"hand": bouts("1", "wave"), "foot": []})
+    write_eaf("lab/day2.eaf", {"foot": bouts("1")})
+
+    assert counts() == {"day1 hand 1": 1, "day1 wave": 1, "day1 foot 1": 0, "day2 foot 1": 1}
+
+
+@pytest.mark.parametrize(
+    ("names", "expected"),
+    [
+        (["child@A", "mother@B"], {"A moving": 1, "B moving": 1}),
+        (["Arm@A", "Leg@A"], {"A Arm moving": 1, "A Leg moving": 1}),
+        (["@A", "Leg@A"], {"A moving": 1, "A Leg moving": 1}),
+        (["behaviour 1", "behaviour 2"], {"moving": 2}),
+        (["hand:", "foot:"], {"hand moving": 1, "foot moving": 1}),
+        (["hand", "comments"], {"moving": 1, "comments moving": 1}),
+    ],
+)
+def test_two_tiers_with_one_text(names, expected):
+    write_eaf("lab/day1.eaf", {names[0]: EARLY, names[1]: LATE})
+    assert counts() == {f"day1 {name}": count for name, count in expected.items()}
+
+
+@pytest.mark.parametrize(("other", "kappa"), [(LATE, -1), ([], 0)])
+def test_observers_who_swap_hand_and_foot_disagree(other, kappa):
+    write_eaf("a.eaf", {"hand": EARLY, "foot": other}, DAY1)
+    write_eaf("b.eaf", {"hand": other, "foot": EARLY}, DAY1)
+
+    assert kappas("a.eaf", "b.eaf")["hand moving"] == kappa
+    assert kappas("a.eaf", "b.eaf", "--tiers", "hand")["moving"] == kappa
+
+
+def test_one_file_may_have_the_tiers_of_two_observers():
+    write_eaf(
+        "a.eaf", {"hand_R1": EARLY, "foot_R1": LATE, "hand_R2": EARLY, "foot_R2": EARLY}, DAY1
+    )
+
+    scores = kappas("a.eaf", "--first-tiers", "*_R1", "--second-tiers", "*_R2")
+    assert (scores["hand moving"], scores["foot moving"]) == (1, -1)
+    with pytest.raises(ConfigError, match="--first-tiers"):
+        kappas("a.eaf")
+
+
+@pytest.mark.parametrize("name", ["found.csv", "found.eaf"])
+def test_a_selected_tier_is_compared_with_a_model_of_all_tiers(name):
+    write_eaf("a.eaf", {"hand": EARLY, "foot": LATE}, DAY1)
+    events = [DetectedEvent(0, 5, "hand moving", 0.9), DetectedEvent(5, 9, "foot moving", 0.9)]
+    (path,) = write_events(Path(name), Detections([Searched("lab/day1.avi", 10, 10, events)]))
+
+    assert kappas("a.eaf", path, "--tiers", "hand") == {"hand moving": 1, "all classes": 1}
+
+
+@pytest.mark.parametrize("texts", [("", "unsure"), ("unsure", "half hidden", "unsure")])
+def test_a_note_does_not_replace_the_class_of_its_tier(caplog, texts):
+    write_eaf("lab/day1.eaf", {"groom": bouts("", "")})
+    write_eaf("lab/day2.eaf", {"groom": bouts(*texts)})
+
+    assert counts() == {"day1 groom": 2, "day2 groom": len(texts)}
+    assert "day2.eaf" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("name", "vocabulary", "texts"),
+    [("behaviour", "", ["sit"]), ("posture", "postures", ["sit"]), ("posture", "", ["sit", "lie"])],
+)
+def test_a_forgotten_text_does_not_turn_classes_into_notes(caplog, name, vocabulary, texts):
+    write_eaf("lab/day1.eaf", {name: bouts(*texts, "")}, vocabulary=vocabulary)
+
+    assert counts() == {f"day1 {text}": 1 for text in texts}
+    assert name in caplog.text
+
+
+def test_texts_that_may_all_be_notes_get_a_warning(caplog):
+    write_eaf("lab/day1.eaf", {"groom": bouts("unsure"), "rear": bouts("")})
+
+    assert counts() == {"day1 unsure": 1, "day1 rear": 1}
+    assert "groom" in caplog.text
+
+
+def test_a_file_without_the_selected_tier_is_not_labelled(caplog):
+    write_eaf("lab/day1.eaf", {"hand@A": EARLY, "speech@B": bouts("hello")})
+    write_eaf("lab/day2.eaf", {"speech@B": bouts("bye")})
+
+    assert counts("hand") == counts("h*") == {"day1 A moving": 1}
+    assert "day2.eaf" in caplog.text
+    assert RecordingSource(Path("lab/day2.avi"), ["hand"]).seconds == 10
+    with pytest.raises(ConfigError, match="hand@A"):
+        counts("hands")
+
+
+def test_a_table_beside_the_files_adds_a_recording_without_events():
+    write_eaf("lab/day1.eaf", {"groom": bouts("")})
+    Path("lab/empty.csv").write_text("video,start,end,label\nday2.avi,0,10,nothing\n")
+
+    assert counts() == {"day1 groom": 1, "day2 groom": 0}
+
+
+def test_training_saves_only_valid_tiers_and_later_commands_use_them(monkeypatch):
+    monkeypatch.setattr("pipelines.runner.offline.offline_overrides", lambda *_: {})
+    write_eaf("lab/day1.eaf", {"hand": EARLY, "foot": LATE})
+    write_settings(Path("lab"), None, None, tiers=["hand"])
+    with pytest.raises(ConfigError, match="foot, hand"):
+        main(build_parser().parse_args(["train", "lab", "--tiers", "head"]))
+    write_settings(Path("lab"), None, None)
+
+    assert configured_tiers(Path("lab")) == ["hand"]
+
+
+@pytest.mark.parametrize(
+    ("first", "day", "start"), [("side.avi", "day2", 4), ("day1.avi", "day1", 2)]
+)
+def test_the_first_linked_video_that_is_found_is_used_with_its_offset(first, day, start):
+    write_eaf("lab/a.eaf", {"groom": bouts("")}, [(first, 1), ("day2.avi", 3)])
+
+    assert counts() == {f"{day} groom": 1}
+    assert budget("lab", columns=["latency"]) == {f"{day} groom": (start,)}

@@ -1,9 +1,11 @@
 """The hardware that a forecast is for: this machine's, with the speeds that were measured on it."""
 
 import functools
+import logging
 import subprocess
 import timeit
 from collections import defaultdict
+from collections.abc import Iterable
 from contextlib import suppress
 from statistics import median
 from typing import NamedTuple
@@ -14,7 +16,12 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 from pipelines.costs.estimates import REFERENCE_GPU, Measured, measured_throughputs, speed_of
 from pipelines.costs.work import training_work
 from pipelines.io.device_speeds import cpu_name, read_speeds
+from pipelines.io.errors import ConfigError
 from pipelines.io.gpu_slots import visible_gpus
+from pipelines.plan.job import Job
+from pipelines.settings.sections import Section
+
+log = logging.getLogger(__name__)
 
 
 class Gpu(NamedTuple):
@@ -34,6 +41,18 @@ def local_gpu() -> Gpu | None:
         gpus = [Gpu(name, int(mebibytes) * 2**20 / 1e9) for name, mebibytes in rows]
         return min(gpus, key=lambda gpu: gpu.memory_gb)
     return None
+
+
+def check_precision(jobs: Iterable[Job], compute: Section, is_local: bool) -> None:
+    """Refuse bfloat16 on a CPU. If no GPU is found, only warn: PyTorch finds more, as on WSL."""
+    recipes = (job.stage.settings.get("recipe", {}) for job in jobs if "stage" in job.wildcards)
+    if not any(recipe.get("precision") == "bfloat16" for recipe in recipes):
+        return
+    advice = "For a CPU, add --config set=training.common.precision=float32"
+    if compute["device"] == "cpu":
+        raise ConfigError(f"precision bfloat16 needs a GPU, but compute.device is cpu. {advice}")
+    if is_local and not visible_gpus():
+        log.warning(f"Found no GPU, without which the trainings in bfloat16 will fail. {advice}")
 
 
 @functools.cache

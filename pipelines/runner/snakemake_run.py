@@ -22,7 +22,7 @@ from snakemake.io import strip_wildcard_constraints
 from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
-from pipelines.costs import device_memory, forecast
+from pipelines.costs import device_memory, forecast, hardware
 from pipelines.io import memory_budget, shared_imports
 from pipelines.io.atomic import check_closed, check_path_length, explained_full_disk
 from pipelines.io.exiting import exit_quickly
@@ -234,6 +234,7 @@ class SnakemakeRun:
     def _check_networks(self) -> None:
         """Stop if a network can't fit its device, or if a user's code or checkpoint is wrong."""
         plan, jobs = self._plan, self._waiting_jobs()
+        hardware.check_precision(jobs, plan.settings.compute, self._workflow.local_exec)
         budget_gb = device_memory.known_budget_gb(plan.settings.compute, self._workflow.local_exec)
         if budget_gb:
             device_memory.check_fit(device_memory.memory_needs(plan, jobs), budget_gb)

@@ -16,7 +16,7 @@ def work(tmp_path_factory):
     config = {
         "views": {"kinetics400_without_ucf101": {"exclude_classes": ["waving hand"]}},
         "datasets": {name: {"num_shards": 1} for name in names},
-        "compute": {"device_memory_gb": 24},
+        "compute": {"device_memory_gb": 24, "device": "cpu"},
     }
     work = Workspace.create(tmp_path_factory.mktemp("memory") / "work", config)
     write_papers_datasets(work.folder / "data")
@@ -49,7 +49,10 @@ def test_every_training_of_every_table_fits_24_gb(work):
     assert least < 24 < 150 < whole
 
 
-@pytest.mark.parametrize(("key", "value"), [(KEY, 1), ("compute.num_nodes", 2)])
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [(KEY, 1), ("compute.num_nodes", 2), ("training.common.precision", "bfloat16")],
+)
 def test_what_cannot_run_is_refused_before_the_first_job(work, key, value):
     answer = work.snakemake("results/ucf101_table5.csv", overlay={"set": {key: value}})
 

@@ -12,7 +12,8 @@ nav:
   - Clips: [training.md, groups.md, labelling.md, inference.md, encoders.md, leaderboard.md]
   - Recordings: [recordings.md, marks.md, animals.md, budgets.md, many_recordings.md]
   - The papers: [results.md, generated/ucf101_tables.md, tables.md, own_code.md, papers.md, datasets.md, figures.md, gpu.md, storage.md, cluster.md]
-  - Reference: [systems.md, methods.md, api.md, settings.md, artifacts.md, speed.md, data_sources.md, CHANGELOG.md, CONTRIBUTING.md]
+  - Reference: [systems.md, methods.md, api.md, settings.md, artifacts.md, speed.md, data_sources.md, CHANGELOG.md]
+  - Development: [CONTRIBUTING.md, architecture.md, extending.md]
 
 theme:
   name: material

@@ -1,4 +1,4 @@
-"""Draw the import layers of pyproject.toml in CONTRIBUTING.md; `--check` only compares."""
+"""Draw the import layers of pyproject.toml in docs/architecture.md; `--check` only compares."""
 
 import re
 import sys
@@ -23,7 +23,7 @@ def picture() -> str:
 
 
 if __name__ == "__main__":
-    page = ROOT / "CONTRIBUTING.md"
+    page = ROOT / "docs/architecture.md"
     old = page.read_text("utf-8")
     new = re.sub(r"(write_layers.*\n```text\n)[^`]*", lambda match: match[1] + picture(), old)
     if "--check" not in sys.argv:

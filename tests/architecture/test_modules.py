@@ -1,4 +1,4 @@
-"""What CONTRIBUTING.md says about modules, checked over every file of the package."""
+"""What docs/architecture.md says about modules, checked over every file of the package."""
 
 import ast
 import re

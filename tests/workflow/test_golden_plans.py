@@ -100,7 +100,7 @@ def test_the_picture_of_the_stages_is_that_of_the_workflow(workspace):
     ]
     picture = "\n".join(["```mermaid", "flowchart TB", *lines, "```"])
 
-    page = REPOSITORY / "CONTRIBUTING.md"
+    page = REPOSITORY / "docs/architecture.md"
     if "UPDATE_PLANS" in os.environ:
         page.write_text(re.sub("```mermaid.*?```", picture, page.read_text(), flags=re.DOTALL))
     assert lines

@@ -9,7 +9,7 @@ from pipelines.plan.stage import ADDRESS
 from pipelines.plan.training import teacher_model
 from pipelines.settings.methods import transfer_method
 from pipelines.settings.relative import absolute
-from pipelines.settings.sections import Section, at_path
+from pipelines.settings.sections import Section, at_path, is_known
 from pipelines.tables.definition import RowDefinition, TableDefinition
 from pipelines.tables.runs_store import RunConfig
 
@@ -65,7 +65,7 @@ def label_budget(plan: Plan, target: str, method: str) -> Iterator[str]:
 def unapplied_changes(preset: Section, table: TableDefinition, row: RowDefinition) -> Iterator[str]:
     """Name the values that set a row apart in the paper, but that a preset does not get."""
     for path, change in _own_changes(table, row).items():
-        if absolute({path: change}, preset):
+        if absolute({path: change}, preset) or not is_known(preset, path):
             continue
         current = at_path(preset, path)
         if isinstance(current, str | int) and current != change["to"]:

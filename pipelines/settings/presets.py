@@ -20,8 +20,8 @@ from pipelines.io.errors import ConfigError, check_one_of, did_you_mean
 from pipelines.settings.checks import as_plain, converted
 from pipelines.settings.methods import METHODS
 from pipelines.settings.preset import RECIPES, Preset, check_whole
-from pipelines.settings.pretraining import OWN_OBJECTIVE, tagged
-from pipelines.settings.relative import absolute
+from pipelines.settings.pretraining import tagged
+from pipelines.settings.relative import absolute, is_settable
 from pipelines.settings.sections import (
     KnownNames,
     Section,
@@ -122,12 +122,6 @@ def _converted(preset: Section, key_path: str) -> Preset:
     return converted(preset, Preset, key_path)
 
 
-def _is_own_option(preset: Section, path: str) -> bool:
-    """Return whether a path is in the options of a user's objective, which only its code knows."""
-    recipe, is_option, _ = path.partition(".options.")
-    return bool(is_option) and _section(preset, recipe).get("objective") == OWN_OBJECTIVE
-
-
 def _completed(preset: Section) -> Section:
     """Fill in the sections that recipes inherit from the preset."""
     complete = preset
@@ -160,7 +154,7 @@ def check_keys(preset: Section, changes: Iterable[str], key_path: str) -> None:
 
 
 def _check_key(section: Section, path: str, key_path: str) -> None:
-    if not is_known(section, path) and not _is_own_option(section, path):
+    if not is_settable(section, path):
         hint = did_you_mean(path, paths(section))
         raise UnknownKeyError(f"{key_path}: unknown preset key {path}{hint}")
 
@@ -263,7 +257,7 @@ class Presets(KnownNames[Section]):
                 protocol = ""
         plain = self._build_cached(root, "{}", protocol)
         for path in changes:
-            if not is_known(plain, path) and not _is_own_option(plain, path):
+            if not is_settable(plain, path):
                 raise ConfigError(f"{path}: preset {root} has no such key")
         differing = {
             path: value

@@ -9,16 +9,24 @@ from collections.abc import Mapping
 from typing import Any
 
 from pipelines.io.errors import ConfigError
+from pipelines.settings.pretraining import OWN_OBJECTIVE
 from pipelines.settings.sections import Section, at_path, is_known, merged
+
+
+def is_settable(preset: Section, path: str) -> bool:
+    """Return whether a preset has a key, or it is an option that only a user's objective knows."""
+    objective = f"{path.partition('.options.')[0]}.objective"
+    is_own = is_known(preset, objective) and at_path(preset, objective) == OWN_OBJECTIVE
+    return is_own or is_known(preset, path)
 
 
 def absolute(changes: Mapping[str, Any], preset: Section) -> Section:
     """Resolve relative overrides against a preset; integers stay integers."""
     result: Section = {}
     for path, value in changes.items():
-        if not is_known(preset, path):
+        if not is_settable(preset, path):
             raise ConfigError(f"{path}: the preset has no such key")
-        current = at_path(preset, path)
+        current = at_path(preset, path) if is_known(preset, path) else None
         if isinstance(value, dict) and "times" in value and value.keys() <= {"times", "at_least"}:
             result[path] = _times(path, current, value["times"], value.get("at_least", 1))
         elif isinstance(value, dict) and value.keys() == {"from", "to"}:

@@ -12,6 +12,7 @@ import math
 import os
 import sys
 import time
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -24,6 +25,8 @@ import onnxruntime
 GRID = (384, 512)  # The model reads only this many evenly spaced rows and columns of a frame.
 EPSILON_SECONDS = 0.002  # Many containers round times to milliseconds.
 MAX_DAMAGED_FRAMES = 300  # in a row
+# Repeated frames lie between two changes that are this many times as large, and this close in time.
+REPEAT_RATIO, MAX_HOLD_SECONDS = 3, 0.29
 
 
 class Frame(NamedTuple):
@@ -89,13 +92,41 @@ def windows(frames: Iterator[Frame], length: float) -> Iterator[tuple[float, Seq
     yield until(window[-1].seconds + last_step)
 
 
+def without_repeats(window: Sequence[Frame]) -> list[Frame]:
+    """Drop the frames that repeat the previous one, apart from compression noise."""
+    small = (cv2.resize(one.rgb, (128, 96), interpolation=cv2.INTER_NEAREST) for one in window)
+    greys = np.array([cv2.cvtColor(image, cv2.COLOR_RGB2GRAY) for image in small], np.float32)
+    changes = [math.inf, *np.square(np.square(np.diff(greys, axis=0))).sum(axis=(1, 2)) ** 0.25]
+    repeats: set[int] = set()
+    for first in range(len(window)):
+        for last in range(first + 2, len(window)):
+            if window[last].seconds - window[first].seconds > MAX_HOLD_SECONDS:
+                break
+            if REPEAT_RATIO * max(changes[first + 1 : last]) < min(changes[first], changes[last]):
+                repeats.update(range(first + 1, last))
+    return [frame for index, frame in enumerate(window) if index not in repeats]
+
+
 def sample_pairs(window: Sequence[Frame], metadata: dict[str, str]) -> np.ndarray:
     """Return the model's input, by the formula in `metadata["sampling"]`."""
     num_pairs, pair_rate = int(metadata["num_pairs"]), float(metadata["pair_rate"])
     fps = (len(window) - 1) / (window[-1].seconds - window[0].seconds)
-    gap = max(1, min(int(fps / pair_rate + 0.5), len(window) // 8))
-    firsts = [int((pair + 0.5) * (len(window) - gap) / num_pairs) for pair in range(num_pairs)]
-    return np.stack([window[first + offset].rgb for first in firsts for offset in (0, gap)])
+    positions = (np.arange(num_pairs) + 0.5) / num_pairs
+    if metadata.get("timed_pairs") != "true":  # as in the students of releases 0.6 and 0.7
+        step = max(1, min(int(fps / pair_rate + 0.5), len(window) // 8))
+        firsts = (positions * (len(window) - step)).astype(int)
+        return np.stack([window[first + offset].rgb for first in firsts for offset in (0, step)])
+
+    frames, duration = without_repeats(window), len(window) / fps
+    gap, images = min(1 / pair_rate, duration / 8), []
+    times = [frame.seconds for frame in frames]
+    for start in times[0] + positions * (duration - gap):
+        first, *later = frames[bisect_right(times, start + 1e-6) - 1 :]
+        errors = [abs(frame.seconds - first.seconds - gap) for frame in later]
+        second = later[np.argmin(errors)] if later else first
+        weight = gap / np.clip(second.seconds - first.seconds, gap / 2, 8 * gap)
+        images += [first.rgb, cv2.addWeighted(first.rgb, 1 - weight, second.rgb, weight, 0)]
+    return np.stack(images)
 
 
 def main() -> None:

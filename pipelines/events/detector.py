@@ -26,6 +26,7 @@ from pipelines.events.network_scorer import NetworkScorer, mean_scores
 from pipelines.events.tcn import RECEPTIVE_STEPS
 from pipelines.events.video_scorer import NetworkInputs, VideoScorer, with_probabilities
 from pipelines.events.viterbi import NOTHING, OnlineViterbi, Run, runs
+from pipelines.features.frame_rates import RateRange
 from pipelines.features.motion_windows import CONTEXT
 from pipelines.features.step_features import StepFeatures, absent_steps
 from pipelines.features.step_settings import StepSettings
@@ -162,6 +163,7 @@ class EventDetector:
     min_side_px: float = 0.0
     max_flicker: float = np.inf
     video_network: VideoScorer | None = None
+    frame_rates: RateRange | None = None  # of the training videos; unknown up to release 0.7
 
     @property
     def ensemble(self) -> list[Scorer | NetworkScorer | VideoScorer]:
@@ -189,7 +191,9 @@ class EventDetector:
     def sources_of(self, source: StepSource) -> list[StepSource]:
         """Return what a search extracts: the step features, the network's inputs, or both."""
         sources = [source] if self.scorers else []
-        return [*sources, source.for_network()] if self.video_network else sources
+        if self.video_network:
+            sources.append(source.for_network(self.video_network.has_timed_pairs))
+        return sources
 
     def blocks_of(self, stored: Sequence[StoredSteps], subject: str) -> Iterator[StepFeatures]:
         """Return a subject's features for `find`, from the files of `sources_of`."""
@@ -246,6 +250,8 @@ class EventDetector:
         }
         if self.min_side_px:
             arrays["footage"] = np.array([self.min_side_px, self.max_flicker])
+        if self.frame_rates:
+            arrays["frame_rates"] = np.array(self.frame_rates)
         if self.scenes is not None:
             arrays["scenes"] = self.scenes
         parts = {"names.": self.rescorer.arrays()} if self.rescorer else {}
@@ -300,6 +306,7 @@ class EventDetector:
             min_side_px,
             max_flicker,
             VideoScorer.restore(video_arrays) if video_arrays else None,
+            tuple(arrays["frame_rates"].tolist()) if "frame_rates" in arrays else None,
         )
 
 

@@ -22,8 +22,10 @@ from pipelines.events.novelty import (
     flicker,
     mean_scene,
     novelty_score,
+    sampled_frame_rates,
 )
 from pipelines.features.appearance import ImageEncoder
+from pipelines.features.frame_rates import on_frame_rate
 from pipelines.features.step_features import absent_steps
 from pipelines.features.step_source import StepSource
 from pipelines.features.step_store import StoredSteps
@@ -169,10 +171,14 @@ def search_recording(
 
 
 def _on_footage(detector: EventDetector, stored: StoredSteps, source: StepSource) -> Iterator[str]:
-    """Warn of a video that is far smaller, or flickers far more, than those of the training."""
+    """Warn of a video whose size, frame rate or flicker is unlike that of the training videos."""
     if not source.steps.uses_video:
         return
-    yield from on_small_frames(Path(source.video), detector.min_side_px)
+    video, network = Path(source.video), detector.video_network
+    yield from on_small_frames(video, detector.min_side_px)
+    rates = sampled_frame_rates(video, stored.blocks(stored.subjects[0]), source.steps.step_seconds)
+    has_only_timed_pairs = bool(network and network.has_timed_pairs and not detector.scorers)
+    yield from on_frame_rate(video, rates, detector.frame_rates, has_only_timed_pairs)
     level = flicker(chain.from_iterable(map(stored.blocks, stored.subjects)))
     if level > FLICKER_FACTOR * detector.max_flicker + FLICKER_LEVELS:
         yield (

@@ -34,16 +34,17 @@ MIN_BACKGROUND = 1 / 3
 
 
 class FoldNetwork(NamedTuple):
-    """The video network of one fold. The graph is an array of bytes, the lists are metadata."""
+    """The video network of one fold. The graph is an array of bytes, the rest is metadata."""
 
     graph: bytes  # ONNX, from inputs (steps, 24, 32, 8) to probabilities (steps, classes).
     classes: Sequence[str]  # JSON; the classes of all annotated recordings.
     held_out: Sequence[str]  # JSON; the recordings that it was not trained on.
+    has_timed_pairs: bool = False  # JSON; the setting `timed_pairs`. Release 0.7 lacks it.
 
     def write(self, path: Path, stamp: Mapping[str, str]) -> None:
-        lists = {name: msgspec.json.encode(getattr(self, name)).decode() for name in _LISTS}
+        texts = {name: msgspec.json.encode(getattr(self, name)).decode() for name in _METADATA}
         write_bytes(
-            path, packed({"graph": np.frombuffer(self.graph, np.uint8)}, {**stamp, **lists})
+            path, packed({"graph": np.frombuffer(self.graph, np.uint8)}, {**stamp, **texts})
         )
 
     @classmethod
@@ -52,11 +53,12 @@ class FoldNetwork(NamedTuple):
             reading_artifact(path, "train_network", SafetensorError, KeyError),
             safe_open(path, "numpy") as file,
         ):
-            lists = (msgspec.json.decode(file.metadata()[name]) for name in _LISTS)
-            return cls(file.get_tensor("graph").tobytes(), *lists)
+            texts = {"has_timed_pairs": "false"} | file.metadata()
+            values = (msgspec.json.decode(texts[name]) for name in _METADATA)
+            return cls(file.get_tensor("graph").tobytes(), *values)
 
 
-_LISTS = FoldNetwork._fields[1:]
+_METADATA = FoldNetwork._fields[1:]
 
 
 def with_out_of_fold(
@@ -115,7 +117,8 @@ def _scorer(
 ) -> tuple[VideoScorer, dict[int, FloatArray]]:
     """Return the scorer of the training's classes, and its scores of each recording."""
     outputs = [networks[0].classes.index(name) for name in training.classes]
-    scorer = VideoScorer([one.graph for one in networks[-ENSEMBLE_SIZE:]], outputs)
+    graphs = [one.graph for one in networks[-ENSEMBLE_SIZE:]]
+    scorer = VideoScorer(graphs, outputs, networks[0].has_timed_pairs)
     return scorer, {
         number: scorer.step_scores(one.features, np.arange(len(one.features)))
         for number, one in enumerate(training.recordings)

@@ -28,9 +28,10 @@ from pipelines.events.fit_detector import (
     observed_detections,
 )
 from pipelines.events.fit_with_network import FoldNetwork, alone, combined, with_out_of_fold
-from pipelines.events.novelty import flicker
+from pipelines.events.novelty import flicker, sampled_frame_rates
 from pipelines.events.search_cost import minutes_per_hour
 from pipelines.features.appearance import read_encoder
+from pipelines.features.frame_rates import rate_range
 from pipelines.features.step_settings import StepSettings, choose_step_settings
 from pipelines.features.step_store import by_recording
 from pipelines.features.step_supply import StepSupply
@@ -250,6 +251,11 @@ def main(args: LearnEvents) -> None:
     if steps.uses_video:
         detector.min_side_px = min(short_side_px(args.root / one.path) for one, _ in read)
         detector.max_flicker = max(flicker([one.features]) for one in annotated)
+        detector.frame_rates = rate_range(
+            rate
+            for path, features in {one.path: one.features for one in annotated}.items()
+            for rate in sampled_frame_rates(args.root / path, [features], steps.step_seconds)
+        )
     track_use = describe_track_use(args.root, recordings, steps, skipped=skipped)
     if steps.keypoints.names and detector.scorers and not detector.uses(KEYPOINTS):
         track_use.append("Cross-validation gave the keypoints no weight")

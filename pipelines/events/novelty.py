@@ -7,9 +7,13 @@ Shapes: R recordings, C grid cells.
 """
 
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 
 import numpy as np
 
+from pipelines.features.frame_pairs import GREY_SIZE
+from pipelines.features.frame_rates import SAMPLE_SECONDS, rate_at
+from pipelines.features.motion_volume import open_motion
 from pipelines.features.step_features import StepFeatures, absent_steps, field_names
 from pipelines.io.arrays import FloatArray
 
@@ -19,6 +23,8 @@ MAX_NOVELTY = 2.0
 USUAL_QUANTILE, MIN_USUAL_DISTANCE = 0.9, 4.0
 # Flicker is novel above this multiple of the most in training, plus this many grey levels.
 FLICKER_FACTOR, FLICKER_LEVELS = 2.0, 1.0
+# The frame rate is measured in up to this many parts of a recording, each at least this long.
+MAX_RATE_SAMPLES, MIN_PART_SECONDS = 6, 10
 
 
 def mean_scene(blocks: Iterable[StepFeatures]) -> FloatArray | None:
@@ -61,3 +67,22 @@ def flicker(blocks: Iterable[StepFeatures]) -> float:
         total += float(np.quantile(differences, 0.25, axis=1).sum())
         num_steps += len(differences)
     return total / max(num_steps, 1)
+
+
+def sampled_frame_rates(
+    video: Path, blocks: Iterable[StepFeatures], step_seconds: float
+) -> list[float]:
+    """Return the rate at which the step features see new frames, in equal parts of a recording.
+
+    Repeats can be recognised only while something moves, so each part is measured where its
+    brightness changes most steadily.
+    """
+    grids = (block["brightness"].astype(np.float32) for block in blocks)
+    changes = np.concatenate([abs(np.diff(one, axis=0, prepend=one[:1])).max(1) for one in grids])
+    sample_steps = min(round(SAMPLE_SECONDS / step_seconds), len(changes))
+    activity = np.convolve(np.sqrt(changes), np.ones(sample_steps), "valid")
+    num_parts = int(np.clip(len(changes) * step_seconds / MIN_PART_SECONDS, 1, MAX_RATE_SAMPLES))
+    parts = np.array_split(np.arange(len(activity)), num_parts)
+    starts = [float(steps[activity[steps].argmax()] * step_seconds) for steps in parts]
+    with open_motion(video, GREY_SIZE, step_seconds) as subsampled:
+        return [min(rate_at(video, start), subsampled.fps) for start in starts]

@@ -21,6 +21,7 @@ from pipelines.features.step_settings import StepSettings
 from pipelines.features.step_store import by_recording
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, run
+from pipelines.models.device import check_precision
 from pipelines.models.onnx_export import Signature, onnx_bytes
 from pipelines.settings.training import SEQUENCE_STEPS, VideoNetworkRecipe
 from pipelines.training import engine
@@ -42,6 +43,7 @@ class TrainNetwork(Arguments, kw_only=True):
     recordings: Path  # list of `Recording`
     steps: StepSettings
     maps: Files  # outputs of `extract_steps` for the network, in the order of the recordings
+    timed_pairs: bool = False  # whether those have `has_timed_pairs`
     recipe: VideoNetworkRecipe
     fold: int  # If there are too few groups for this fold, nothing is held out.
     seed: int
@@ -51,7 +53,9 @@ class TrainNetwork(Arguments, kw_only=True):
 
 def main(args: TrainNetwork) -> None:
     seed = args.seed * args.recipe.num_folds + args.fold
-    device, recordings = prepare(seed), read_list(args.recordings, Recording)
+    device = prepare(seed)
+    check_precision(args.recipe.precision, device)
+    recordings = read_list(args.recordings, Recording)
     sources, parts = sources_of(args.root, recordings, args.steps), by_recording(args.maps)
     read, _ = read_annotated_recordings(recordings, sources, parts, None, parts)
     annotated = [one for _, crops in read for one in crops.values()]
@@ -69,7 +73,8 @@ def main(args: TrainNetwork) -> None:
         network.raise_background([background_factor(targets[:, tier]) for tier in training.tiers])
     examples = (torch.randn(length, *INPUT_SHAPE) for length in (150, 200))
     graph = onnx_bytes(network, Signature("inputs", {0: "steps"}, ["probabilities"], *examples), {})
-    FoldNetwork(graph, training.classes, sorted(held_out)).write(args.out, args.stamp())
+    trained = FoldNetwork(graph, training.classes, sorted(held_out), args.timed_pairs)
+    trained.write(args.out, args.stamp())
     checkpoints.clear()
 
 

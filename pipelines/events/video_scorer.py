@@ -84,7 +84,9 @@ def with_probabilities(
     first = 0
     for block in blocks:
         fields = {name: block[name] for name in field_names(block) if name != "maps"}
-        yield step_features(**fields, **{FIELD: probabilities[first : first + len(block)]})
+        # The network's inputs may lack a last, incomplete step.
+        of_block = probabilities.take(range(first, first + len(block)), axis=0, mode="clip")
+        yield step_features(**fields, **{FIELD: of_block})
         first += len(block)
 
 
@@ -93,6 +95,7 @@ class VideoScorer(NamedTuple):
 
     graphs: Sequence[bytes]
     outputs: Sequence[int]  # for each class of the detector, its index among the network's
+    has_timed_pairs: bool  # see the setting `timed_pairs`
     detection_weight: float = 1.0
     classification_weight: float = 1.0
 
@@ -121,9 +124,13 @@ class VideoScorer(NamedTuple):
     def arrays(self) -> Arrays:
         graphs = {f"onnx{n}": np.frombuffer(graph, np.uint8) for n, graph in enumerate(self.graphs)}
         shares = np.array([self.detection_weight, self.classification_weight])
-        return {**graphs, "outputs": np.array(self.outputs), "shares": shares}
+        outputs, timed_pairs = np.array(self.outputs), np.array([self.has_timed_pairs], np.uint8)
+        return {**graphs, "outputs": outputs, "timed_pairs": timed_pairs, "shares": shares}
 
     @classmethod
     def restore(cls, arrays: Arrays) -> Self:
         graphs = [arrays[name].tobytes() for name in sorted(arrays) if name.startswith("onnx")]
-        return cls(graphs, arrays["outputs"].tolist(), *map(float, arrays["shares"]))
+        has_timed_pairs = bool(arrays.get("timed_pairs"))  # Legacy (0.7): it is missing.
+        return cls(
+            graphs, arrays["outputs"].tolist(), has_timed_pairs, *map(float, arrays["shares"])
+        )

@@ -83,7 +83,7 @@ class Extractor:
         """Compute the features of some steps; see `read_step_features`."""
         video, steps = Path(source.video), source.steps
         if steps.is_for_network:
-            return read_network_inputs(video, steps.step_seconds, crops, reached, start, stop)
+            return read_network_inputs(video, steps, crops, reached, start, stop)
         # Models in float32 keep their exact answers.
         ignores_noise = source.looks_precision == "int8"
         return read_step_features(

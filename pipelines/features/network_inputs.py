@@ -7,24 +7,29 @@ Shapes: A crops, T time steps.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import islice
+from itertools import count, islice
 from pathlib import Path
+from typing import NamedTuple
 
 import cv2
 import numpy as np
 
+from pipelines.features import frame_pairs
+from pipelines.features.frame_pairs import GREY_SIZE, PAIR_SECONDS
 from pipelines.features.motion_volume import open_motion
-from pipelines.features.motion_windows import STEP_TOLERANCE
+from pipelines.features.motion_windows import STEP_TOLERANCE, step_of
 from pipelines.features.step_features import GRID, StepFeatures, frames_of_steps
+from pipelines.features.step_settings import StepSettings
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.threads import in_chunks
 from pipelines.tracks.crops import Box, TrackCrop
-from pipelines.video.decoding import DeferredFrame, FrameArray, resized
+from pipelines.video.decoding import DeferredFrame, FrameArray, VideoReader, resized
+from pipelines.video.times import ROUNDING
 
 MAP_SHAPE = (24, 32, 5)  # height, width and channels of a pair's motion map
 HORIZONTAL_CHANNELS = slice(0, 4, 2)
 NOISE_LEVELS = 4.0  # Gradients below this, of 255, count as noise.
-MAP_SIZE, GREY_SIZE = MAP_SHAPE[:2], (96, 128)
+MAP_SIZE = MAP_SHAPE[:2]
 INPUT_SHAPE, COLOURS = (*MAP_SIZE, MAP_SHAPE[2] + 3), slice(MAP_SHAPE[2], None)
 # `maps` holds the signed square root of the motion maps times 127, and then RGB minus 128. The
 # other fields are those of `step_features`.
@@ -37,45 +42,81 @@ RECORD = np.dtype(
     ]
 )
 BLOCK_STEPS = 32
-# Two consecutive grey frames of `GREY_SIZE`, and the second in colour, of `MAP_SIZE`.
+# Two grey frames of `GREY_SIZE`, and a colour frame of `MAP_SIZE`.
 FramePair = tuple[GrayArray, GrayArray, FrameArray]
+
+
+class _StepFrames(NamedTuple):
+    first: DeferredFrame
+    second: DeferredFrame
+    weight: float  # see `frame_pairs.interpolated`
+    shown: DeferredFrame  # gives the colours and the crop
 
 
 def read_network_inputs(
     path: Path,
-    step_seconds: float,
+    settings: StepSettings,
     crops: Sequence[TrackCrop] = (),
     reached: Callable[[float], object] = float,
     start: int = 0,
     stop: int | None = None,
 ) -> Iterator[StepFeatures]:
-    """Yield blocks (A, T) of `RECORD`, for the same steps as `read_step_features`."""
-    with open_motion(path, GREY_SIZE, step_seconds) as reader:
-        if start:
-            reader.start_at((start + STEP_TOLERANCE) * step_seconds)
-        groups = frames_of_steps(reader.deferred(), step_seconds, start)
-        wanted = islice(groups, None if stop is None else stop - start)
+    """Yield blocks (A, T) of `RECORD`, for the steps of `read_step_features`.
+
+    The two subsample the frames differently, so only one may have a last, incomplete step.
+    """
+    read_steps = _timed_steps if settings.has_timed_pairs else _consecutive_steps
+    with open_motion(path, GREY_SIZE, settings.step_seconds) as reader:
+        steps = read_steps(reader, settings.step_seconds, start)
+        wanted = islice(steps, None if stop is None else stop - start)
         # Computing a block at once is faster, since the decoder would evict the caches in between.
-        for block in in_chunks((_frame_pairs(frames, crops) for frames in wanted), BLOCK_STEPS):
+        for block in in_chunks((_resized_pairs(frames, crops) for frames in wanted), BLOCK_STEPS):
             reached(reader.seconds)
             yield np.array([[*map(_record, by_crop)] for by_crop in block], RECORD).T
 
 
-def _frame_pairs(
-    frames: Sequence[DeferredFrame], crops: Sequence[TrackCrop]
-) -> list[FramePair | None]:
-    """Return a step's two middle frames, resized, for each crop; None without the animal."""
-    first, second = frames[len(frames) // 2 - 1], frames[len(frames) // 2]
+def _timed_steps(reader: VideoReader, step_seconds: float, start: int) -> Iterator[_StepFrames]:
+    """Yield the frames around the `PAIR_SECONDS` in the middle of each step."""
+    reader.thin(2 / PAIR_SECONDS)
+    if start:
+        # Whether a frame is a repeat depends on those before it.
+        reader.start_at(max(0.0, start * step_seconds - 3 * frame_pairs.MAX_HOLD_SECONDS))
+    times = ((step + 0.5) * step_seconds - PAIR_SECONDS / 2 + ROUNDING for step in count(start))
+    pairs = frame_pairs.pairs_at(frame_pairs.read_frames(reader), times)
+    for step, (first, second, weight) in enumerate(pairs, start):
+        second_step = step_of(second.seconds, step_seconds)
+        if second_step < step:  # The video has ended.
+            return
+        shown = second if second_step == step else first
+        yield _StepFrames(first.content, second.content, weight, shown.content)
+
+
+def _consecutive_steps(
+    reader: VideoReader, step_seconds: float, start: int
+) -> Iterator[_StepFrames]:
+    """Yield the two middle frames of each step, whatever time lies between them."""
+    if start:
+        reader.start_at((start + STEP_TOLERANCE) * step_seconds)
+    for frames in frames_of_steps(reader.deferred(), step_seconds, start):
+        first, second = frames[len(frames) // 2 - 1], frames[len(frames) // 2]
+        yield _StepFrames(first, second, 1.0, second)
+
+
+def _resized_pairs(frames: _StepFrames, crops: Sequence[TrackCrop]) -> list[FramePair | None]:
+    """Return a step's frames for each crop; None without the animal."""
+    first, second, weight, shown = frames
     if not crops:
-        return [(first.grey(GREY_SIZE), second.grey(GREY_SIZE), second.colour(MAP_SIZE))]
-    before, after, colour = first.grey(None), second.grey(None), second.colour(None)
+        before, after = first.grey(GREY_SIZE), second.grey(GREY_SIZE)
+        return [(before, frame_pairs.interpolated(before, after, weight), shown.colour(MAP_SIZE))]
+    greys, colour = (first.grey(None), second.grey(None)), shown.colour(None)
 
     def cropped(box: Box) -> FramePair:
-        small_before, small_after = (resized(box.of(one), *GREY_SIZE) for one in (before, after))
-        return small_before, small_after, resized(box.of(colour), *MAP_SIZE)
+        before, after = (resized(box.of(grey), *GREY_SIZE) for grey in greys)
+        later = frame_pairs.interpolated(before, after, weight)
+        return before, later, resized(box.of(colour), *MAP_SIZE)
 
     # One box for both frames, so that tracker jitter does not appear as motion.
-    boxes = (crop.box(second.number) for crop in crops)
+    boxes = (crop.box(shown.number) for crop in crops)
     return [cropped(box) if box else None for box in boxes]
 
 

@@ -31,6 +31,7 @@ class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     completes_poses: bool = False  # see `keypoint_features`; False in models of release 0.4
     uses_video: bool = True  # False for a model of keypoints alone
     is_for_network: bool = False  # `network_inputs` instead of `step_features`
+    has_timed_pairs: bool = False  # of `network_inputs`; see the setting `timed_pairs`
 
 
 def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepSettings:

@@ -35,11 +35,13 @@ from pipelines.plan.stage import (
     new_input,
     scratch_file,
 )
+from pipelines.plan.timed_pairs import with_timed_pairs
 from pipelines.settings.sections import Section
 from pipelines.video.tracker_names import is_track_file
 
 # A larger part has features, so planning need not open it.
 MAX_SKIPPED_BYTES = 2**15
+VIDEO_NETWORKS = "results/video_network"
 
 log = logging.getLogger(__name__)
 
@@ -107,10 +109,11 @@ def network_parts(plan: Plan, target: str, stage: str) -> list[str]:
     """Return the video network's inputs for the recording of some features, if it is used."""
     if not has_network(plan, target):
         return []
-    return parts_of(plan, extract_steps(plan, source_of(plan, stage).for_network()))
+    timed_pairs = plan.stages[train_network(plan, target)].settings.get("timed_pairs", False)
+    return parts_of(plan, extract_steps(plan, source_of(plan, stage).for_network(timed_pairs)))
 
 
-@addressed("results/video_network")
+@addressed(VIDEO_NETWORKS)
 def train_network(plan: Plan, target: str) -> Stage:
     steps, preset = _step_settings(plan, target), plan.preset(target)
     if not has_network(plan, target):
@@ -122,12 +125,14 @@ def train_network(plan: Plan, target: str) -> Stage:
     plan.check_schedule(preset, "video_network")
     settings = _recording_settings(plan, target, steps)
     del settings["dataset"]
-    maps = [
-        part
-        for source in _sources(plan, target, steps)
-        for part in parts_of(plan, extract_steps(plan, source.for_network()))
-    ]
-    return Stage(settings | {"recipe": plan.setting(preset, "video_network")}, maps=maps)
+    settings["recipe"] = plan.setting(preset, "video_network")
+
+    def stage_of(timed_pairs: bool) -> Stage:
+        sources = [source.for_network(timed_pairs) for source in _sources(plan, target, steps)]
+        maps = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
+        return Stage(settings | {"timed_pairs": timed_pairs}, "train_network", maps=maps)
+
+    return with_timed_pairs(plan, preset, stage_of, f"{VIDEO_NETWORKS}/{{stage}}/*.safetensors")
 
 
 def _network_files(plan: Plan, target: str) -> Section:
@@ -186,7 +191,8 @@ def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = Fa
     parts = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
     for source in sources if is_forced and not plan.datasets.is_dry else ():
         _remove_outdated_parts(source)
-        _remove_outdated_parts(source.for_network())
+        for timed_pairs in (True, False):
+            _remove_outdated_parts(source.for_network(timed_pairs))
     settings = _recording_settings(plan, target, steps)
     stage = Stage(settings, features=parts, looks_encoder=_encoder_file(plan, target))
     if has_network(plan, target):

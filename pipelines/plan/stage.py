@@ -59,6 +59,7 @@ NEW_SETTINGS: Mapping[str, object] = {
     "moving_part": False,
     "recipe.zero_init_residual": False,
     "runs.settings.motion_height": LEGACY_MOTION_HEIGHT,
+    "timed_pairs": False,
 }
 # Settings that are left out of the content hash.
 UNHASHED = {"entry.prefer"}  # The files that it selects are hashed instead.

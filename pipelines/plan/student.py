@@ -7,13 +7,20 @@ from pipelines.plan.datasets import STUDENT_SUBSETS
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import fetch_image_network
 from pipelines.plan.stage import Stage, addressed, scratch_file
+from pipelines.plan.timed_pairs import with_timed_pairs
 from pipelines.settings.methods import STUDENT
 
+INPUTS = "results/student/inputs"
 
-@addressed("results/student/inputs")
-def extract_student_inputs(plan: Plan, preset: str) -> Stage:
-    settings = plan.sections(preset, "image_teacher.side_px")
-    return Stage(settings, image_network=fetch_image_network(plan, preset))
+
+@addressed(INPUTS)
+def extract_student_inputs(plan: Plan, preset: str, dataset: str) -> Stage:
+    def stage_of(timed_pairs: bool) -> Stage:
+        settings = plan.sections(preset, "image_teacher.side_px") | {"timed_pairs": timed_pairs}
+        network = fetch_image_network(plan, preset)
+        return Stage(settings, "extract_student_inputs", image_network=network)
+
+    return with_timed_pairs(plan, preset, stage_of, f"{INPUTS}/{{stage}}/{dataset}/motion/*.h5")
 
 
 @addressed("results/student/teacher")
@@ -57,7 +64,7 @@ def train_student(plan: Plan, target: str, split: str, seed: int) -> Stage:
         {"recipe": plan.setting(preset, STUDENT), "seed": seed},
         dataset=plan.dataset(target),
         clip_dataset=_datasets(plan, target),
-        inputs=extract_student_inputs(plan, preset),
+        inputs=extract_student_inputs(plan, preset, plan.dataset(target)),
         teacher_run=_teacher_run(plan, target, split, seed),
     )
 
@@ -73,8 +80,9 @@ def export_student(plan: Plan, target: str) -> Stage:
         address = train_student(plan, variant, split, seed)
         return evaluation.run_file(address, STUDENT, split, seed, name)
 
+    inputs = plan.stages[train_student(plan, target, splits[0], seed)].made_from["inputs"]
     return Stage(
-        plan.sections(preset, "image_teacher.side_px")
+        plan.stages[inputs].settings
         | {"num_folds": len(splits), "is_refitted": final != target}
         | {"root": plan.root(values["dataset"]), "model": f"results/{target}_student"},
         dataset=values["dataset"],

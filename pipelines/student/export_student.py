@@ -4,6 +4,7 @@ import dataclasses
 import json
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -17,6 +18,8 @@ from pipelines.data.manifest import read_manifest
 from pipelines.evaluation.metrics import paired_difference, score_tests
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.features.appearance import spread
+from pipelines.features.frame_pairs import PAIR_RATE
+from pipelines.features.frame_rates import RateRange, rate_range
 from pipelines.inference import student_member, trained_run
 from pipelines.inference.export_onnx import clip_signature
 from pipelines.inference.model import Model, ModelConfig
@@ -24,6 +27,7 @@ from pipelines.inference.model_folder import ONNX, joined, packed, write_model
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, run
+from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.parquet import read_stamp
 from pipelines.models.image_network import ImageNetwork
 from pipelines.models.onnx_export import onnx_bytes
@@ -36,6 +40,7 @@ from pipelines.tables.compare_methods import clip_scores, read_comparison
 # Centre of the calibration's prior. Label smoothing makes the motion branch underconfident.
 DEFAULT_INVERSE_TEMPERATURE = 1.3
 NUM_TIMED_CLIPS = 8
+NUM_RATE_CLIPS = 40  # training clips whose frame rate is measured
 RESULTS_VERSION = 2
 
 
@@ -50,6 +55,7 @@ class ExportStudent(Arguments, kw_only=True):
     methods: Path  # Output of `compare_methods`.
     network: Path
     side_px: int
+    timed_pairs: bool = False
     manifest: Path
     root: Path
     model: Output
@@ -64,14 +70,16 @@ def main(args: ExportStudent) -> None:
     branches = Branches(state["appearance_mean"].shape[1], len(teacher.classes), 0.0, seed=0)
     branches.load_state_dict(state)
     module = Student(network, args.side_px, branches, inverse_temperature(args.student_tests))
-    graph = onnx_graph(module, teacher.classes, teacher.clip_seconds)
+    graph = onnx_graph(module, teacher.classes, teacher.clip_seconds, args.timed_pairs)
     method = json.loads(read_stamp(args.teacher_tests[0])["config"])["method"]
     (selected,) = (row.method for row in read_comparison(args.methods) if row.chosen)
     teacher_sha256 = ""
     if method == selected:
         teacher_sha256 = json.loads(args.default_model.read_bytes())["weights_sha256"]
+    sample = spread([args.root / video.path for video in teacher.train], NUM_RATE_CLIPS)
+    frame_rates = training_rates(sample, args.timed_pairs)
     member = trained_run.TrainedMember(
-        student_member.StudentConfig(teacher_sha256),
+        student_member.StudentConfig(teacher_sha256, 1.0, args.timed_pairs, frame_rates),
         {student_member.GRAPH: np.frombuffer(graph, np.uint8)},
     )
     student = dataclasses.replace(
@@ -114,6 +122,14 @@ def main(args: ExportStudent) -> None:
     write_bytes(args.comparison, msgspec.json.format(msgspec.json.encode(comparison)) + b"\n")
 
 
+def training_rates(clips: Sequence[Path], timed_pairs: bool) -> RateRange | None:
+    rates = []
+    for clip in {*clips}:
+        with suppress(UnreadableVideoError):  # The training skipped it too.
+            rates.append(student_member.read_pairs(clip, timed_pairs, num_pairs=1)[1])
+    return rate_range(rates) if rates else None
+
+
 def inverse_temperature(tests: Sequence[Path]) -> float:
     """Fit temperature scaling to the held-out predictions of all folds with the same classes."""
     classes = read_class_names(tests[0])
@@ -123,13 +139,18 @@ def inverse_temperature(tests: Sequence[Path]) -> float:
     return best_factor(logits, labels, DEFAULT_INVERSE_TEMPERATURE)
 
 
-def onnx_graph(student: Student, classes: Sequence[str], clip_seconds: float) -> bytes:
+def onnx_graph(
+    student: Student, classes: Sequence[str], clip_seconds: float, timed_pairs: bool
+) -> bytes:
     metadata = {
         "classes": json.dumps(classes),
         "clip_seconds": str(clip_seconds),
         "num_pairs": str(student_member.NUM_PAIRS),
-        "pair_rate": str(student_member.PAIR_RATE),
-        "sampling": student_member.SAMPLING,
+        "pair_rate": str(PAIR_RATE),
+        "timed_pairs": json.dumps(timed_pairs),
+        "sampling": student_member.TIMED_SAMPLING
+        if timed_pairs
+        else student_member.COUNTED_SAMPLING,
     }
     shapes = [(2 * student_member.NUM_PAIRS, *size, 3) for size in ((48, 64), (90, 50))]
     return onnx_bytes(student, clip_signature(shapes, {1: "height", 2: "width"}), metadata)

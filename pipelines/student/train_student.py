@@ -28,6 +28,7 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import packed, read_features
 from pipelines.io.parquet import read_rows, read_stamp
+from pipelines.models.device import check_precision
 from pipelines.models.heads import Classifier
 from pipelines.settings.training import RgbStudentRecipe
 from pipelines.student.extract_student_inputs import TESTED_PAIRS
@@ -40,6 +41,7 @@ from pipelines.training.tasks import Batch, Task
 from pipelines.training.trainer import checkpoint_seconds, prepare
 from pipelines.video.shards import Features
 
+CPU = torch.device("cpu")
 # An unlabelled clip weighs this times its confidence. All together weigh at most
 # MAX_UNLABELLED_RATIO times the labelled ones, so that unrelated footage can't drown those.
 UNLABELLED_WEIGHT, MAX_UNLABELLED_RATIO = 0.5, 3.0
@@ -78,6 +80,7 @@ class Targets(NamedTuple):
 
 def main(args: TrainStudent) -> None:
     prepare(args.seed)
+    check_precision(args.recipe.precision, CPU)
     classes = prediction_store.read_class_names(args.teacher)
     tested = prediction_store.read_predictions(args.teacher).set_index("video_id")["label"]
     rows = {r.video_id: r for r in read_rows(args.targets, StudentTarget, "label_with_teacher")}
@@ -172,8 +175,8 @@ def fit_motion(
     min_steps = math.ceil(recipe.min_epochs * len(weights) / recipe.videos_per_step)
     recipe = replace(recipe, schedule=replace(schedule, length=max(schedule.length, min_steps)))
     optimizer = build_optimizer(model.parameters(), recipe.optimizer)
-    state, cpu = engine.Run(Distillation(model), optimizer, recipe), torch.device("cpu")
-    engine.train(state, batches, None, checkpoints, checkpoint_seconds(), cpu, "train_student")
+    state = engine.Run(Distillation(model), optimizer, recipe)
+    engine.train(state, batches, None, checkpoints, checkpoint_seconds(), CPU, "train_student")
 
 
 def augmented(maps: Features, rng: np.random.Generator, may_flip: bool) -> Tensor:

@@ -8,7 +8,7 @@
 """
 
 from collections import deque
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from copy import copy
 from functools import partial
@@ -26,7 +26,7 @@ from pipelines.io.errors import UnreadableVideoError, check_memory
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.values import short_side_size
 from pipelines.video.container import VideoContainer
-from pipelines.video.picture import Converter, FrameArray, progressive, used_range
+from pipelines.video.picture import Converter, FrameArray, luma_samples, progressive, used_range
 from pipelines.video.times import Thinning
 
 __all__ = ["FrameArray", "TimedFrame", "VideoReader", "open_video", "short_side_size"]
@@ -55,6 +55,11 @@ class DeferredFrame(NamedTuple):
 
     def colour(self, size: tuple[int, int] | None) -> FrameArray:
         return self._picture(size, is_grey=False)
+
+    def thumbnail(self, size: tuple[int, int]) -> GrayArray:
+        """Return a faster `grey` for comparing frames, which may be aliased and not upright."""
+        samples = luma_samples(self.frame, size)
+        return self.grey(size) if samples is None else samples
 
     def _picture(self, size: tuple[int, int] | None, is_grey: bool) -> FrameArray:
         try:
@@ -142,12 +147,9 @@ class VideoReader:
         for pixels in self:
             yield TimedFrame(self.seconds, pixels)
 
-    def select(self, numbers: Container[int]) -> Iterator[FrameArray]:
-        """Decode the whole video, but convert and yield only the frames with these numbers."""
-        for frame in self._thinned(self._video.frames()):
-            if self.number in numbers:
-                yield self._convert(frame)
-        self._check_complete(self.number + 1)
+    def pixels(self, frame: DeferredFrame) -> FrameArray:
+        """Convert a frame of `deferred` as iterating over the reader would."""
+        return self._convert(frame.frame)
 
     def thin(self, target_fps: float | None) -> None:
         """Set the target frame rate. Call before reading the first frame."""

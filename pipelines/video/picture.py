@@ -154,6 +154,14 @@ def is_same_in_planes(stored_height: int, height: int, width: int) -> bool:
     return width % 2 == 1 and 4 * num_fewer > height and height % num_fewer > 0
 
 
+def luma_samples(frame: av.VideoFrame, size: tuple[int, int]) -> FrameArray | None:
+    """Return evenly spaced pixels of the 8-bit luma plane as it is stored; None without one."""
+    if frame.format.name not in _LUMA_FORMATS or frame.planes[0].line_size < frame.width:
+        return None
+    samples = cv2.resize(_plane(frame, 0), size[::-1], interpolation=cv2.INTER_NEAREST)
+    return np.asarray(samples, np.uint8)
+
+
 def _has_luma_plane(frame: av.VideoFrame) -> bool:
     is_usual = frame.format.name in _LUMA_FORMATS and frame.color_range != ColorRange.JPEG
     return is_usual and frame.colorspace in SD_COLOURS and frame.planes[0].line_size >= frame.width

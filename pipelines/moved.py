@@ -1,4 +1,4 @@
-"""Legacy (0.1 to 0.6): keep moved modules importable under their former names.
+"""Legacy (0.1 to 0.7): keep moved modules importable under their former names.
 
 >>> import pipelines.motion.edge_store  # is pipelines.flow.edge_store
 """
@@ -71,9 +71,12 @@ MODULES = {
     "evaluation.finetune_detector": "action_boxes.finetune_detector",
     "evaluation.retrieval_store": "evaluation.prediction_store",
     "events.cuts": "tracks.crops",
+    "events.fit_with_network": "events.fit_with_video_network",
     "events.kept_summaries": "features.step_store",
+    "events.network_scorer": "events.temporal_scorer",
     "events.observations": "observations.reading",
     "events.summaries": "features.step_features",
+    "features.network_inputs": "features.video_network_inputs",
     "figures.figure_store": "figures.plotting",
     "flow.flow_image_store": "flow.export_flow",
     "flow.flow_store": "flow.extract_flow",

@@ -8,8 +8,8 @@ from pipelines.annotations.skipped import Skipped
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.data.own.recordings import Recording, crop_mode_of, in_seconds
 from pipelines.events.event_volumes import volume_readers
-from pipelines.events.fit_detector import AnnotatedRecording
-from pipelines.events.video_scorer import NetworkInputs
+from pipelines.events.training_recordings import AnnotatedRecording
+from pipelines.events.video_scorer import VideoInputs
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.step_features import StepFeatures
 from pipelines.features.step_settings import StepSettings
@@ -38,12 +38,12 @@ def read_annotated_recordings(
     sources: Sequence[StepSource],
     parts: Iterable[Sequence[Path]],
     encoder: ImageEncoder | None = None,
-    network_parts: Sequence[Sequence[Path]] = (),
+    video_parts: Sequence[Sequence[Path]] = (),
 ) -> tuple[list[tuple[Recording, dict[str, AnnotatedRecording]]], Skipped]:
     """Return each usable recording with its training data by subject, and the skipped ones.
 
     `parts` has the feature files of each recording, which must be from `encoder`, and
-    `network_parts` may have the video network's inputs. The subject is "" for the whole frame or
+    `video_parts` may have the video network's inputs. The subject is "" for the whole frame or
     one crop around all animals.
     """
     read, skipped = [], {}
@@ -51,7 +51,7 @@ def read_annotated_recordings(
         annotated_subjects, steps = listed.tracks.subjects if listed.tracks else (), source.steps
         try:
             stored = StoredSteps(paths, Digests.of(source, encoder))
-            maps = StoredSteps(network_parts[number]) if network_parts else None
+            maps = StoredSteps(video_parts[number]) if video_parts else None
         except UnreadableVideoError as error:
             skipped[listed.path] = str(error)
             continue
@@ -66,7 +66,7 @@ def read_annotated_recordings(
         by_subject = {
             subject: _training_data(recording, subject, of_subject, steps)._replace(
                 volume_of=volumes_of(subject),
-                network_inputs=NetworkInputs(maps.records(subject)) if maps else None,
+                video_inputs=VideoInputs(maps.records(subject)) if maps else None,
             )
             for subject, of_subject in features.items()
         }

@@ -22,9 +22,9 @@ from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
 from pipelines.events.feature_sets import FEATURE_SETS, KEYPOINTS, LOOKS, MOTION, FeatureSet
 from pipelines.events.kernel_ridge import KernelRidge
-from pipelines.events.network_scorer import NetworkScorer, mean_scores
 from pipelines.events.tcn import RECEPTIVE_STEPS
-from pipelines.events.video_scorer import NetworkInputs, VideoScorer, with_probabilities
+from pipelines.events.temporal_scorer import TemporalScorer, mean_scores
+from pipelines.events.video_scorer import VideoInputs, VideoScorer, with_probabilities
 from pipelines.events.viterbi import NOTHING, OnlineViterbi, Run, runs
 from pipelines.features.frame_rates import RateRange
 from pipelines.features.motion_windows import CONTEXT
@@ -156,7 +156,7 @@ class EventDetector:
     # Events with more time steps than this are classified in pieces, to bound memory; 0: no limit.
     longest_steps: int = LONGEST_STEPS
     step_settings: StepSettings = field(default_factory=StepSettings)
-    network: NetworkScorer | None = None
+    temporal_network: TemporalScorer | None = None
     scenes: FloatArray | None = None  # of the training recordings, see `novelty`
     tracks: TrainingTracks | None = None  # None without keypoints, and in models of release 0.4
     # The training videos' smallest side and highest `novelty.flicker`; unknown up to release 0.5.
@@ -166,13 +166,17 @@ class EventDetector:
     frame_rates: RateRange | None = None  # of the training videos; unknown up to release 0.7
 
     @property
-    def ensemble(self) -> list[Scorer | NetworkScorer | VideoScorer]:
-        return [one for one in (*self.scorers, self.network, self.video_network) if one is not None]
+    def ensemble(self) -> list[Scorer | TemporalScorer | VideoScorer]:
+        return [
+            one
+            for one in (*self.scorers, self.temporal_network, self.video_network)
+            if one is not None
+        ]
 
     @property
     def context(self) -> int:
         """The number of steps on each side that affect a step's scores."""
-        return max(CONTEXT, RECEPTIVE_STEPS) if self.network else CONTEXT
+        return max(CONTEXT, RECEPTIVE_STEPS) if self.temporal_network else CONTEXT
 
     def uses(self, feature_set: FeatureSet) -> bool:
         return any(feature_set in scorer.feature_sets for scorer in self.ensemble)
@@ -189,10 +193,10 @@ class EventDetector:
         return msgspec.structs.replace(self.step_settings, keypoints=StepSettings().keypoints)
 
     def sources_of(self, source: StepSource) -> list[StepSource]:
-        """Return what a search extracts: the step features, the network's inputs, or both."""
+        """Return what a search extracts: the step features, the video network's inputs, or both."""
         sources = [source] if self.scorers else []
         if self.video_network:
-            sources.append(source.for_network(self.video_network.has_timed_pairs))
+            sources.append(source.for_video_network(self.video_network.has_timed_pairs))
         return sources
 
     def blocks_of(self, stored: Sequence[StoredSteps], subject: str) -> Iterator[StepFeatures]:
@@ -200,7 +204,7 @@ class EventDetector:
         blocks = stored[0].blocks(subject)
         if not self.video_network:
             return blocks
-        inputs = NetworkInputs(stored[-1].records(subject))
+        inputs = VideoInputs(stored[-1].records(subject))
         return with_probabilities(blocks, inputs.probabilities(self.video_network.graphs))
 
     @property
@@ -257,8 +261,8 @@ class EventDetector:
         parts = {"names.": self.rescorer.arrays()} if self.rescorer else {}
         if self.tracks:
             parts["tracks."] = self.tracks._asdict()
-        if self.network:
-            parts["network."] = dict(self.network.arrays())
+        if self.temporal_network:
+            parts["network."] = dict(self.temporal_network.arrays())
         if self.video_network:
             parts["video."] = dict(self.video_network.arrays())
         for feature_set, step_model, event_model, *shares in self.scorers:
@@ -286,7 +290,7 @@ class EventDetector:
             for feature_set in FEATURE_SETS
             if "moments.axes" in (of_set := below(_prefix(feature_set), arrays))
         ]
-        rescorer_arrays, network_arrays = below("names.", arrays), below("network.", arrays)
+        rescorer_arrays, temporal_arrays = below("names.", arrays), below("network.", arrays)
         video_arrays = below("video.", arrays)
         min_side_px, max_flicker = map(float, arrays.get("footage", (0.0, np.inf)))
         return cls(
@@ -300,7 +304,7 @@ class EventDetector:
             PlattScaling(*map(float, arrays["sureness"])),
             int(arrays["longest_steps"][0]) if "longest_steps" in arrays else 0,
             msgspec.json.decode(bytes(arrays.get("step_settings", b"{}")), type=StepSettings),
-            NetworkScorer.restore(network_arrays) if network_arrays else None,
+            TemporalScorer.restore(temporal_arrays) if temporal_arrays else None,
             arrays["scenes"].astype(np.float32) if "scenes" in arrays else None,
             TrainingTracks(**of_tracks) if (of_tracks := below("tracks.", arrays)) else None,  # type: ignore[arg-type]
             min_side_px,

@@ -25,7 +25,7 @@ from pipelines.tracks.crops import TrackCrop, by_subject
 from pipelines.video.decoding import grey, resized
 
 if TYPE_CHECKING:
-    from pipelines.events.fit_detector import AnnotatedRecording  # slow to load
+    from pipelines.events.training_recordings import AnnotatedRecording  # slow to load
 
 # An event's duration is clamped to this range, keeping its centre.
 MAX_SECONDS, MIN_SECONDS = 20.0, 0.5

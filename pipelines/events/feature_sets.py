@@ -9,7 +9,7 @@
 | looks | appearance (DINOv2): postures and objects | between classes that differ only in motion |
 | keypoints | distances, angles and speeds of tracked keypoints | on objects that aren't tracked |
 
-The names are stored in model files. The sets' weights are cross-validated, see `fit_detector`.
+The names are stored in model files. The sets' weights are cross-validated, see `model_selection`.
 
 Shapes: T steps, C columns of one set, F features, E events.
 """
@@ -53,7 +53,7 @@ class FeatureSet(NamedTuple):
     # Maps the window means (N, windows, C) to feature vectors (N, F).
     features: Callable[[FloatArray], FloatArray] = _flattened
     is_standardised: bool = False  # whether to scale the features to unit variance before PCA
-    num_components: int = 64  # principal components that the network gets
+    num_components: int = 64  # principal components that the temporal network gets
 
     def of_steps(self, per_step: StepFeatures, steps: IntArray) -> Iterator[FloatArray]:
         """Yield the features (N, F) of sorted steps, in blocks of a few minutes."""

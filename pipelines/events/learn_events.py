@@ -17,19 +17,20 @@ from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, skipped_notes, 
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.recordings import Recording, check_testable, crop_mode_of
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
+from pipelines.events.calibration import fit_calibration, observed_detections
 from pipelines.events.detector import DEFAULT_CALIBRATION, ENCODER, DetectedEvent, EventDetector
 from pipelines.events.event_volumes import with_event_volumes
 from pipelines.events.feature_sets import KEYPOINTS
-from pipelines.events.fit_detector import (
-    AnnotatedRecording,
-    fit,
-    fit_calibration,
-    held_out_folds,
-    observed_detections,
+from pipelines.events.fit_detector import fit
+from pipelines.events.fit_with_video_network import (
+    FoldVideoNetwork,
+    alone,
+    combined,
+    with_out_of_fold,
 )
-from pipelines.events.fit_with_network import FoldNetwork, alone, combined, with_out_of_fold
 from pipelines.events.novelty import flicker, sampled_frame_rates
 from pipelines.events.search_cost import minutes_per_hour
+from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.features.appearance import read_encoder
 from pipelines.features.frame_rates import rate_range
 from pipelines.features.step_settings import StepSettings, choose_step_settings
@@ -173,14 +174,14 @@ class Variant(NamedTuple):
     name: str
     agreement: Agreement
     minutes_per_hour: float  # CPU time of a search
-    network_weight: float
+    video_network_weight: float
 
 
 def read_variants(tested: Path) -> list[Variant]:
     return msgspec.json.decode(read_stamp(tested).get("variants", "[]"), type=list[Variant])
 
 
-WITHOUT_NETWORK, COMBINED, FAST = "without the network", "combined", "the network alone"
+WITHOUT_VIDEO_NETWORK, COMBINED, FAST = "without the network", "combined", "the network alone"
 RESULTS_VERSION = 5
 
 
@@ -222,13 +223,13 @@ def main(args: LearnEvents) -> None:
     annotated = with_event_volumes(
         [one for _, crops in read for one in crops.values()], args.seed, args.threads
     )
-    networks = [*map(FoldNetwork.read, args.networks)]
-    if networks:
-        annotated = [with_out_of_fold(one, networks) for one in annotated]
-    results = learn_and_test(annotated, partial(_detectors, args, networks))
+    video_networks = [*map(FoldVideoNetwork.read, args.networks)]
+    if video_networks:
+        annotated = [with_out_of_fold(one, video_networks) for one in annotated]
+    results = learn_and_test(annotated, partial(_detectors, args, video_networks))
     *_, (detector, detected) = results.values()
     tested, variants = [*_tested(read, iter(detected))], []
-    if networks:
+    if video_networks:
         usable = sources_of(args.root, [recording for recording, _ in read], steps)
         longest = max(usable, key=lambda source: source.seconds)
         variants = [
@@ -279,15 +280,17 @@ def main(args: LearnEvents) -> None:
 
 
 def _detectors(
-    args: LearnEvents, networks: Sequence[FoldNetwork], recordings: Sequence[AnnotatedRecording]
+    args: LearnEvents,
+    video_networks: Sequence[FoldVideoNetwork],
+    recordings: Sequence[AnnotatedRecording],
 ) -> dict[str, EventDetector]:
     """Return the detectors to compare, by name. The last is the model."""
     if args.is_fast:
-        return {FAST: alone(recordings, networks)}
+        return {FAST: alone(recordings, video_networks)}
     fitted = fit(recordings, args.seed)
-    detectors = {WITHOUT_NETWORK: fitted.detector}
-    if networks:
-        detectors[COMBINED] = combined(fitted, networks)
+    detectors = {WITHOUT_VIDEO_NETWORK: fitted.detector}
+    if video_networks:
+        detectors[COMBINED] = combined(fitted, video_networks)
     return detectors
 
 

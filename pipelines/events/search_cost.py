@@ -9,7 +9,7 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
 from pipelines.events.detector import EventDetector
 from pipelines.events.event_volumes import event_volume
-from pipelines.events.video_scorer import NetworkInputs, with_probabilities
+from pipelines.events.video_scorer import VideoInputs, with_probabilities
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.extract_steps import Extractor, crops_of
 from pipelines.features.step_source import StepSource
@@ -38,8 +38,8 @@ def minutes_per_hour(
             by_subject(crops).values(), inputs[0], inputs[-1], strict=True
         ):
             blocks = [features]
-            if network := detector.video_network:
-                probabilities = NetworkInputs(maps).probabilities(network.graphs)
+            if video_network := detector.video_network:
+                probabilities = VideoInputs(maps).probabilities(video_network.graphs)
                 blocks = [*with_probabilities(blocks, probabilities)]
             detector.find(blocks[0], partial(event_volume, Path(source.video), crop=crop))
         return float(inputs[0].shape[1] * source.steps.step_seconds / 3600)

@@ -12,13 +12,14 @@ from msgspec.structs import replace
 
 from pipelines.data.own.recordings import Recording
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
-from pipelines.events.fit_detector import Training, held_out_folds
-from pipelines.events.fit_with_network import MIN_BACKGROUND, FoldNetwork
+from pipelines.events.fit_with_video_network import VIDEO_NETWORK_BACKGROUND, FoldVideoNetwork
 from pipelines.events.tcn import sampling_weights
+from pipelines.events.training_recordings import held_out_folds
+from pipelines.events.training_set import TrainingSet
 from pipelines.events.video_network import StepClassification, VideoNetwork
-from pipelines.features.network_inputs import COLOURS, HORIZONTAL_CHANNELS, INPUT_SHAPE
 from pipelines.features.step_settings import StepSettings
 from pipelines.features.step_store import by_recording
+from pipelines.features.video_network_inputs import COLOURS, HORIZONTAL_CHANNELS, INPUT_SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.models.device import check_precision
@@ -62,7 +63,7 @@ def main(args: TrainNetwork) -> None:
     folds = held_out_folds(annotated, args.recipe.num_folds)
     held = folds[args.fold] if args.fold < len(folds) else []
     held_out = {annotated[index].path for index in held}
-    training = Training(annotated, seed)
+    training = TrainingSet(annotated, seed)
     sequences = Sequences(training, held_out, args.recipe.horizontal_flip)
     network = VideoNetwork(training.tiers, args.recipe.dropout)
     network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
@@ -73,7 +74,7 @@ def main(args: TrainNetwork) -> None:
         network.raise_background([background_factor(targets[:, tier]) for tier in training.tiers])
     examples = (torch.randn(length, *INPUT_SHAPE) for length in (150, 200))
     graph = onnx_bytes(network, Signature("inputs", {0: "steps"}, ["probabilities"], *examples), {})
-    trained = FoldNetwork(graph, training.classes, sorted(held_out), args.timed_pairs)
+    trained = FoldVideoNetwork(graph, training.classes, sorted(held_out), args.timed_pairs)
     trained.write(args.out, args.stamp())
     checkpoints.clear()
 
@@ -81,7 +82,7 @@ def main(args: TrainNetwork) -> None:
 class Sequences:
     """Draws augmented intervals around labelled steps. Only their targets are held in memory."""
 
-    def __init__(self, training: Training, held_out: set[str], may_flip: bool) -> None:
+    def __init__(self, training: TrainingSet, held_out: set[str], may_flip: bool) -> None:
         self._recordings, self._may_flip = training.recordings, may_flip
         self._borders = np.cumsum([0, *map(len, training.targets)])
         self.targets = np.concatenate(training.targets)
@@ -101,8 +102,8 @@ class Sequences:
         steps = anchor + np.rint(offsets * np.exp(rng.uniform(-MAX_SPEED, MAX_SPEED))).astype(int)
         is_outside = (steps < first) | (steps >= end)
         targets = self.targets[steps.clip(first, end - 1)]
-        assert recording.network_inputs
-        inputs = augmented(recording.network_inputs.at(steps - first), rng, self._may_flip)
+        assert recording.video_inputs
+        inputs = augmented(recording.video_inputs.at(steps - first), rng, self._may_flip)
         inputs[is_outside], targets[is_outside] = 0, np.nan
         return recording.path, inputs, targets
 
@@ -157,10 +158,10 @@ def _train(
 
 
 def background_factor(targets: FloatArray) -> float:
-    """Return the factor that raises a tier's background to `MIN_BACKGROUND`; targets are (T, K)."""
+    """Return the factor that raises the background of (T, K) to `VIDEO_NETWORK_BACKGROUND`."""
     is_event = (targets > 0).any(axis=1)
     is_background = (targets == 0).any(axis=1) & ~is_event
-    factor = MIN_BACKGROUND * int(is_event.sum()) / max(int(is_background.sum()), 1)
+    factor = VIDEO_NETWORK_BACKGROUND * int(is_event.sum()) / max(int(is_background.sum()), 1)
     return float(np.clip(factor, 1, MAX_BACKGROUND_FACTOR))
 
 

@@ -13,7 +13,7 @@ import torch
 from torch import Tensor, nn
 
 from pipelines.events.video_scorer import CONTEXT_STEPS
-from pipelines.features.network_inputs import INPUT_SHAPE
+from pipelines.features.video_network_inputs import INPUT_SHAPE
 from pipelines.training.tasks import Batch, Task
 
 NUM_CHANNELS = 64

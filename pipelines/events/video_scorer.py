@@ -13,11 +13,11 @@ from typing import NamedTuple, Self
 import numpy as np
 
 from pipelines.events.feature_sets import FeatureSet
-from pipelines.events.network_scorer import mean_scores
+from pipelines.events.temporal_scorer import mean_scores
 from pipelines.events.viterbi import Run
-from pipelines.features.network_inputs import COLOURS
 from pipelines.features.step_features import StepFeatures, absent_steps, field_names, step_features
 from pipelines.features.step_store import StoredRecords
+from pipelines.features.video_network_inputs import COLOURS
 from pipelines.io.arrays import Arrays, FloatArray, IntArray
 from pipelines.models.onnx_runtime import open_session
 
@@ -31,7 +31,7 @@ COLOUR_FLOOR = 2.0
 _session = lru_cache(16)(partial(open_session, weights={}))
 
 
-class NetworkInputs:
+class VideoInputs:
     """The normalised inputs of one recording or tracked animal, read an interval at a time."""
 
     def __init__(self, records: StoredRecords | StepFeatures) -> None:
@@ -91,7 +91,7 @@ def with_probabilities(
 
 
 class VideoScorer(NamedTuple):
-    """An ensemble of networks, and its weights among the detector's scorers."""
+    """An ensemble of video networks, and its weights among the detector's scorers."""
 
     graphs: Sequence[bytes]
     outputs: Sequence[int]  # for each class of the detector, its index among the network's

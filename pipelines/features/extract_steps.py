@@ -4,10 +4,10 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from pipelines.features.appearance import ImageEncoder, read_encoder
-from pipelines.features.network_inputs import read_network_inputs
 from pipelines.features.step_features import StepFeatures, read_step_features
 from pipelines.features.step_source import StepSource
 from pipelines.features.step_store import Digests, is_worth_retrying, problem_of, write_part
+from pipelines.features.video_network_inputs import read_video_inputs
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.io.progress import Progress
@@ -83,7 +83,7 @@ class Extractor:
         """Compute the features of some steps; see `read_step_features`."""
         video, steps = Path(source.video), source.steps
         if steps.is_for_network:
-            return read_network_inputs(video, steps, crops, reached, start, stop)
+            return read_video_inputs(video, steps, crops, reached, start, stop)
         # Models in float32 keep their exact answers.
         ignores_noise = source.looks_precision == "int8"
         return read_step_features(

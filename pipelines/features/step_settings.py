@@ -30,8 +30,8 @@ class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     landmarks: tuple[str, ...] = ()  # keypoints of the arena, which are left out of the crops
     completes_poses: bool = False  # see `keypoint_features`; False in models of release 0.4
     uses_video: bool = True  # False for a model of keypoints alone
-    is_for_network: bool = False  # `network_inputs` instead of `step_features`
-    has_timed_pairs: bool = False  # of `network_inputs`; see the setting `timed_pairs`
+    is_for_network: bool = False  # `video_network_inputs` instead of `step_features`
+    has_timed_pairs: bool = False  # of `video_network_inputs`; see the setting `timed_pairs`
 
 
 def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepSettings:

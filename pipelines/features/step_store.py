@@ -14,9 +14,9 @@ from numpy.lib.recfunctions import repack_fields
 
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.motion_windows import BLOCK_STEPS
-from pipelines.features.network_inputs import RECORD
 from pipelines.features.step_features import StepFeatures, field_names
 from pipelines.features.step_source import COMMAND, StepSource, video_digest
+from pipelines.features.video_network_inputs import RECORD
 from pipelines.io import hdf5
 from pipelines.io.errors import ContractError, UnreadableVideoError, check_still_there, remedy
 from pipelines.tracks.track_files import files_of
@@ -38,7 +38,7 @@ class StepsLayout:
 
     subject: Annotated[str, "subjects"]  # Name of the track; empty for the whole frame or group.
     # One record per time step, with the float16 fields of `pipelines.features.step_features`.
-    # With the setting `is_for_network`, it has those of `pipelines.features.network_inputs`.
+    # With the setting `is_for_network`, it has those of `pipelines.features.video_network_inputs`.
     # Missing if the part has no steps.
     features: Annotated[np.void, "subjects, steps"]
     problem: str  # Why the recording cannot be used, as `kind: detail`; otherwise empty.

@@ -30,7 +30,6 @@ DISPLAY_NAMES = {
     "amounts": "frame differences",
     "places": "position",
     "looks": "appearance",
-    "network": "temporal network",
 }
 
 

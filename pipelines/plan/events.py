@@ -110,7 +110,9 @@ def network_parts(plan: Plan, target: str, stage: str) -> list[str]:
     if not has_network(plan, target):
         return []
     timed_pairs = plan.stages[train_network(plan, target)].settings.get("timed_pairs", False)
-    return parts_of(plan, extract_steps(plan, source_of(plan, stage).for_network(timed_pairs)))
+    return parts_of(
+        plan, extract_steps(plan, source_of(plan, stage).for_video_network(timed_pairs))
+    )
 
 
 @addressed(VIDEO_NETWORKS)
@@ -128,7 +130,9 @@ def train_network(plan: Plan, target: str) -> Stage:
     settings["recipe"] = plan.setting(preset, "video_network")
 
     def stage_of(timed_pairs: bool) -> Stage:
-        sources = [source.for_network(timed_pairs) for source in _sources(plan, target, steps)]
+        sources = [
+            source.for_video_network(timed_pairs) for source in _sources(plan, target, steps)
+        ]
         maps = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
         return Stage(settings | {"timed_pairs": timed_pairs}, "train_network", maps=maps)
 
@@ -192,7 +196,7 @@ def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = Fa
     for source in sources if is_forced and not plan.datasets.is_dry else ():
         _remove_outdated_parts(source)
         for timed_pairs in (True, False):
-            _remove_outdated_parts(source.for_network(timed_pairs))
+            _remove_outdated_parts(source.for_video_network(timed_pairs))
     settings = _recording_settings(plan, target, steps)
     stage = Stage(settings, features=parts, looks_encoder=_encoder_file(plan, target))
     if has_network(plan, target):

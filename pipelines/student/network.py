@@ -9,7 +9,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from pipelines.features.network_inputs import MAP_SHAPE, NOISE_LEVELS
+from pipelines.features.video_network_inputs import MAP_SHAPE, NOISE_LEVELS
 from pipelines.inference.student_member import GRID
 from pipelines.models.backbones import Backbone, initialise_weights
 from pipelines.models.heads import Classifier

@@ -21,7 +21,7 @@ from pipelines.classifiers.motion_similarity import NUM_FOLDS
 from pipelines.classifiers.unlabelled_clips import UnlabelledUse
 from pipelines.data.manifest import read_manifest
 from pipelines.evaluation import prediction_store
-from pipelines.features.network_inputs import HORIZONTAL_CHANNELS, MAP_SHAPE
+from pipelines.features.video_network_inputs import HORIZONTAL_CHANNELS, MAP_SHAPE
 from pipelines.inference.student_member import NUM_PAIRS
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 from pipelines.io.atomic import write_bytes

@@ -28,7 +28,7 @@ FEATURE_NAMES = {
     "encoder": "frozen encoder",
 }
 # The column `backbone` of methods that do not train the table's network.
-WITHOUT_NETWORK = {
+WITHOUT_VIDEO_NETWORK = {
     "idt_svm": "trajectories",
     STUDENT: "small 3D network and frozen image network",
     **{name: FEATURE_NAMES[method.sees] for name, method in FEATURE_METHODS.items()},
@@ -169,6 +169,6 @@ def _printed_line(item: Printed) -> publication.Row:
 
 
 def _network_cells(row: RowConfig) -> publication.Row:
-    if row.method in WITHOUT_NETWORK:
-        return {"backbone": WITHOUT_NETWORK[row.method]}
+    if row.method in WITHOUT_VIDEO_NETWORK:
+        return {"backbone": WITHOUT_VIDEO_NETWORK[row.method]}
     return {"backbone": row.backbone, "frames": row.num_frames, "resolution": row.resolution}

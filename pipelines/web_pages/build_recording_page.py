@@ -85,10 +85,10 @@ def network_summary(plain: Variant, combined: Variant, fast: Variant) -> str:
         score_text(one.agreement.time_f1.value) for one in (plain, combined, fast)
     )
     verdict = "Cross-validation gave the video network no weight, so the model omits it."
-    if combined.network_weight:
+    if combined.video_network_weight:
         verdict = (
-            f"The video network has a weight of {100 * combined.network_weight:.0f} %: F1 by time "
-            f"is {after} % with it and {before} % without."
+            f"The video network has a weight of {100 * combined.video_network_weight:.0f} %: "
+            f"F1 by time is {after} % with it and {before} % without."
         )
     return (
         f"{verdict} The fast model's F1 by time is {alone} %. It takes {fast.minutes_per_hour:.1f} "

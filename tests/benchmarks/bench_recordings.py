@@ -15,7 +15,7 @@ import av
 import cv2
 
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.events import fit_detector
+from pipelines.events import fit_detector, model_selection
 from pipelines.events.detector import ENCODER
 from pipelines.inference.event_member import EventsConfig
 from pipelines.inference.model import ModelConfig
@@ -84,7 +84,7 @@ def write_long(path, sources, minutes):
 @cache
 def model(name, rescores):
     """Write a model that uses appearance. The slowest kind also re-scores each event."""
-    with patch.object(fit_detector, "MIN_WEIGHT", 0):
+    with patch.object(model_selection, "MIN_WEIGHT", 0):
         detector, encoder = fit_detector.learn(recordings(name)), fetched_encoder()
     if not (detector.uses_appearance and detector.rescorer):
         raise RuntimeError("this model leaves something out, so its time would be too short")

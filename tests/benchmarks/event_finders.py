@@ -23,8 +23,9 @@ from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.events.event_volumes import with_event_volumes
-from pipelines.events.fit_detector import AnnotatedRecording, held_out_folds, learn
+from pipelines.events.fit_detector import learn
 from pipelines.events.learn_events import MAX_FOLDS, read_tested
+from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.features import fetch_encoder
 from pipelines.features.appearance import ImageEncoder, read_encoder
 from pipelines.features.step_settings import choose_step_settings

@@ -14,8 +14,9 @@ import numpy as np
 
 from pipelines.annotations.timed_events import Event
 from pipelines.events.detector import DetectedEvent
-from pipelines.events.fit_detector import AnnotatedRecording, learn
+from pipelines.events.fit_detector import learn
 from pipelines.events.learn_events import learn_and_test
+from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.observations.metrics import Agreement, agreement, by_group, matches, tally
 from tests.benchmarks.event_finders import read
 

@@ -21,8 +21,9 @@ from pipelines.annotations import intervals
 from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
 from pipelines.events.annotated_recordings import with_confirmed
 from pipelines.events.detector import EventDetector
-from pipelines.events.fit_detector import AnnotatedRecording, held_out_folds, learn
+from pipelines.events.fit_detector import learn
 from pipelines.events.questions import Questions, question_seconds
+from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.observations import metrics
 from tests.benchmarks.event_finders import ENCODER, read

@@ -14,7 +14,8 @@ from sklearn.preprocessing import StandardScaler
 from sklearn.svm import SVC
 
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events.fit_detector import AnnotatedRecording, exclusive_tiers
+from pipelines.events.targets import exclusive_tiers
+from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.events.viterbi import runs
 from pipelines.features.step_settings import STEP_SECONDS
 

@@ -2,8 +2,9 @@ import numpy as np
 import pytest
 
 from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.events.fit_detector import AnnotatedRecording, learn
+from pipelines.events.fit_detector import learn
 from pipelines.events.novelty import flicker
+from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.features.step_features import read_step_features
 from pipelines.features.step_settings import StepSettings
 from pipelines.inference.event_member import EventsConfig

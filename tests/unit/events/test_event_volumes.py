@@ -10,7 +10,8 @@ import safetensors.numpy
 from pipelines.annotations.timed_events import Event
 from pipelines.events.detector import EventDetector
 from pipelines.events.event_volumes import event_volume, with_event_volumes
-from pipelines.events.fit_detector import AnnotatedRecording, learn
+from pipelines.events.fit_detector import learn
+from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.features.motion_volume import MOTION, SHAPE
 from tests.unit.events.test_detector import marked
 

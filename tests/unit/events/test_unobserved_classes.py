@@ -5,8 +5,10 @@ import pytest
 
 from pipelines.data.own.recordings import Recording
 from pipelines.events import learn_events, smoothing
+from pipelines.events.calibration import fit_calibration
 from pipelines.events.detector import DetectedEvent
-from pipelines.events.fit_detector import exclusive_tiers, fit_calibration, learn, per_step_targets
+from pipelines.events.fit_detector import learn
+from pipelines.events.targets import exclusive_tiers, per_step_targets
 from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.observations.metrics import agreement
 from pipelines.web_pages.build_recording_page import budgets

@@ -7,15 +7,22 @@ import pytest
 import torch
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events import fit_with_network, train_network, video_network
+from pipelines.events import fit_with_video_network, train_network, video_network
 from pipelines.events.detector import EventDetector
-from pipelines.events.fit_detector import AnnotatedRecording, Training, fit
-from pipelines.events.fit_with_network import FoldNetwork
-from pipelines.events.video_scorer import CONTEXT_STEPS, NetworkInputs, with_probabilities
-from pipelines.features.network_inputs import INPUT_SHAPE, RECORD, motion_maps, read_network_inputs
+from pipelines.events.fit_detector import fit
+from pipelines.events.fit_with_video_network import FoldVideoNetwork
+from pipelines.events.training_recordings import AnnotatedRecording
+from pipelines.events.training_set import TrainingSet
+from pipelines.events.video_scorer import CONTEXT_STEPS, VideoInputs, with_probabilities
 from pipelines.features.step_features import read_step_features
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.features.step_store import Digests, StoredSteps, write_part
+from pipelines.features.video_network_inputs import (
+    INPUT_SHAPE,
+    RECORD,
+    motion_maps,
+    read_video_inputs,
+)
 from pipelines.models.onnx_export import Signature, onnx_bytes
 from pipelines.student import network as student
 from pipelines.tracks.crops import TrackCrop
@@ -43,7 +50,7 @@ def test_inputs_have_the_steps_of_the_features_in_any_parts(tmp_path, make_video
     video = make_video(tmp_path / "a.avi", num_frames=70)
 
     def read(**part):
-        return np.concatenate([*read_network_inputs(video, step_seconds, **part)], axis=1)
+        return np.concatenate([*read_video_inputs(video, step_seconds, **part)], axis=1)
 
     (features,) = read_step_features(video, StepSettings(step_seconds))
     assert read().shape == features.shape
@@ -58,11 +65,11 @@ def test_each_animal_has_its_own_crop_and_none_where_it_is_lost(tmp_path, make_v
     fixed = TrackCrop("fixed", np.array([8, 8], np.float32), (24, 18), frame_times(video))
     crops = [fixed, fixed._replace(subject="lost", corners=corners)]
 
-    ((of_fixed, of_lost),) = read_network_inputs(video, STEP_SECONDS, crops)
+    ((of_fixed, of_lost),) = read_video_inputs(video, STEP_SECONDS, crops)
 
     assert not np.array_equal(of_fixed["maps"][0], of_lost["maps"][0])
     assert (of_fixed["absent"].sum(), of_lost["absent"][0], of_lost["absent"][-1]) == (0, 0, 1)
-    assert not NetworkInputs(of_lost).at(np.array([len(of_lost) - 1])).any()
+    assert not VideoInputs(of_lost).at(np.array([len(of_lost) - 1])).any()
 
 
 def test_an_interval_is_read_across_parts_and_features_leave_out_the_maps(tmp_path):
@@ -78,7 +85,7 @@ def test_an_interval_is_read_across_parts_and_features_leave_out_the_maps(tmp_pa
 
 def test_blocks_are_scored_like_the_whole_recording(monkeypatch):
     torch.manual_seed(0)
-    network, inputs = video_network.VideoNetwork([[2, 0], [1]], 0.3), NetworkInputs(records(150))
+    network, inputs = video_network.VideoNetwork([[2, 0], [1]], 0.3), VideoInputs(records(150))
     examples = (torch.randn(length, *INPUT_SHAPE) for length in (20, 30))
     graph = onnx_bytes(network, Signature("inputs", {0: "steps"}, ["out"], *examples), {})
     monkeypatch.setattr("pipelines.events.video_scorer.BLOCK_STEPS", 40)
@@ -126,10 +133,10 @@ def test_sequences_never_come_from_held_out_recordings_and_match_their_targets()
     def annotated(path):
         steps = np.zeros(NUM_STEPS, RECORD)
         steps["maps"][50:100, ..., 4] = 100
-        events, inputs = [Event(10, 20, "a")], NetworkInputs(steps)
-        return AnnotatedRecording(steps, path, events, [(0, 30)], path=path, network_inputs=inputs)
+        events, inputs = [Event(10, 20, "a")], VideoInputs(steps)
+        return AnnotatedRecording(steps, path, events, [(0, 30)], path=path, video_inputs=inputs)
 
-    sequences = train_network.Sequences(Training([*map(annotated, "xyz")], 0), {"y"}, True)
+    sequences = train_network.Sequences(TrainingSet([*map(annotated, "xyz")], 0), {"y"}, True)
     drawn = [sequences.draw(np.random.default_rng(seed)) for seed in range(30)]
 
     assert {path for path, *_ in drawn} == {"x", "z"}
@@ -164,7 +171,7 @@ def test_only_rare_background_is_raised():
 
 
 CLASSES = ["other", "rise", "sink"]
-NETWORKS = [FoldNetwork(b"graph", CLASSES, [])]
+NETWORKS = [FoldVideoNetwork(b"graph", CLASSES, [])]
 
 
 def with_network(one, shown_events):
@@ -178,7 +185,7 @@ def with_network(one, shown_events):
 def test_a_network_that_adds_nothing_is_omitted():
     fitted = fit([with_network(marked(seed), []) for seed in range(4)], 0)
 
-    assert fit_with_network.combined(fitted, NETWORKS).video_network is None
+    assert fit_with_video_network.combined(fitted, NETWORKS).video_network is None
 
 
 def test_a_network_that_sees_more_gets_weight_and_is_stored():
@@ -189,8 +196,8 @@ def test_a_network_that_sees_more_gets_weight_and_is_stored():
     training, new = [*map(invisible, range(4))], invisible(7)
 
     for detector in (
-        fit_with_network.combined(fit(training, 0), NETWORKS),
-        fit_with_network.alone(training, NETWORKS),
+        fit_with_video_network.combined(fit(training, 0), NETWORKS),
+        fit_with_video_network.alone(training, NETWORKS),
     ):
         restored = EventDetector.restore(detector.arrays(), detector.classes)
         assert restored.video_network == detector.video_network
@@ -202,12 +209,12 @@ def test_a_recording_is_scored_only_by_the_network_that_held_it_out(tmp_path, mo
     def probabilities(self, graphs):
         return np.full((NUM_STEPS, 3), len(b"".join(graphs)))
 
-    monkeypatch.setattr(NetworkInputs, "probabilities", probabilities)
+    monkeypatch.setattr(VideoInputs, "probabilities", probabilities)
     paths = [Path(tmp_path, name) for name in "ab"]
-    FoldNetwork(b"1", CLASSES, ["x.mp4"]).write(paths[0], {})
-    FoldNetwork(b"22", CLASSES, ["y.mp4"]).write(paths[1], {})
-    one = marked(0)._replace(path="y.mp4", network_inputs=NetworkInputs(records(1)))
+    FoldVideoNetwork(b"1", CLASSES, ["x.mp4"]).write(paths[0], {})
+    FoldVideoNetwork(b"22", CLASSES, ["y.mp4"]).write(paths[1], {})
+    one = marked(0)._replace(path="y.mp4", video_inputs=VideoInputs(records(1)))
 
-    scored = fit_with_network.with_out_of_fold(one, [*map(FoldNetwork.read, paths)])
+    scored = fit_with_video_network.with_out_of_fold(one, [*map(FoldVideoNetwork.read, paths)])
 
     assert (scored.features["video_network"] == 2).all()

@@ -6,7 +6,8 @@ import pytest
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.cli.main import build_parser, main
 from pipelines.data.own.csv_adapter import annotated_recordings
-from pipelines.events.fit_detector import AnnotatedRecording, learn
+from pipelines.events.fit_detector import learn
+from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.features.step_features import read_step_features
 from pipelines.features.step_settings import StepSettings
 from pipelines.inference.event_member import EventsConfig

@@ -20,7 +20,7 @@ from pipelines.events.annotated_recordings import _training_data
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
-from pipelines.events.fit_detector import with_annotated_intervals
+from pipelines.events.training_recordings import with_annotated_intervals
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.observations.time_budget import budget_bytes, budget_rows

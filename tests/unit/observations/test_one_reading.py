@@ -23,7 +23,8 @@ from pipelines.events.annotated_recordings import _training_data
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
-from pipelines.events.fit_detector import per_step_targets, with_annotated_intervals
+from pipelines.events.targets import per_step_targets
+from pipelines.events.training_recordings import with_annotated_intervals
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.observations.reading import read_input, read_observations
 from pipelines.settings.datasets import CsvOptions

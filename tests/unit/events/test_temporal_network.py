@@ -8,6 +8,7 @@ from pipelines.annotations.timed_events import Event
 from pipelines.events import fit_detector, tcn
 from pipelines.events.detector import EventDetector, StreamingDetector
 from pipelines.events.questions import Questions
+from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.features.motion_windows import NUM_SUMMARY
 from pipelines.features.step_features import step_features
 from pipelines.features.step_settings import StepSettings
@@ -59,9 +60,7 @@ def recording(seed):
         events.append(Event((first + 37) * STEP_SECONDS, (first + 47) * STEP_SECONDS, "ab"[cue]))
     features = step_features(motion=np.zeros((len(keypoints), NUM_SUMMARY)), keypoints=keypoints)
     whole, settings = [(0.0, len(features) * STEP_SECONDS)], StepSettings(STEP_SECONDS)
-    return fit_detector.AnnotatedRecording(
-        features, str(seed), events, whole, step_settings=settings
-    )
+    return AnnotatedRecording(features, str(seed), events, whole, step_settings=settings)
 
 
 def event_f1(detector):
@@ -73,13 +72,13 @@ def event_f1(detector):
 @pytest.fixture(scope="module")
 def detector():
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(fit_detector, "MIN_NETWORK_EVENTS", 3 * NUM_EVENTS)
+        patch.setattr(fit_detector, "MIN_TEMPORAL_EVENTS", 3 * NUM_EVENTS)
         return fit_detector.learn([*map(recording, range(3))])
 
 
 def test_only_the_network_uses_distant_context(detector):
     without_network = fit_detector.learn([*map(recording, range(3))])
-    assert without_network.network is None
+    assert without_network.temporal_network is None
     assert event_f1(without_network) < 80 < 95 < event_f1(detector)
 
 
@@ -114,7 +113,7 @@ def test_the_network_detects_point_events(monkeypatch):
         times = [((event.start + event.end) / 2, event.label) for event in one.events]
         return one._replace(events=[Event(time, time, label) for time, label in times])
 
-    monkeypatch.setattr(fit_detector, "MIN_NETWORK_EVENTS", 3 * NUM_EVENTS)
+    monkeypatch.setattr(fit_detector, "MIN_TEMPORAL_EVENTS", 3 * NUM_EVENTS)
     detector = fit_detector.learn([as_points(recording(seed)) for seed in range(3)])
     unseen = as_points(recording(9))
     events = detector.find(unseen.features)

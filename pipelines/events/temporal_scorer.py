@@ -49,15 +49,15 @@ def _columns(feature_set: FeatureSet, features: StepFeatures) -> FloatArray:
     return np.sqrt(columns) if feature_set is MOTION else columns
 
 
-def network_inputs(projections: Sequence[Projection], features: StepFeatures) -> FloatArray:
+def temporal_inputs(projections: Sequence[Projection], features: StepFeatures) -> FloatArray:
     """Return the concatenated components of each step; 0 where the animal is not tracked."""
     blocks = np.split(features, range(BLOCK_STEPS, len(features), BLOCK_STEPS))
     inputs = np.vstack([np.hstack([project(block) for project in projections]) for block in blocks])
     return inputs * ~absent_steps(features)[:, None]
 
 
-class NetworkScorer(NamedTuple):
-    """An ensemble of networks, and its weights among the detector's scorers."""
+class TemporalScorer(NamedTuple):
+    """An ensemble of temporal networks, and its weights among the detector's scorers."""
 
     projections: Sequence[Projection]
     networks: Sequence[tcn.Parameters]
@@ -66,7 +66,7 @@ class NetworkScorer(NamedTuple):
 
     @property
     def name(self) -> str:
-        return "network"
+        return "temporal network"
 
     @property
     def feature_sets(self) -> list[FeatureSet]:
@@ -84,7 +84,7 @@ class NetworkScorer(NamedTuple):
         """Return the class probabilities (N, K) of N > 0 sorted steps."""
         del by_motion
         first = max(0, steps[0] - tcn.RECEPTIVE_STEPS)
-        inputs = network_inputs(
+        inputs = temporal_inputs(
             self.projections, features[first : steps[-1] + tcn.RECEPTIVE_STEPS + 1]
         )
         scores = np.mean([tcn.predict(network, inputs) for network in self.networks], axis=0)

@@ -53,7 +53,7 @@ class _StepFrames(NamedTuple):
     shown: DeferredFrame  # gives the colours and the crop
 
 
-def read_network_inputs(
+def read_video_inputs(
     path: Path,
     settings: StepSettings,
     crops: Sequence[TrackCrop] = (),

@@ -1,7 +1,6 @@
 """Fit detectors with the video network: beside the other scorers, or alone as a fast model."""
 
 from collections.abc import Mapping, Sequence
-from copy import copy
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple, Self
@@ -11,8 +10,11 @@ import numpy as np
 from safetensors import SafetensorError, safe_open
 
 from pipelines.events.detector import EventDetector
-from pipelines.events.fit_detector import AnnotatedRecording, Fitted, Training
+from pipelines.events.fit_detector import Fitted
+from pipelines.events.model_selection import best_blend, best_smoothings
 from pipelines.events.novelty import training_scenes
+from pipelines.events.training_recordings import AnnotatedRecording
+from pipelines.events.training_set import TrainingSet
 from pipelines.events.video_scorer import VideoScorer, with_probabilities
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import write_bytes
@@ -30,10 +32,10 @@ MIN_GAIN = 30.0
 # Rarer background counts as this fraction of the event time, both in the network's calibration and
 # in the false positive rate by which thresholds are selected. Otherwise a few seconds of background
 # would raise the threshold until uncertain events are dropped.
-MIN_BACKGROUND = 1 / 3
+VIDEO_NETWORK_BACKGROUND = 1 / 3
 
 
-class FoldNetwork(NamedTuple):
+class FoldVideoNetwork(NamedTuple):
     """The video network of one fold. The graph is an array of bytes, the rest is metadata."""
 
     graph: bytes  # ONNX, from inputs (steps, 24, 32, 8) to probabilities (steps, classes).
@@ -58,16 +60,16 @@ class FoldNetwork(NamedTuple):
             return cls(file.get_tensor("graph").tobytes(), *values)
 
 
-_METADATA = FoldNetwork._fields[1:]
+_METADATA = FoldVideoNetwork._fields[1:]
 
 
 def with_out_of_fold(
-    recording: AnnotatedRecording, networks: Sequence[FoldNetwork]
+    recording: AnnotatedRecording, networks: Sequence[FoldVideoNetwork]
 ) -> AnnotatedRecording:
     """Add the probabilities of the network that held a recording out, which the fits below need."""
-    assert recording.network_inputs
+    assert recording.video_inputs
     if graphs := [one.graph for one in networks if recording.path in one.held_out]:
-        probabilities = recording.network_inputs.probabilities(graphs)
+        probabilities = recording.video_inputs.probabilities(graphs)
     else:  # It has only answers to `motion ask`, and is never evaluated.
         probabilities = np.zeros((len(recording.features), len(networks[0].classes)), np.float32)
     return recording._replace(
@@ -75,37 +77,38 @@ def with_out_of_fold(
     )
 
 
-def combined(fitted: Fitted, networks: Sequence[FoldNetwork]) -> EventDetector:
-    """Add the network to a detector, unless cross-validation gives it no weight."""
-    detector, training, scores = fitted.detector, copy(fitted.training), fitted.scores
-    training.min_background = MIN_BACKGROUND
-    scorer, network_scores = _scorer(training, networks)
+def combined(fitted: Fitted, networks: Sequence[FoldVideoNetwork]) -> EventDetector:
+    """Add the video network to a detector, unless cross-validation gives it no weight."""
+    detector, training, scores = fitted
+    scorer, video_scores = _scorer(training, networks)
     min_gain = MIN_GAIN / np.sqrt(sum(len(one.events) for one in training.recordings))
-    weight, blend = training.best_blend(scores, network_scores, WEIGHTS, min_gain)
+    weight, blend = best_blend(
+        training, scores, video_scores, WEIGHTS, min_gain, VIDEO_NETWORK_BACKGROUND
+    )
     if not weight:
         return detector
-    smoothings, _ = training.best_smoothings(blend, ignores_class=detector.rescorer is not None)
+    ignores_class = detector.rescorer is not None
+    smoothings, _ = best_smoothings(training, blend, ignores_class, VIDEO_NETWORK_BACKGROUND)
     return replace(
         detector,
         scorers=[one.scaled(1 - weight) for one in detector.scorers],
-        network=detector.network and detector.network.scaled(1 - weight),
+        temporal_network=detector.temporal_network and detector.temporal_network.scaled(1 - weight),
         video_network=scorer._replace(detection_weight=weight, classification_weight=weight),
         smoothings=smoothings,
     )
 
 
 def alone(
-    recordings: Sequence[AnnotatedRecording], networks: Sequence[FoldNetwork]
+    recordings: Sequence[AnnotatedRecording], networks: Sequence[FoldVideoNetwork]
 ) -> EventDetector:
-    """Return a detector with the network as its only scorer."""
-    training = Training(recordings, seed=0)
-    training.min_background = MIN_BACKGROUND
+    """Return a detector with the video network as its only scorer."""
+    training = TrainingSet(recordings, seed=0)
     scorer, scores = _scorer(training, networks)
     return EventDetector(
         training.classes,
         training.tiers,
         [],
-        training.best_smoothings(scores)[0],
+        best_smoothings(training, scores, min_background=VIDEO_NETWORK_BACKGROUND)[0],
         step_settings=recordings[0].step_settings,
         scenes=training_scenes([one.features for one in training.recordings]),
         video_network=scorer,
@@ -113,7 +116,7 @@ def alone(
 
 
 def _scorer(
-    training: Training, networks: Sequence[FoldNetwork]
+    training: TrainingSet, networks: Sequence[FoldVideoNetwork]
 ) -> tuple[VideoScorer, dict[int, FloatArray]]:
     """Return the scorer of the training's classes, and its scores of each recording."""
     outputs = [networks[0].classes.index(name) for name in training.classes]

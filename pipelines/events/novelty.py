@@ -75,7 +75,7 @@ def sampled_frame_rates(
     """Return the rate at which the step features see new frames, in equal parts of a recording.
 
     Repeats can be recognised only while something moves, so each part is measured where its
-    brightness changes most steadily.
+    brightness changes most steadily. Parts with less than half the highest activity are left out.
     """
     grids = (block["brightness"].astype(np.float32) for block in blocks)
     changes = np.concatenate([abs(np.diff(one, axis=0, prepend=one[:1])).max(1) for one in grids])
@@ -83,6 +83,7 @@ def sampled_frame_rates(
     activity = np.convolve(np.sqrt(changes), np.ones(sample_steps), "valid")
     num_parts = int(np.clip(len(changes) * step_seconds / MIN_PART_SECONDS, 1, MAX_RATE_SAMPLES))
     parts = np.array_split(np.arange(len(activity)), num_parts)
-    starts = [float(steps[activity[steps].argmax()] * step_seconds) for steps in parts]
+    peaks = np.array([steps[activity[steps].argmax()] for steps in parts])
+    starts = (step_seconds * peaks[activity[peaks] >= activity.max() / 2]).tolist()
     with open_motion(video, GREY_SIZE, step_seconds) as subsampled:
         return [min(rate_at(video, start), subsampled.fps) for start in starts]

@@ -52,6 +52,8 @@ COUNTING = "fast model on pairs by frame count"
 
 
 def write_copy(video, copy, rates, stored_rate):
+    if copy.exists():
+        return
     original = frame_times(video)
     turns = enumerate(np.arange(0, original.duration, 4))
     times = np.hstack([start + np.arange(0, 4, 1 / rates[n % len(rates)]) for n, start in turns])
@@ -131,8 +133,7 @@ def main(target, copies):
     for form in FORMS if copied else ():
         folder = Path("scratch/frame_rates", target, form)
         for one in copied:
-            if not (folder / one.path).exists():
-                write_copy(root / one.path, folder / one.path, *FORMS[form])
+            write_copy(root / one.path, folder / one.path, *FORMS[form])
         for one in read(folder, copied, steps, networks):
             rates[form] += sampled_frame_rates(
                 folder / one.path, [one.features], steps.step_seconds

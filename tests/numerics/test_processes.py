@@ -57,7 +57,7 @@ def test_processes_end_with_one_state(joint, objective):
 
 @pytest.mark.distributed
 @pytest.mark.parametrize(("objective", "name"), KEPT.items())
-def test_what_is_kept_is_compared_and_has_changed(joint, objective, name):
+def test_the_compared_buffers_change_in_training(joint, objective, name):
     # Guards the comparison above: batches are ragged, and nothing stands still.
     kept = joint[0][objective]["state"][name]
 

@@ -32,7 +32,7 @@ def write_recording(path, start, end):
         container.mux(stream.encode())
 
 
-def test_marked_recordings_teach_what_happens_when(workspace):
+def test_a_detector_is_trained_and_finds_events_in_a_new_recording(workspace):
     work = workspace(datasets={"days": {"root": "days", "fully_marked": True}})
     rows = ["video,start,end,label"]
     for number, start in enumerate((3, 5, 7, 8)):

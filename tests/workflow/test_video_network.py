@@ -1,18 +1,34 @@
-"""The video network from annotated recordings to a search with the fast model."""
+"""The video network from annotated recordings to a search with the fast and the combined model."""
 
 import html
+import re
+from contextlib import chdir
+from pathlib import Path
 
 import pandas as pd
 import pytest
 
 from pipelines import find_events, load_model
+from pipelines.events import fit_with_video_network, learn_events
 from pipelines.features import step_features
+from pipelines.io.command import filled
 from pipelines.io.errors import ConfigError
 from pipelines.labelling.ask_about_recordings import prepare
+from pipelines.plan.stage import Stage
+from tests.films import greys, write_film
 from tests.workflow.test_recordings import write_days
 
 
-def test_the_fast_model_learns_from_video_and_needs_no_flow(workspace, monkeypatch, tmp_path):
+def learn_with_a_fixed_weight(monkeypatch):
+    monkeypatch.setattr(fit_with_video_network, "WEIGHTS", (0.75,))
+    stage = Stage.read(Path("results/settings/learn_events/days/settings.json"))
+    files = {name: stage.made_from[name] for name in ("features", "maps", "networks")}
+    files["model"] = "results/events/days/model.safetensors"
+    files["tested"] = "results/events/days/tested.parquet"
+    learn_events.main(filled(learn_events.LearnEvents, stage.settings | files))
+
+
+def test_the_fast_and_the_combined_model_find_events(workspace, monkeypatch, tmp_path, caplog):
     (tmp_path / "data").mkdir()
     settings = write_days(tmp_path / "data")
     for dataset in settings["datasets"].values():
@@ -34,12 +50,43 @@ def test_the_fast_model_learns_from_video_and_needs_no_flow(workspace, monkeypat
     assert "video network" not in (work.folder / "results/days_model/README.md").read_text()
     assert len(pd.read_csv(work.folder / "results/events/days/new.csv")) == 1
 
+    with chdir(work.folder):
+        learn_with_a_fixed_weight(monkeypatch)
+    work.make("results/days.html", "results/events/days/new.csv")
+    assert "video network 75 %" in (work.folder / "results/days_model/README.md").read_text()
+    for events in (
+        pd.read_csv(work.folder / "results/events/days/new.csv"),
+        find_events(work.folder / "results/days_model", tmp_path / "data/new"),
+    ):
+        assert events[["start", "end"]].to_numpy().ravel() == pytest.approx([5, 10], abs=0.8)
+
+    # The fast model needs no flow.
     monkeypatch.delattr(step_features, "cell_motion")
     fast, video = load_model(work.folder / "results/days_fast"), tmp_path / "data/new/c.avi"
     events = find_events(fast, video)
     assert events["label"].tolist() == ["jump"]
     assert events[["start", "end"]].to_numpy()[0] == pytest.approx([5, 10], abs=0.8)
+    assert "frame rate" not in caplog.text
+    find_events(fast, write_film(tmp_path / "slow.avi", greys(20), fps=2))
+    assert "frame rate" in caplog.text
     with pytest.raises(ConfigError, match="fast model"):
         fast.predict(video)
     with pytest.raises(ConfigError, match="fast model"):
         prepare(work.folder / "results/days_fast", tmp_path / "data/days")
+
+
+def test_a_network_of_release_0_7_is_kept_until_timed_pairs_is_set(workspace):
+    work = workspace()
+    settings = write_days(work.folder) | {"targets": {"days": {"network": True}}}
+
+    def stage(timed_pairs):
+        settings["presets"]["cpu"]["timed_pairs"] = timed_pairs
+        answer = work.snakemake("results/days_fast/config.json", "-n", overlay=settings)
+        return re.search(r"results/video_network/(\w+)/fold", answer.stdout)[1]
+
+    new, legacy = stage(None), stage(False)
+    folder = work.folder / "results/video_network" / legacy
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "fold0.safetensors").touch()
+
+    assert stage(None) == legacy != new == stage(True)

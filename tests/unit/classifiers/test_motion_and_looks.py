@@ -25,7 +25,7 @@ def seen(per_class, moves, looks, seed):
 
 
 @pytest.mark.parametrize(("moves", "looks"), [(True, False), (False, True), (True, True)])
-def test_what_tells_the_classes_decides(moves, looks):
+def test_motion_or_appearance_alone_can_separate_the_classes(moves, looks):
     volumes, features, labels, groups = seen(8, moves, looks, 0)
     asked, shown, expected, _ = seen(5, moves, looks, 1)
 

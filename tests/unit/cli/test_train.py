@@ -58,7 +58,7 @@ def test_any_folder_can_be_trained_on(folders, folder, name):
     assert settings.targets[name]["final_labels"] == "all"
 
 
-def test_a_second_call_goes_on_from_what_is_there(folders):
+def test_a_second_call_resumes_the_project(folders):
     clips, recordings = folders("clips", "recordings")
     write_settings(clips, None, None)
     path = Path("clips.yaml")
@@ -101,7 +101,7 @@ def test_results_of_other_clips_are_not_overwritten(folders):
     assert write_settings(other, None, "Second try")[0] == "second_try"
 
 
-def test_a_try_that_made_nothing_does_not_keep_the_name(folders):
+def test_a_run_without_results_does_not_reserve_its_name(folders):
     wrong, right = folders("one/clips", "other/clips")
     write_settings(wrong, None, None)
 

@@ -39,7 +39,7 @@ def judged(monkeypatch):
 
 @pytest.mark.parametrize("options", [[], ["--every", "500ms"]])
 @pytest.mark.parametrize("command", ["predict", "embed"])
-def test_a_call_that_was_stopped_goes_on_where_it_was(motion, videos, judged, command, options):
+def test_an_interrupted_command_resumes(motion, videos, judged, command, options):
     motion(command, videos, "-o", "whole.parquet", *options)
     every = judged()
     judged.stop_at = 3

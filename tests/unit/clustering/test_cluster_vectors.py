@@ -120,7 +120,7 @@ def test_all_videos_are_assigned_to_clusters_of_a_bounded_sample(workspace):
         assert len(set(zip(run, (workspace.classes[name] for name in video_ids), strict=True))) == 3
 
 
-def test_what_cannot_go_well_is_refused(workspace):
+def test_invalid_input_is_refused(workspace):
     for wrong in ({"num_clusters": 25}, {"max_fit_videos": 2}):
         with pytest.raises(ConfigError):
             workspace.run(**wrong)

@@ -49,7 +49,7 @@ def test_few_clips_are_grouped_in_pairs_at_least(workspace):
     assert len(read_clusters(workspace.fit(num_clusters=100)).clustering.centres) == 24
 
 
-def test_what_cannot_go_well_is_refused(workspace):
+def test_invalid_input_is_refused(workspace):
     with pytest.raises(ConfigError):
         workspace.fit(max_fit_units=3)
     workspace.write_lists(workspace.shards, ["elsewhere"])

@@ -23,7 +23,7 @@ def test_listing_goes_through_the_adapter_and_ids_begin_with_the_dataset(table, 
     assert [(item.video_id, item.kind) for item in listing.problems] == [("mine/new", "unlisted")]
 
 
-def test_what_a_rule_will_make_is_known_before(tmp_path):
+def test_demo_videos_are_listed_before_they_are_generated(tmp_path):
     demo = stanza_of("demo", tmp_path / "nowhere", demo_videos={"num_unlabelled": 2})
 
     listing = list_videos("few", demo)

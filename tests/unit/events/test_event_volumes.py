@@ -51,7 +51,7 @@ def recordings(tmp_path_factory):
     return found
 
 
-def test_a_small_thing_fills_what_is_looked_at(recordings):
+def test_a_small_object_fills_the_motion_crop(recordings):
     (path, day), _ = recordings
     volumes = [event_volume(path, event.start, event.end) for event in day.events]
     shares = [volume[..., MOTION].sum(axis=(0, 1, 2)) for volume in volumes]
@@ -63,11 +63,11 @@ def test_a_small_thing_fills_what_is_looked_at(recordings):
     assert shares[1][[2, 6]].sum() > 3 * shares[1][[0, 4]].sum()
 
 
-def test_what_no_frame_shows_is_not_seen(recordings):
+def test_an_interval_after_the_end_has_no_volume(recordings):
     assert event_volume(recordings[0][0], 100.0, 101.0) is None
 
 
-def test_some_events_of_each_class_are_looked_at(recordings, monkeypatch):
+def test_the_sampled_volumes_cover_every_class(recordings, monkeypatch):
     monkeypatch.setattr("pipelines.events.event_volumes.MAX_VOLUMES", 2)
     days = [day._replace(volume_of=partial(event_volume, path)) for path, day in recordings]
     seen = with_event_volumes(days, seed=0, num_threads=2)

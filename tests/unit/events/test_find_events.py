@@ -25,7 +25,7 @@ FOUND = [
 
 
 @pytest.mark.parametrize("ending", ["csv", "boris", "eaf"])
-def test_what_was_found_can_be_read_and_corrected(tmp_path, ending):
+def test_exported_events_can_be_read_and_corrected(tmp_path, ending):
     videos = [tmp_path / "my day.mp4", tmp_path / "night.mp4"]
     searched = [
         Searched(str(video), 20.0, 25.0, FOUND[number:]) for number, video in enumerate(videos)

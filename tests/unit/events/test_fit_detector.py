@@ -62,7 +62,7 @@ def test_with_a_fixed_camera_position_is_used(fixed_camera):
     assert shares(fixed_camera, "detection_weight")["places"] > 0.5
 
 
-def test_with_other_cameras_it_does_not():
+def test_with_several_cameras_position_is_not_used():
     detector = learn([at_feeder(seed, feeder=seed + 1) for seed in range(3)])
     assert shares(detector, "detection_weight").get("places", 0) < 0.1
 
@@ -96,7 +96,7 @@ def test_scores_fall_back_to_motion_on_novel_input():
     assert metrics.overlap(found.event, FEED) > 0.8
 
 
-def test_a_lost_animal_does_nothing(fixed_camera):
+def test_no_event_is_detected_while_the_animal_is_untracked(fixed_camera):
     summary = at_feeder(9).features
     summary["absent"][steps_of(FEED)] = 1
     assert fixed_camera.find(summary) == []
@@ -121,7 +121,7 @@ def test_neither_a_long_pause_nor_a_long_event_stays_in_memory(fixed_camera, ste
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_smoothing_counts_as_the_measures_do(seed):
+def test_the_grid_search_counts_like_the_metrics(seed):
     rng = np.random.default_rng(seed)
     borders = np.sort(rng.choice(300, 16, replace=False)).reshape(-1, 2) * STEP_SECONDS
     true = [Event(start, end, str(rng.choice([*"ab"]))) for start, end in borders.tolist()]
@@ -143,7 +143,7 @@ def test_smoothing_counts_as_the_measures_do(seed):
     assert counts[2 * len(smoothing.THRESHOLDS) + 4] * units == pytest.approx(tally)
 
 
-def test_a_no_says_nothing_about_other_classes_or_other_times():
+def test_a_negative_answer_labels_only_its_class_and_interval():
     sampled = AnnotatedRecording(
         step_features(motion=np.zeros((10, 1))),
         "",
@@ -168,7 +168,7 @@ def test_confirmed_intervals_merge_with_each_other_but_not_with_annotations():
     assert with_confirmed([FEED], confirmed) == [FEED, Event(12, 16, "feed")]
 
 
-def test_a_no_cures_a_false_alarm():
+def test_a_negative_answer_removes_a_false_positive():
     """No annotated recording contains the hard negative."""
     place = PLACES
     marked = [recording(seed, [place]) for seed in range(3)]

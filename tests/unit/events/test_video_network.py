@@ -1,6 +1,7 @@
 """The video network: its inputs, loss and training data, and its weight in the detector."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -13,7 +14,12 @@ from pipelines.events.fit_detector import fit
 from pipelines.events.fit_with_video_network import FoldVideoNetwork
 from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.events.training_set import TrainingSet
-from pipelines.events.video_scorer import CONTEXT_STEPS, VideoInputs, with_probabilities
+from pipelines.events.video_scorer import (
+    CONTEXT_STEPS,
+    VideoInputs,
+    VideoScorer,
+    with_probabilities,
+)
 from pipelines.features.step_features import read_step_features
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.features.step_store import Digests, StoredSteps, write_part
@@ -23,7 +29,9 @@ from pipelines.features.video_network_inputs import (
     motion_maps,
     read_video_inputs,
 )
+from pipelines.io.errors import ConfigError
 from pipelines.models.onnx_export import Signature, onnx_bytes
+from pipelines.settings.training import VideoNetworkRecipe
 from pipelines.student import network as student
 from pipelines.tracks.crops import TrackCrop
 from pipelines.video.frame_times import frame_times
@@ -46,11 +54,15 @@ def test_the_maps_are_the_students():
 
 
 @pytest.mark.parametrize("step_seconds", [0.1, 0.2])
-def test_inputs_have_the_steps_of_the_features_in_any_parts(tmp_path, make_video, step_seconds):
-    video = make_video(tmp_path / "a.avi", num_frames=70)
+@pytest.mark.parametrize("has_timed_pairs", [False, True])
+def test_inputs_have_the_steps_of_the_features_in_any_parts(
+    tmp_path, make_video, step_seconds, has_timed_pairs
+):
+    settings = StepSettings(step_seconds, has_timed_pairs=has_timed_pairs)
+    video = make_video(tmp_path / "a.avi", num_frames=71)
 
     def read(**part):
-        return np.concatenate([*read_video_inputs(video, step_seconds, **part)], axis=1)
+        return np.concatenate([*read_video_inputs(video, settings, **part)], axis=1)
 
     (features,) = read_step_features(video, StepSettings(step_seconds))
     assert read().shape == features.shape
@@ -65,7 +77,7 @@ def test_each_animal_has_its_own_crop_and_none_where_it_is_lost(tmp_path, make_v
     fixed = TrackCrop("fixed", np.array([8, 8], np.float32), (24, 18), frame_times(video))
     crops = [fixed, fixed._replace(subject="lost", corners=corners)]
 
-    ((of_fixed, of_lost),) = read_video_inputs(video, STEP_SECONDS, crops)
+    ((of_fixed, of_lost),) = read_video_inputs(video, StepSettings(has_timed_pairs=True), crops)
 
     assert not np.array_equal(of_fixed["maps"][0], of_lost["maps"][0])
     assert (of_fixed["absent"].sum(), of_lost["absent"][0], of_lost["absent"][-1]) == (0, 0, 1)
@@ -171,7 +183,7 @@ def test_only_rare_background_is_raised():
 
 
 CLASSES = ["other", "rise", "sink"]
-NETWORKS = [FoldVideoNetwork(b"graph", CLASSES, [])]
+NETWORKS = [FoldVideoNetwork(b"graph", CLASSES, [], has_timed_pairs=True)]
 
 
 def with_network(one, shown_events):
@@ -218,3 +230,24 @@ def test_a_recording_is_scored_only_by_the_network_that_held_it_out(tmp_path, mo
     scored = fit_with_video_network.with_out_of_fold(one, [*map(FoldVideoNetwork.read, paths)])
 
     assert (scored.features["video_network"] == 2).all()
+
+
+def test_a_network_of_release_0_7_keeps_its_inputs():
+    arrays = VideoScorer([b"graph"], [0], has_timed_pairs=True).arrays()
+    assert VideoScorer.restore(arrays).has_timed_pairs
+    del arrays["timed_pairs"]
+    assert not VideoScorer.restore(arrays).has_timed_pairs
+
+
+def test_a_missing_last_step_gets_the_probabilities_before_it():
+    (features,) = with_probabilities([records(3)], np.array([[0.25], [0.5]]))
+
+    assert features["video_network"].ravel().tolist() == [0.25, 0.5, 0.5]
+
+
+def test_bfloat16_on_a_cpu_is_refused_before_any_input_is_read(monkeypatch):
+    monkeypatch.setenv("PIPELINE_DEVICE", "cpu")
+    args = SimpleNamespace(seed=0, fold=0, recipe=VideoNetworkRecipe(precision="bfloat16"))
+
+    with pytest.raises(ConfigError, match="bfloat16"):
+        train_network.main(args)

@@ -32,7 +32,7 @@ def test_a_run_stops_where_clips_cannot_be_described(tmp_path, monkeypatch):
     assert not (tmp_path / "out.h5").exists()
 
 
-def test_videos_that_motion_says_nothing_of_are_named(tmp_path, monkeypatch, make_video):
+def test_short_and_still_videos_are_named(tmp_path, monkeypatch, make_video):
     monkeypatch.chdir(tmp_path)
     make_video(Path("usual.avi"), fps=15, size=(48, 64))
     make_video(Path("short.avi"), num_frames=3, fps=15, size=(48, 64))

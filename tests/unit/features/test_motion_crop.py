@@ -36,7 +36,7 @@ def film(tmp_path):
     return write_film(tmp_path / "film.avi", pictures, fps=15)
 
 
-def test_a_small_thing_fills_its_part(film):
+def test_a_small_object_fills_its_crop(film):
     whole, part = read_both(film)
 
     np.testing.assert_array_equal(whole, read_motion(film, 60))
@@ -46,7 +46,7 @@ def test_a_small_thing_fills_its_part(film):
     assert part[..., MOTION].sum(axis=(0, 1, 2)).argmax() == 0
 
 
-def test_a_long_film_is_read_again_for_its_part(film, monkeypatch):
+def test_a_long_video_is_decoded_again_for_its_crop(film, monkeypatch):
     expected = read_both(film)
 
     monkeypatch.setattr("pipelines.features.motion_crop.MAX_BUFFERED", 5)

@@ -61,7 +61,7 @@ def test_motion_counts_for_its_direction(step, direction, motion_volume):
     assert by_direction[direction] > 0.7 * by_direction.sum()
 
 
-def test_motion_stands_where_it_was(motion_volume):
+def test_motion_is_counted_in_its_grid_cell(motion_volume):
     by_cell = motion_volume(moving_square((2, 0)), FPS)[..., MOTION].sum(axis=3)
     columns = np.arange(NUM_COLUMNS)
 
@@ -102,7 +102,7 @@ def test_mirrored_is_the_volume_of_the_mirrored_video(motion_volume):
     assert np.abs(mirror_image - expected).sum() < 0.15 * expected.sum()
 
 
-def test_no_cell_has_less_than_no_motion():
+def test_histograms_are_non_negative():
     # Seen with one clip of five hundred: its root then spoilt the whole training.
     rng = np.random.default_rng(0)
     for _ in range(20):

@@ -11,7 +11,7 @@ from pipelines.video.frame_store import JpegFrames
 from tests.unit.inference.conftest import CLASSES, build_model
 
 
-def test_the_file_says_the_same_of_a_video_s_frames(tmp_path, videos):
+def test_the_onnx_file_gives_the_same_prediction(tmp_path, videos):
     # Several windows of another size than the network's: resizing, too, is in the graph.
     model = build_model(num_crops=3, window="short_side")
 

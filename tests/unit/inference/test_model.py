@@ -106,7 +106,7 @@ def test_parts_cover_a_recording_side_by_side(seconds, every, shown):
         assert part.shown_to - part.shown_from >= min(shown, seconds) - 1e-9
 
 
-def test_a_part_is_judged_by_what_is_seen_around_it(model, videos, make_video, tmp_path):
+def test_a_segment_is_classified_with_its_context_window(model, videos, make_video, tmp_path):
     # 6 frames per second are kept.
     long = make_video(tmp_path / "long.avi", num_frames=120, size=(48, 64))
 
@@ -225,7 +225,7 @@ def test_parts_of_a_recording_are_judged_by_the_motion_in_them(videos, make_vide
 
 
 @pytest.mark.parametrize(("is_shared", "tolerance"), [(True, 1e-6), (False, 0.05)])
-def test_parts_of_a_recording_are_looked_at_closely_where_clips_were(
+def test_segments_use_the_motion_crop_if_training_did(
     is_shared, tolerance, videos, make_video, tmp_path
 ):
     model, trained, _ = motion_model(videos, "motion_similarity", 60, True, is_shared)
@@ -239,7 +239,7 @@ def test_parts_of_a_recording_are_looked_at_closely_where_clips_were(
     )
 
 
-def test_looks_at_a_frame_once_for_all_parts_that_show_it(make_video, tmp_path, monkeypatch):
+def test_overlapping_windows_encode_a_frame_once(make_video, tmp_path, monkeypatch):
     weights = load_file(write_encoder(tmp_path / "encoder", "dinov2") / "model.safetensors")
     arrays = {f"0.{ENCODER}{name}": array for name, array in weights.items()}
     num_classes, size = len(CLASSES), SIZES["hidden_size"]
@@ -273,7 +273,7 @@ def test_looks_at_a_frame_once_for_all_parts_that_show_it(make_video, tmp_path, 
         assert part.probabilities == pytest.approx(expected.probabilities, abs=1e-6)
 
 
-def test_no_class_is_sure_where_nothing_moves(videos, make_video, tmp_path):
+def test_a_still_video_has_no_confident_class(videos, make_video, tmp_path):
     model, *_ = motion_model(videos, "motion_similarity")
     # The bar fills the picture.
     still = make_video(tmp_path / "still.avi", size=(48, 2))

@@ -43,7 +43,7 @@ def test_a_folder_without_a_model_is_refused(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["mine", "mine.html"])
-def test_who_names_what_stands_beside_a_model_is_led_to_it(folder, name):
+def test_the_error_for_a_path_beside_a_model_names_the_model(folder, name):
     folder.with_name("mine.html").touch()
     with pytest.raises(ConfigError, match=r"use .*mine_model"):
         load_model(folder.with_name(name))

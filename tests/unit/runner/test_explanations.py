@@ -155,7 +155,7 @@ NAMES = {"table": ["table1", "mosi_table2"], "page": ["table5", "table1"], "role
         ("results/figures/demo/a/b/c.gif", "called results/figures/{dataset}/{video}.png"),
     ],
 )
-def test_who_asks_for_no_file_of_a_rule_is_told_the_choices(path, message):
+def test_the_error_for_an_unknown_output_lists_the_choices(path, message):
     explanation = explain(path, PATTERNS, NAMES, ["mine", "demo"])
 
     assert explanation.startswith(f"{path}: ")

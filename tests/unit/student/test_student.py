@@ -1,5 +1,7 @@
 """The student's fixed layers, its training, and its comparison with the teacher."""
 
+from types import SimpleNamespace
+
 import cv2
 import numpy as np
 import pytest
@@ -12,6 +14,7 @@ from pipelines.classifiers.unlabelled_clips import UnlabelledUse
 from pipelines.evaluation.metrics import paired_difference
 from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.inference.student_member import GRID, on_grid, pair_indices, read_pairs
+from pipelines.io.errors import ConfigError
 from pipelines.models.image_network import licence_of
 from pipelines.settings.training import RgbStudentRecipe
 from pipelines.student import network, train_student
@@ -62,15 +65,22 @@ def test_appearance_is_pooled_as_in_the_default_model():
 
 
 @pytest.mark.parametrize("num_frames", [2, 9, 70])
-def test_a_test_takes_the_middle_of_the_stored_pairs(tmp_path, make_video, num_frames):
+@pytest.mark.parametrize("timed_pairs", [False, True])
+def test_a_test_takes_the_middle_of_the_stored_pairs(tmp_path, make_video, num_frames, timed_pairs):
     path = make_video(tmp_path / "clip.avi", num_frames=num_frames)
     with VideoReader(path, None) as reader:
-        expected = np.stack([*reader])[pair_indices(num_frames, reader.fps)]
+        counted = np.stack([*reader])[pair_indices(num_frames, reader.fps)]
 
-    stored = read_pairs(path, NUM_STORED_PAIRS).reshape(-1, 2, *expected.shape[1:])
+    tested, _ = read_pairs(path, timed_pairs)
+    stored = read_pairs(path, timed_pairs, NUM_STORED_PAIRS)[0].reshape(-1, 2, *tested.shape[1:])
 
-    np.testing.assert_array_equal(read_pairs(path), expected)
-    np.testing.assert_array_equal(np.concatenate(stored[TESTED_PAIRS]), expected)
+    np.testing.assert_array_equal(np.concatenate(stored[TESTED_PAIRS]), tested)
+    assert timed_pairs or np.array_equal(tested, counted)
+
+
+def test_bfloat16_is_refused_before_any_input_is_read():
+    with pytest.raises(ConfigError, match="bfloat16"):
+        train_student.main(SimpleNamespace(seed=0, recipe=RgbStudentRecipe(precision="bfloat16")))
 
 
 def test_a_flipped_map_is_the_map_of_the_flipped_clip(monkeypatch):

@@ -72,16 +72,13 @@ def test_held_out_videos_choose_the_checkpoint(train):
     assert 0 <= float(notes["best_validation_score"]) <= 1
 
 
-def test_an_order_can_be_learned_beside_the_classes(train):
+def test_the_order_head_is_not_stored_with_the_model(train):
     model = train(class_weight=0.5, fraction=0.5)
 
     assert (
         load_stored_model(model, "rule").state.keys()
         == load_stored_model(train("b"), "rule").state.keys()
     )
-    history = read_history(model.with_name("history.parquet"))
-    assert history["loss"].gt(0).all()
-    assert history["validation_score"].between(0, 1).all()
 
 
 def test_the_weights_of_a_pretraining_are_taken_over(train, tmp_path):
@@ -158,6 +155,27 @@ def test_the_loss_is_equation_3_clip_by_clip():
     expected = 0.25 * sum(classes) / 6 + 0.75 * sum(orders) / 2
     assert found["loss"].item() == pytest.approx(expected.item(), rel=1e-5)
     assert set(found) == {"loss", "top1", "order_top1"}
+
+
+def test_an_order_can_be_learned_beside_the_classes():
+    def batch(size):
+        """Draw noise whose red level shows a clip's position, and whose green level its class."""
+        clips, labels = torch.randn(size, 3, 3, 2, 8, 8) / 2, torch.randint(2, (size, 3))
+        clips[:, :, 0] += torch.tensor([-2, 0, 2]).view(3, 1, 1, 1)
+        clips[:, :, 1] += 2 * labels.view(size, 3, 1, 1, 1)
+        return {"rgb": clips, "label": labels, "seed": torch.randint(6, (size,))}
+
+    torch.manual_seed(0)
+    task = make_task(0.5, num_classes=2)
+    optimizer = torch.optim.Adam(task.parameters(), 0.003)
+    for _ in range(40):
+        optimizer.zero_grad()
+        task(batch(8))["loss"].backward()
+        optimizer.step()
+
+    accuracies = task.eval()(batch(60))
+    assert accuracies["order_top1"] > 0.8  # Chance is 1 / 6.
+    assert accuracies["top1"] > 0.8
 
 
 def test_without_classes_the_score_is_that_of_orders():

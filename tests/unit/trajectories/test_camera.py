@@ -63,7 +63,7 @@ def test_a_pan_is_found_and_undone(keypoints):
 
 
 @pytest.mark.parametrize("homography", [np.eye(3), SHIFT, TILT])
-def test_what_the_second_frame_does_not_show_is_the_first_frames(homography):
+def test_stabilisation_fills_the_border_from_the_first_frame(homography):
     height, width = 60, 90
     first, second = np.full((height, width), 7, np.uint8), np.full((height, width), 200, np.uint8)
     points = np.array([[(x, y) for x in range(width)] for y in range(height)], float)

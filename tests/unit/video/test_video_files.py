@@ -90,7 +90,7 @@ def test_previews_and_deleted_files_are_no_clips(tmp_path, other):
 @pytest.mark.parametrize(
     ("name", "remedy"), [("wave.zip", "unpack"), ("1.tif", "Fiji"), (".1.mp4.icloud", "download")]
 )
-def test_what_hides_clips_is_named_with_a_remedy(tmp_path, name, remedy):
+def test_ignored_files_are_named_with_a_remedy(tmp_path, name, remedy):
     touch(tmp_path / name)
 
     assert not list(find_video_files(tmp_path))

@@ -79,9 +79,7 @@ def test_few_clips_and_chance_are_told(low, high, clips, count):
 
 
 @pytest.mark.parametrize(("num_recordings", "num_lines"), [(5, 0), (6, 1)])
-def test_what_background_costs_other_classes_is_told_where_it_is_no_chance(
-    num_recordings, num_lines
-):
+def test_significant_confusion_with_background_is_reported(num_recordings, num_lines):
     classes = "kick", "Other", "punch"
     rows = [(f"lost{n}", "kick", "Other", [0.4, 0.5, 0.1]) for n in range(num_recordings)]
     rows += [("again", "kick", "Other", [0.4, 0.5, 0.1])]

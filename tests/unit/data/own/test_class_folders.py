@@ -230,7 +230,7 @@ def test_classes_that_hold_the_same_clips_are_told(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["wave/1.tif", "wave.zip"])
-def test_what_lies_in_the_place_of_clips_is_told(tmp_path, name):
+def test_the_error_for_a_folder_without_videos_names_its_files(tmp_path, name):
     add(tmp_path, name)
 
     with pytest.raises(DatasetError, match=rf"found no video: .*{name}"):

@@ -1,10 +1,13 @@
 """Command: cross-validate a project's detectors, also on copies at other frame rates.
 
-    python -m tests.benchmarks.video_network TARGET [--copies REGEX] > scores.csv
+    python -m tests.benchmarks.video_network TARGET [--copies REGEX | --ensemble-on LARGER_TARGET]
 
 Run it in the project, after `motion train --network`. Recordings whose path matches --copies are
 encoded again in each of `FORMS`, into scratch/frame_rates. The detectors and the video network that
 search a copy were trained on the originals of the other groups.
+
+--ensemble-on instead scores the final fast model, and each of its networks with the same
+thresholds, on the further groups of another target. Scores are printed as CSV.
 """
 
 import argparse
@@ -29,6 +32,7 @@ from pipelines.events.learn_events import MAX_FOLDS
 from pipelines.events.model_selection import best_smoothings
 from pipelines.events.novelty import sampled_frame_rates
 from pipelines.events.training_recordings import held_out_folds
+from pipelines.events.video_scorer import FIELD
 from pipelines.features.appearance import read_encoder
 from pipelines.features.step_settings import StepSettings
 from pipelines.features.step_supply import RESULTS, StepSupply
@@ -99,7 +103,7 @@ def detectors_of(recordings, networks, seed):
     }
 
 
-def main(target, copies):
+def read_target(target):
     stages = Stages()
     stage = stages[stages.last[f"train_network {target}"]]
     root, seed = Path(stage.settings["root"]), stage.settings["seed"]
@@ -107,6 +111,26 @@ def main(target, copies):
     recordings = read_list(Path(stage.settings["recordings"]), Recording)
     paths = sorted(Path(stage.folder).glob("fold*.safetensors"))
     networks = [*map(with_video.FoldVideoNetwork.read, paths)]
+    return root, recordings, steps, networks, seed
+
+
+def ensemble_scores(target, larger_target):
+    root, recordings, steps, networks, _ = read_target(target)
+    detector = with_video.alone(read(root, recordings, steps, networks), networks)
+    root, larger, *_ = read_target(larger_target)
+    unseen = [one for one in larger if one.group not in {one.group for one in recordings}]
+    tested, graphs = read(root, unseen, steps, networks), detector.video_network.graphs
+    members = {f"network {number}": [graph] for number, graph in enumerate(graphs)}
+    for name, used in {"ensemble": graphs, **members}.items():
+        detections = []
+        for one in tested:
+            one.features[FIELD] = one.video_inputs.probabilities(used)[: len(one.features)]
+            detections.append((one, [event.event for event in detector.find(one.features)]))
+        yield {"recordings": len(tested), "detector": name, **scores(detections)}
+
+
+def cross_validated_scores(target, copies):
+    root, recordings, steps, networks, seed = read_target(target)
     originals = with_event_volumes(read(root, recordings, steps, networks), seed)
 
     # Selecting on the test recordings themselves shows how much a leak into the selection can gain.
@@ -142,7 +166,7 @@ def main(target, copies):
                 search(form, name, detectors[one.path][name], one)
         for one in read(folder, copied, steps, networks, has_timed_pairs=False):
             search(form, COUNTING, detectors[one.path]["fast model"], one)
-    return pd.DataFrame(
+    return (
         {"dataset": target, "video": form, "recordings": len(found), "detector": name}
         | {"median_frame_rate": np.median(rates[form]), **scores(found)}
         for (form, name), found in detections.items()
@@ -153,5 +177,10 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("target")
     parser.add_argument("--copies", default="", help="regular expression")
+    parser.add_argument("--ensemble-on", default="", help="a target with more groups")
     args = parser.parse_args()
-    main(args.target, args.copies).to_csv(sys.stdout, index=False, float_format="%.1f")
+    if args.ensemble_on:
+        rows = ensemble_scores(args.target, args.ensemble_on)
+    else:
+        rows = cross_validated_scores(args.target, args.copies)
+    pd.DataFrame(rows).to_csv(sys.stdout, index=False, float_format="%.1f")

@@ -13,7 +13,7 @@ from pipelines.events.training_set import TrainingSet
 from pipelines.io.arrays import FloatArray
 
 NUM_TEMPORAL_FOLDS = 3
-# Candidates for the network's weight; the kernel regressions share the rest.
+# Candidates for the temporal network's weight; the kernel regressions share the rest.
 TEMPORAL_WEIGHTS = (0.0, 0.5, 1.0)
 
 

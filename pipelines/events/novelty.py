@@ -1,4 +1,4 @@
-"""Novelty detection for recordings: is the scene unlike those of the training data?
+"""Novelty detection for recordings: are the scene, flicker or frame rate unlike those of training?
 
 A scene is described by its mean brightness on a coarse grid. Its novelty score is the distance to
 the nearest training recording, relative to such distances among the training recordings.

@@ -15,11 +15,8 @@ from pipelines.video.decoding import VideoReader
 # The lowest and highest rate at which a model saw new frames in training.
 RateRange = tuple[float, float]
 
-# Legacy (0.7): models did not store their range. This is that of 24 to 60 fps, after subsampling.
-USUAL_RATES = (12.0, 16.7)
-# Rates may be outside the range by these factors: for motion between consecutive frames, and for
-# the pairs of `frame_pairs`.
-TOLERANCE, TIMED_TOLERANCE = 1.3, 2.1
+# Rates may be outside the range by these factors: for most models, and for robust ones.
+TOLERANCE, ROBUST_TOLERANCE = 1.35, 2.1
 SAMPLE_SECONDS = 3.2
 # Repeats are looked for down to one new frame per second.
 MAX_HOLD_SECONDS = 1.1
@@ -61,14 +58,17 @@ def rate_range(rates: Iterable[float]) -> RateRange:
 
 
 def on_frame_rate(
-    video: Path, rates: Sequence[float], trained: RateRange | None, has_timed_pairs: bool
+    video: Path, rates: Sequence[float], trained: RateRange | None, is_robust: bool
 ) -> list[str]:
-    """Warn if a third of the rates at which a model sees a video are unlike those of training."""
-    low, high = trained or USUAL_RATES
-    tolerance = TOLERANCE if trained else 1.1
-    if has_timed_pairs:
+    """Warn if a third of the rates at which a model sees a video are unlike those of training.
+
+    A robust model, such as one with timed pairs, treats all rates from `PAIR_RATE` on alike.
+    """
+    # Legacy (0.7): models did not store their range.
+    low, high = trained or (PAIR_RATE, PAIR_RATE)
+    tolerance = ROBUST_TOLERANCE if is_robust else TOLERANCE
+    if is_robust:
         low, high, *rates = (min(rate, PAIR_RATE) for rate in (low, high, *rates))
-        tolerance = TIMED_TOLERANCE
     unlike = sorted(rate for rate in rates if not low / tolerance <= rate <= high * tolerance)
     if not unlike or 3 * len(unlike) < len(rates):
         return []

@@ -4,6 +4,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
+from statistics import median
 
 import msgspec
 import numpy as np
@@ -170,8 +171,11 @@ class StudentMember(Member):
         return self._run(pairs)
 
     def _warn_of_frame_rate(self, path: Path, rates: Sequence[float]) -> None:
-        config = self.config
-        for remark in on_frame_rate(path, rates, config.frame_rates, config.has_timed_pairs):
+        is_robust = self.config.has_timed_pairs
+        if not is_robust and rates:
+            # A student normalises each clip's motion, but a pair of two copies has none.
+            is_robust = median(rates) > 0.9 * min(frame_times(path).fps, PAIR_RATE)
+        for remark in on_frame_rate(path, rates, self.config.frame_rates, is_robust):
             logging.getLogger(__name__).warning("%s", remark)
 
     def _run(self, frames: FrameArray) -> Score:

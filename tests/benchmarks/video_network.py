@@ -36,7 +36,8 @@ from pipelines.events.video_scorer import FIELD
 from pipelines.features.appearance import read_encoder
 from pipelines.features.step_settings import StepSettings
 from pipelines.features.step_supply import RESULTS, StepSupply
-from pipelines.plan.stage import Stages
+from pipelines.plan.events import VIDEO_NETWORKS
+from pipelines.plan.stage import SETTINGS, Stage, Stages
 from pipelines.video.frame_times import frame_times
 from pipelines.video.probed_files import read_list
 from tests.benchmarks.event_finders import scores
@@ -104,8 +105,7 @@ def detectors_of(recordings, networks, seed):
 
 
 def read_target(target):
-    stages = Stages()
-    stage = stages[stages.last[f"train_network {target}"]]
+    stage = Stage.read(Path(VIDEO_NETWORKS, Stages().last[f"train_network {target}"], SETTINGS))
     root, seed = Path(stage.settings["root"]), stage.settings["seed"]
     steps = msgspec.convert(stage.settings["steps"], StepSettings)
     recordings = read_list(Path(stage.settings["recordings"]), Recording)

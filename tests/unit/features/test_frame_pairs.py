@@ -2,6 +2,7 @@
 
 from fractions import Fraction
 from pathlib import Path
+from types import SimpleNamespace
 
 import av
 import numpy as np
@@ -14,6 +15,7 @@ from pipelines.features.frame_pairs import MAX_HOLD_SECONDS, REPEAT_RATIO, Frame
 from pipelines.features.frame_rates import on_frame_rate, rate_range
 from pipelines.features.step_settings import StepSettings
 from pipelines.features.video_network_inputs import read_video_inputs
+from pipelines.inference import student_member
 from pipelines.inference.student_member import read_pairs
 from pipelines.student.network import motion_maps
 from pipelines.tracks.crops import TrackCrop
@@ -168,14 +170,14 @@ def test_the_frame_rate_is_measured_without_repeats(tmp_path, form, rate):
 
 @pytest.mark.parametrize(("bout_seconds", "rate"), [(2, 5), (0, 12.5)])
 def test_the_frame_rate_is_measured_where_something_moves(tmp_path, bout_seconds, rate):
-    times, shown = repeated(5, 25, seconds=45)
+    times, shown = repeated(5, 25, seconds=32)
     video = write(tmp_path / "a.mp4", times, shown.clip(15, 15 + bout_seconds))
 
     assert np.median(sampled_frame_rates(video, [records(video)], 0.2)) == pytest.approx(rate)
 
 
 @pytest.mark.parametrize(
-    ("rates", "trained", "has_timed_pairs", "warns"),
+    ("rates", "trained", "is_robust", "warns"),
     [
         ([12.5], None, False, False),
         ([10], None, False, True),
@@ -190,7 +192,22 @@ def test_the_frame_rate_is_measured_where_something_moves(tmp_path, bout_seconds
         ([2], [15], True, True),
     ],
 )
-def test_a_model_warns_of_rates_that_it_cannot_handle(rates, trained, has_timed_pairs, warns):
-    remarks = on_frame_rate(Path("a.mp4"), rates, trained and rate_range(trained), has_timed_pairs)
+def test_a_model_warns_of_rates_that_it_cannot_handle(rates, trained, is_robust, warns):
+    remarks = on_frame_rate(Path("a.mp4"), rates, trained and rate_range(trained), is_robust)
 
     assert bool(remarks) == warns
+
+
+@pytest.mark.parametrize(
+    ("form", "warns"), [("25 fps", False), ("10 fps", False), ("5 fps", True), ("10 in 60", True)]
+)
+def test_a_student_of_release_0_7_keeps_its_pairs_and_warns(
+    tmp_path, monkeypatch, caplog, form, warns
+):
+    session = SimpleNamespace(run=lambda _, inputs: (inputs["frames"], None))
+    monkeypatch.setattr(student_member, "open_session", lambda *_: session)
+    member = student_member.StudentMember(student_member.StudentConfig(""), {"onnx": np.zeros(1)})
+    video = write(tmp_path / "a.mp4", *FORMS[form])
+
+    assert np.array_equal(member.score_file(video).probabilities, read_pairs(video, False)[0])
+    assert ("frame rate" in caplog.text) == warns

@@ -6,6 +6,7 @@ to match. A link to a missing file is left unchanged, which fails the strict bui
 """
 
 import os
+import posixpath
 import re
 from pathlib import Path
 
@@ -48,6 +49,8 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
 
     def rewrite(link: re.Match[str]) -> str:
         path = (Path(page.file.abs_src_path).parent / link[0]).resolve()
-        return site_path(path) if path.is_file() else link[0]
+        if not path.is_file():
+            return link[0]
+        return posixpath.relpath(site_path(path), posixpath.dirname(page.file.src_uri) or ".")
 
     return LINK.sub(rewrite, markdown)

@@ -85,7 +85,7 @@ def test_line_endings_and_a_byte_order_mark_change_nothing():
 @pytest.mark.parametrize(
     ("reference", "content", "cause"),
     [
-        ("speeed.py:Speed", b"", r"speed\.py"),
+        ("speeds.py:Speed", b"", r"speed\.py"),
         ("speed.py:Sped", b"class Speed: ...", "Speed"),
         ("speed.py:Speed", b"x = 1\ndef f(:", 'speed.py", line 2'),
         ("speed.py:Speed", "x = 1".encode("utf-16"), "UTF-8"),

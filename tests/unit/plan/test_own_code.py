@@ -66,7 +66,7 @@ def test_options_that_only_the_code_knows_can_be_set(planned):
 @pytest.mark.parametrize(
     ("file", "text", "changes", "cause"),
     [
-        ("flow.py", OBJECTIVE, "pretraining.mine.options.wieght=2", 'flow.py", line 6.*weight'),
+        ("flow.py", OBJECTIVE, "pretraining.mine.options.weighs=2", 'flow.py", line 6.*weight'),
         ("flow.py", OBJECTIVE, "pretraining.mine.reads=[rgb]", '(?s)flow.py", line 13.*KeyError'),
         ("flow.py", OBJECTIVE.replace("().mean()", "()"), "", r'flow.py", line 11.*\(4, 2\)'),
         ("flow.py", OBJECTIVE.replace(".mean()", ".mean().item()"), "", "gradient"),

@@ -24,6 +24,8 @@ from pipelines.training.trainer import Training
 OBJECTIVE = 1
 # The engine's own columns of the history.
 RESERVED = {"step", "num_steps", "learning_rate", "validation_score", MICRO_BATCHES}
+# A narrower head may be a regression whose outputs rightly all point the same way.
+MIN_EMBEDDING_SIZE = 8
 
 
 class OwnTask(Task):
@@ -71,6 +73,18 @@ class OwnTask(Task):
     def after_step(self) -> None:
         if hasattr(self.objective, "after_step"):
             self.objective.after_step()
+
+    def projection_head(self) -> nn.Module | None:
+        """Return the last trained linear layer, which can collapse while the backbone does not."""
+        in_backbone = {*self.model.backbone.modules()}
+        for layer in reversed([*self.objective.modules()]):
+            if (
+                isinstance(layer, nn.Linear)
+                and layer.weight.requires_grad
+                and layer not in in_backbone
+            ):
+                return layer if layer.out_features >= MIN_EMBEDDING_SIZE else None
+        return None
 
     def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
         """Return the objective itself if it can run on the meta device, or else its backbone."""

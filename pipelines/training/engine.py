@@ -38,7 +38,12 @@ from pipelines.training.distributed import (
     summed,
     weighted_means,
 )
-from pipelines.training.monitors import captured_features, feature_health, non_finite_error
+from pipelines.training.monitors import (
+    captured_outputs,
+    feature_health,
+    head_health,
+    non_finite_error,
+)
 from pipelines.training.optimizer import learning_rate
 from pipelines.training.tasks import Batch, Task
 
@@ -246,7 +251,10 @@ def train(
             # which are not thread-safe.
             upcoming = prefetcher.submit(next, groups, None)
             started = time.monotonic()
-            with captured_features(task, is_validated) as features:
+            with (
+                captured_outputs(getattr(task.model, "backbone", None), is_validated) as features,
+                captured_outputs(task.projection_head(), is_validated) as embeddings,
+            ):
                 values = take_step(run, network, group, device, step_info, checkpoints.folder)
             run.step_seconds.append(time.monotonic() - started)
             wait([upcoming])
@@ -260,6 +268,7 @@ def train(
                 # Batch norm's running statistics differ between processes; use those of rank 0.
                 broadcast(task.buffers())
                 row = run.means() | feature_health(features[-run.num_micro_batches :])
+                row |= head_health(embeddings)
                 with uncompiled(), arithmetic(recipe.precision, device):
                     row |= {name: measure(task) for name, measure in measures.items()}
                     if validate is not None:

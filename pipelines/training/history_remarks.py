@@ -3,9 +3,14 @@
 import numpy as np
 import pandas as pd
 
-# A training has collapsed if one of these monitors ends below its limit. The first two are about 1
-# for embeddings that fill the sphere: a standard deviation in MoDist, and a variance in Video LA.
-COLLAPSE_LIMITS = {"visual_spread": 0.05, "spread": 0.05**2, "feature_rank": 1.05}
+# A training has collapsed if one of these monitors ends below its limit. The spreads are about 1 for
+# embeddings that fill the sphere. Video LA's `spread` is a variance, hence the square.
+COLLAPSE_LIMITS = {
+    "visual_spread": 0.05,
+    "head_spread": 0.05,
+    "spread": 0.05**2,
+    "feature_rank": 1.05,
+}
 # Shorter trainings, such as smoke tests, are not expected to learn.
 MIN_STEPS = 20
 COLLAPSED = "collapsed to nearly constant outputs"

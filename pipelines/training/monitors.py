@@ -16,7 +16,6 @@ from torch.nn import functional
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import PipelineError, listed
 from pipelines.training.distributed import gather_lists, gather_rows, rank
-from pipelines.training.tasks import Task
 
 # Maximum number of feature vectors for the collapse monitors; a larger SVD takes seconds.
 MAX_ROWS = 1024
@@ -49,21 +48,17 @@ def _unit(features: Tensor) -> Tensor:
 
 
 @contextmanager
-def captured_features(task: Task, is_wanted: bool = True) -> Iterator[list[Tensor]]:
-    """Capture the backbone's output with a forward hook, if `is_wanted`.
-
-    Yields a list that collects the detached outputs (N, D).
-    """
-    backbone = getattr(getattr(task, "model", None), "backbone", None)
+def captured_outputs(module: nn.Module | None, is_wanted: bool = True) -> Iterator[list[Tensor]]:
+    """Yield a list to which a forward hook adds the module's detached outputs (N, D)."""
     captured: list[Tensor] = []
 
     def keep(module: nn.Module, arguments: object, output: Tensor) -> None:
-        captured.append(output.detach())
+        captured.append(output.detach().reshape(-1, output.shape[-1]))
 
-    if not is_wanted or not isinstance(backbone, nn.Module):
+    if not is_wanted or module is None:
         yield captured
         return
-    with backbone.register_forward_hook(keep):
+    with module.register_forward_hook(keep):
         yield captured
 
 
@@ -75,6 +70,14 @@ def feature_health(captured: list[Tensor]) -> dict[str, float]:
     if len(features) < 2 or not bool(features.isfinite().all()):
         return {}
     return {"feature_spread": embedding_spread(features), "feature_rank": effective_rank(features)}
+
+
+def head_health(captured: list[Tensor]) -> dict[str, float]:
+    """Return the spread of the captured embeddings, relative to isotropic ones; {} if none."""
+    health = feature_health(captured)
+    if not health:
+        return {}
+    return {"head_spread": health["feature_spread"] * math.sqrt(captured[0].shape[1])}
 
 
 # Report written when a loss or gradient is NaN or infinite. The optimiser step is skipped, so

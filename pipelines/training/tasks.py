@@ -99,6 +99,10 @@ class Task(nn.Module):
         teachers = [child for child in self.children() if isinstance(child, FrozenTeacher)]
         return [Pass(self.model.backbone, clips), *(Pass(teacher, batch) for teacher in teachers)]
 
+    def projection_head(self) -> nn.Module | None:
+        """Return a layer to monitor for collapse, unless the task logs its embeddings' spread."""
+        return None
+
     def norm_group_size(self, batch: Batch) -> int:
         """Return the number of consecutive videos that must share a micro-batch."""
         return 1

@@ -14,9 +14,10 @@ from pipelines.pretraining import pretrain_own
 from pipelines.research import EdgeStore, FrameStore
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import OWN_OBJECTIVE
+from pipelines.training.history_remarks import COLLAPSED, history_remarks
 from pipelines.training.history_store import read_history
 from tests.own_code import OBJECTIVE, folder, write  # noqa: F401 - a fixture
-from tests.tiny_dataset import NUM_FRAMES, SIZE, TRAIN
+from tests.tiny_dataset import NUM_FRAMES, RECIPE, SIZE, TRAIN
 
 NAME = "flow.py:Flow"
 CRASHING = f"""import os
@@ -89,3 +90,31 @@ def test_motion_maps_of_another_size_share_the_frames_crop_and_flip_of_rgb(tiny_
     (batch,) = DataLoader(dataset, len(TRAIN))
 
     np.testing.assert_allclose(batch["edges"][:, :, 0, 1:], batch["rgb"][:, :, 0, 1:], atol=0.01)
+
+
+SIAMESE = """import torch
+class Flow(torch.nn.Module):
+    def __init__(self, backbone):
+        super().__init__()
+        self.encoder = torch.nn.Sequential(backbone, torch.nn.Linear(backbone.num_features, 16))
+    def forward(self, batch):
+        embeddings = torch.nn.functional.normalize(self.encoder(batch["rgb"][:, 0]))
+        return SIGN * (embeddings @ embeddings.T).mean()
+"""
+
+
+@pytest.mark.parametrize(("sign", "remarks"), [("-1", [COLLAPSED]), ("1", [])])
+def test_a_collapsed_head_is_noticed_although_the_backbone_has_rank(train, sign, remarks):
+    schedule = RECIPE["schedule"] | {
+        "unit": "steps",
+        "length": 40,
+        "drops": [],
+        "validate_every": 40,
+    }
+    optimizer = RECIPE["optimizer"] | {"learning_rate": 1.0}
+
+    model = train(SIAMESE.replace("SIGN", sign), schedule=schedule, optimizer=optimizer)
+
+    history = read_history(model.with_name("history.parquet"))
+    assert history_remarks(history) == remarks
+    assert history_remarks(history.drop(columns="head_spread")) == []

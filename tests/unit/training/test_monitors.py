@@ -8,7 +8,7 @@ from torch import nn
 from pipelines.models.heads import build_classifier
 from pipelines.training.monitors import (
     FILE_NAME,
-    captured_features,
+    captured_outputs,
     effective_rank,
     embedding_spread,
     feature_health,
@@ -51,7 +51,7 @@ def task():
 def test_the_last_output_of_the_published_backbone_is_seen(task):
     clips = torch.randn(4, 3, 4, 12, 12, generator=torch.Generator().manual_seed(0))
     task.eval()
-    with captured_features(task) as seen:
+    with captured_outputs(task.model.backbone) as seen:
         task.model(clips[:1])
         expected = task.model.features(clips)
     task.model(clips[:2])

@@ -30,7 +30,8 @@ def results(produced: Path) -> list[str]:
     """List the documented paths of all results; content-hashed files count by their links."""
     files = (path for path in (produced / "results").rglob("*") if path.is_file())
     names = [path.relative_to(produced).as_posix() for path in files]
-    undocumented = f"/videos/|/\\.|{ADDRESS.pattern}|/settings/|/(history|steps)\\.csv"
+    live = r"/(history\.csv|steps\.csv|batch\.png)"
+    undocumented = f"/videos/|/\\.|{ADDRESS.pattern}|/settings/|{live}"
     unlinked = r"results/(step_features/\w+/part|events/)"
     return sorted(n for n in names if re.match(unlinked, n) or not re.search(undocumented, n))
 

@@ -196,8 +196,8 @@ Other files:
 - `results/settings/` holds the settings of results with a fixed path. A job runs again when its
   file here changes. To move a project, copy all of `results/` with its links and file times.
 - `results/.{target}_scores.json` holds the scores that the report shows as "92 % last time".
-- `history.csv`, `steps.csv` and `tensorboard/` beside a training's history are its
-  [live curves](figures.md#training-curves).
+- `history.csv`, `steps.csv`, `tensorboard/` and `batch.png` beside a training's history are its
+  [live curves and its first batch](figures.md#training-curves).
 - `scratch/` holds checkpoints of interrupted training jobs, and `non_finite.json` with the step
   and the videos that produced a NaN.
 - `scratch/` also holds caches of single videos' features, from which a changed shard is rebuilt:

@@ -30,8 +30,9 @@ from tests.contract.files import FILES, examples
 GOLDEN = Path(__file__).with_name("golden_results.json")
 SKETCH_SIZE = 8
 # Largest relative change of an array's norm, and of its values. Between AVX-512 and kernels without
-# FMA, flow differs by 1 % and a network's features of it by 2.4 %.
-NORM_TOLERANCE, TOLERANCE = 0.03, 0.1
+# FMA, flow differs by 1 % and a network's features of it by 2.4 %. Between an EPYC and a Xeon,
+# the norm of a trained network's retrieval distances differs by 3.8 %.
+NORM_TOLERANCE, TOLERANCE = 0.05, 0.1
 # Rounding changes the clusters, mixture components and principal axes of so few samples. These
 # commands are compared by their sorted values, with three times the tolerance.
 UNORDERED = (

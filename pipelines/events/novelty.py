@@ -7,6 +7,7 @@ Shapes: R recordings, C grid cells.
 """
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
@@ -16,6 +17,7 @@ from pipelines.features.frame_rates import SAMPLE_SECONDS, rate_at
 from pipelines.features.motion_volume import open_motion
 from pipelines.features.step_features import StepFeatures, absent_steps, field_names
 from pipelines.io.arrays import FloatArray
+from pipelines.io.errors import UnreadableVideoError
 
 # A scene is novel above this score.
 MAX_NOVELTY = 2.0
@@ -77,13 +79,19 @@ def sampled_frame_rates(
     Repeats can be recognised only while something moves, so each part is measured where its
     brightness changes most steadily. Parts with less than half the highest activity are left out.
     """
-    grids = (block["brightness"].astype(np.float32) for block in blocks)
-    changes = np.concatenate([abs(np.diff(one, axis=0, prepend=one[:1])).max(1) for one in grids])
+    grids = (
+        one["brightness"].astype(np.float32) for one in blocks if "brightness" in field_names(one)
+    )
+    by_block = [abs(np.diff(grid, axis=0, prepend=grid[:1])).max(1) for grid in grids]
+    if not by_block:
+        return []
+    changes = np.concatenate(by_block)
     sample_steps = min(round(SAMPLE_SECONDS / step_seconds), len(changes))
     activity = np.convolve(np.sqrt(changes), np.ones(sample_steps), "valid")
     num_parts = int(np.clip(len(changes) * step_seconds / MIN_PART_SECONDS, 1, MAX_RATE_SAMPLES))
     parts = np.array_split(np.arange(len(activity)), num_parts)
     peaks = np.array([steps[activity[steps].argmax()] for steps in parts])
     starts = (step_seconds * peaks[activity[peaks] >= activity.max() / 2]).tolist()
-    with open_motion(video, GREY_SIZE, step_seconds) as subsampled:
+    with suppress(UnreadableVideoError), open_motion(video, GREY_SIZE, step_seconds) as subsampled:
         return [min(rate_at(video, start), subsampled.fps) for start in starts]
+    return []

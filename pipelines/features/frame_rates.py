@@ -51,9 +51,11 @@ def rate_at(video: Path, start: float) -> float:
     return math.inf
 
 
-def rate_range(rates: Iterable[float]) -> RateRange:
+def rate_range(rates: Iterable[float]) -> RateRange | None:
     """Return the range of the training videos' rates, without rare ones."""
-    low, high = np.quantile([*rates], [0.1, 0.9], method="nearest")
+    if not (measured := [*rates]):
+        return None
+    low, high = np.quantile(measured, [0.1, 0.9], method="nearest")
     return float(low), float(high)
 
 

@@ -127,7 +127,7 @@ def training_rates(clips: Sequence[Path], timed_pairs: bool) -> RateRange | None
     for clip in {*clips}:
         with suppress(UnreadableVideoError):  # The training skipped it too.
             rates.append(student_member.read_pairs(clip, timed_pairs, num_pairs=1)[1])
-    return rate_range(rates) if rates else None
+    return rate_range(rates)
 
 
 def inverse_temperature(tests: Sequence[Path]) -> float:

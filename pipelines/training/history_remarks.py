@@ -3,8 +3,8 @@
 import numpy as np
 import pandas as pd
 
-# A training has collapsed if one of these monitors ends below its limit. The spreads are about 1 for
-# embeddings that fill the sphere. Video LA's `spread` is a variance, hence the square.
+# A training has collapsed if one of these monitors ends below its limit. The spreads are about 1
+# for embeddings that fill the sphere. Video LA's `spread` is a variance.
 COLLAPSE_LIMITS = {
     "visual_spread": 0.05,
     "head_spread": 0.05,

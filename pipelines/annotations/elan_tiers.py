@@ -14,7 +14,13 @@ from pathlib import Path
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.elan_document import Document, Tier
 from pipelines.annotations.frame_layout import names_classes
-from pipelines.annotations.observation import Annotations, CodingScheme, Observation, Readings
+from pipelines.annotations.observation import (
+    Annotations,
+    CodingScheme,
+    Observation,
+    Readings,
+    observed_time,
+)
 from pipelines.annotations.solomon import category_key
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.io.errors import ConfigError, did_you_mean, listed
@@ -209,7 +215,8 @@ class _Classes:
         if pooled:
             yield (
                 f"Tiers with different names give one class: {listed(sorted(pooled), 3)}. To count "
-                f"them separately, {_SELECT}"
+                f"them separately, add all those tiers to one file, even empty, or select "
+                "one at a time with --tiers"
             )
         names = {tier.name for tier in self._tiers if tier.texts and not tier.is_exported}
         if comments := sorted(filter(_COMMENTS.search, names)):
@@ -243,8 +250,42 @@ def _read(path: Path, reading: Annotations, classes: _Classes) -> Annotations:
         observations = [one.without_behaviours(unselected) for one in observations]
     if any(one.is_predicted for one in reading.observations):
         observations[0] = observations[0]._replace(is_predicted=True)
-    remarks = [f"{path}: {remark}" for remark in _on_tiers(tiers, classes)]
-    return reading._replace(observations=observations, remarks=remarks)
+    remarks = [*_on_tiers(tiers, classes), *_on_participants(observations, tiers, classes)]
+    if not categories:
+        remarks.append(
+            "it has no annotations and no tiers of yours, and counts as observed without events. "
+            "If it is not coded yet, move it away"
+        )
+    return reading._replace(
+        observations=observations, remarks=[f"{path}: {text}" for text in remarks]
+    )
+
+
+def _on_participants(
+    observations: Sequence[Observation], tiers: Sequence[Tier], classes: _Classes
+) -> Iterator[str]:
+    """Warn where a participant gets zeros for a tier that only others have.
+
+    The zeros are right for the tiers `mother` and `infant`, but not for `posture` and `speech`.
+    """
+    keys, labels = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+    tier_labels = [{*classes.of(tier).values()} - {NOTHING} for tier in tiers]
+    for tier, of_tier in zip(tiers, tier_labels, strict=True):
+        keys[tier.subject].add(_key(tier))
+        labels[tier.subject] |= of_tier
+    for subject in filter(None, keys):
+        foreign = [
+            tier.name
+            for tier, of_tier in zip(tiers, tier_labels, strict=True)
+            if _key(tier) not in keys[subject]
+            and of_tier.isdisjoint(labels[subject])
+            and any(observed_time(observations, subject, label) for label in of_tier)
+        ]
+        if foreign:
+            yield (
+                f"{subject} has no tier like {listed(foreign, 3)}, but counts as observed for its "
+                f"classes. If that is wrong, {_SELECT}"
+            )
 
 
 def _on_tiers(tiers: Sequence[Tier], classes: _Classes) -> Iterator[str]:
@@ -298,6 +339,8 @@ def _by_participant(whole: Observation, tiers: Sequence[Tier]) -> list[Observati
     for subject in dict.fromkeys([*whole.subjects, *sorted(whole.coded_subjects)]):
         events = [event for event in whole.events if event.subject == subject]
         part = whole._replace(events=events, subjects=(subject,), name=subject)
-        lacking = with_tier - by_subject[subject] - part.coded_behaviours
+        # Tiers without a participant, such as the room's light, are no further animal.
+        of_others = with_tier if subject else whole.coded_behaviours
+        lacking = of_others - by_subject[subject] - part.coded_behaviours
         parts.append(part.without_behaviours(lacking))
     return parts if any(part.unobserved for part in parts) else [whole]

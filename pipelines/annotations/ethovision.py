@@ -131,8 +131,9 @@ def _distinct_animals(observations: Sequence[Observation]) -> dict[tuple[str, ..
     for trials in by_arena.values():
         animals = {one.trial: one.trial[4] for one in trials}
         settings = {one.trial: one.trial[3] for one in trials}
-        if all(animals.values()) and len({*animals.values()}) > 1:
-            names |= animals
+        if all(animals.values()):
+            if len({*animals.values()}) > 1:
+                names |= animals
         elif all(settings.values()) and any(
             settings[one.trial] != settings[other.trial] and shared(one.intervals, other.intervals)
             for one, other in combinations(trials, 2)

@@ -3,7 +3,7 @@
 import logging
 import math
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, product
 from pathlib import Path
 from typing import NamedTuple
@@ -34,7 +34,7 @@ from pipelines.observations.reading import (
     video_info,
     with_tiers,
 )
-from pipelines.video.video_names import matching_names
+from pipelines.video.video_names import are_in_sibling_folders, matching_names
 
 log = logging.getLogger(__name__)
 
@@ -154,7 +154,7 @@ def read_pairs(
             _check_are_two(both[0], both[1], names[0])
         spelled = [one.renamed(labels, subjects) for source in both for one in source.observations]
         named, on_identities = with_identities(spelled)
-        remarks += on_identities
+        remarks += [*on_identities, *_on_doubtful_partners(names, both)]
         num_first = len(both[0].observations)
         try:
             info = video_info(named)
@@ -185,7 +185,8 @@ def read_pairs(
     if left_out and not any(pair.first or pair.second for pair in pairs):
         raise DatasetError(
             f"expected events of a behaviour and subject that both {first} and {second} cover, "
-            "found none. Check the spelling"
+            "found none. Check the spelling. If ELAN's tiers are named after observers, give "
+            f"patterns such as *_anna to {option('first_tiers')} and {option('second_tiers')}"
         )
     return pairs, skipped
 
@@ -199,6 +200,16 @@ def _pairs(recordings: Sequence[Sides]) -> tuple[list[Pair], set[str]]:
             pairs.append(pair)
             left_out |= uncompared
     return pairs, left_out
+
+
+def _on_doubtful_partners(names: tuple[str, str], both: Sequence[Source]) -> Iterator[str]:
+    """Warn if two paired recordings may be different videos, or trials of different animals."""
+    if are_in_sibling_folders(*names):
+        yield f"{names[0]} and {names[1]} are treated as the same recording, despite their folders"
+    animals = [{one.trial[4] for one in side.observations if one.trial} - {""} for side in both]
+    if all(animals) and animals[0].isdisjoint(animals[1]):
+        first, second = (listed(sorted(of_side), 3) for of_side in animals)
+        yield f"{names[0]}: the trials are of different animals, {first} and {second}"
 
 
 def _check_are_two(first: Source, second: Source, recording: str) -> None:

@@ -271,9 +271,10 @@ def read_observations(
                 infos[name] = info
                 continue
             hint = did_you_mean(Path(name).name, (Path(video).name for video in videos))
-            problem = (
-                f"it was not found{hint}. Correct it, or give its folder in {option('videos')}"
-            )
+            remedy = "Correct it"
+            if name == recording_name(source.files[0]):
+                remedy = f"Name {source.files[0]} after its video"
+            problem = f"it was not found{hint}. {remedy}, or give its folder in {option('videos')}"
         except (DatasetError, UnreadableVideoError) as error:
             problem = f"it can't be used ({error})"
         unusable[name] = f"a time budget needs the length of the video, but {problem}"

@@ -26,7 +26,7 @@ def with_subjects(
         by_file[one.file] |= one.coded_subjects | one.scheme.subjects
     together = companions(by_video.values())
     groups = {frozenset(group) for group in together.values()}
-    completed, assumed, narrowed, unnamed = [], [], set(), set()
+    completed, assumed, omitted, narrowed, unnamed = [], [], [], set(), set()
     for recording in recordings:
         coded = set().union(*(one.session_subjects for one in recording))
         usual = coded.union(*(together[subject] for subject in coded - {""}))
@@ -34,30 +34,43 @@ def with_subjects(
         observations, name = [], Path(recording[0].video).name
         for one in recording:
             if not one.subjects:
+                of_file = one.scheme.subjects if one.scheme.is_closed else None
                 watched = {
                     "companions": one.presumed_subjects or usual,
-                    "all": one.scheme.subjects or by_file[one.file] | usual,
+                    "all": of_file or by_file[one.file] | usual,
                     "none": coded or {""},
                 }[zeros]
                 one = one._replace(subjects=tuple(sorted(watched)))
                 assumed += [f"{subject} in {name}" for subject in sorted(watched - coded - {""})]
                 if one.scheme.subjects - watched:
                     narrowed.add(str(one.file))
+                missing = set() if one.scheme.is_closed else usual - watched - coded - {""}
+                omitted += [f"{subject} in {name}" for subject in sorted(missing)]
                 if not coded and not any(watched) and any(by_file[one.file]):
                     unnamed.add(name)
             observations.append(one)
         completed.append(observations)
-    if assumed and zeros == "companions":
+    if zeros == "companions":
+        _warn_of_guesses(assumed, omitted, narrowed)
+    if unnamed:
+        log.warning(f"{listed(sorted(unnamed), 5)}: without events, the subject is unknown")
+    return completed
+
+
+def _warn_of_guesses(assumed: Sequence[str], omitted: Sequence[str], narrowed: set[str]) -> None:
+    if assumed:
         log.warning(
             f"Counted as observed, with no events: {listed([*dict.fromkeys(assumed)], 5)}. If such "
             f"animals were absent, set {option('zeros')} to none"
         )
-    if narrowed and zeros == "companions":
+    if omitted:
+        log.warning(
+            f"No rows, since their export omits them: {listed([*dict.fromkeys(omitted)], 5)}. "
+            f"If such animals were present, set {option('zeros')} to all"
+        )
+    if narrowed:
         log.warning(
             f"{listed(sorted(narrowed), 3)}: a subject counts as observed only where it or a "
             f"companion has events. If all were always present, set {option('zeros')} to all; or "
             f"list those present in BORIS's independent variable '{SUBJECTS_VARIABLE}'"
         )
-    if unnamed:
-        log.warning(f"{listed(sorted(unnamed), 5)}: without events, the subject is unknown")
-    return completed

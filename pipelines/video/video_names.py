@@ -137,10 +137,11 @@ class VideoNames:
         first_names: dict[str, str] = {}
         for name, path in sorted(paths.items()):
             first = first_names.setdefault(path, name)
-            if first != name and _are_in_sibling_folders(first, name):
+            if first != name and are_in_sibling_folders(first, name):
                 raise DatasetError(
                     f"{file}: expected a recording for each of {first} and {name}, found only "
-                    f"{path} below {root}. Put each into its folder, or give both the same name"
+                    f"{path} below {root}. Put each into its folder, or, if they are one video, "
+                    "give both the same name"
                 )
         return paths
 
@@ -213,7 +214,7 @@ class VideoNames:
         return index
 
 
-def _are_in_sibling_folders(first: str, second: str) -> bool:
+def are_in_sibling_folders(first: str, second: str) -> bool:
     """Recognise day1/top.mp4 and day2/top.mp4, but not one video's paths on two computers."""
     one, other = (PurePosixPath(_casefolded(plain_path(name))).parent for name in (first, second))
     if len(one.parts) != len(other.parts) or _UPLOADED.match(PurePosixPath(first).name):

@@ -130,7 +130,7 @@ def by_recording(
         counted, left_out = combined(_without_corrected(preferred, classes))
         unused = {one.file for one in candidates} - {one.file for one in counted}
         sources[video] = Source(counted, left_out, sorted(unused))
-    remarks += _extend_passes(sources, classes, root)
+    remarks += [*_extend_passes(sources, classes, root), *_on_other_folders(observations, root)]
     return sources, [*_on_unlabelled(sources), *remarks, *_on_repeats(sources)]
 
 
@@ -224,6 +224,26 @@ def _extend_passes(
                 "named after their videos"
             )
     return remarks
+
+
+def _on_other_folders(observations: Sequence[Observation], root: Path) -> Iterator[str]:
+    """Warn of drug/day1.csv for control/day1.mp4, if other files lie beside their videos."""
+    pairs = {(one.file, root / one.video) for one in observations if (root / one.video).is_file()}
+    folders = {path: path.parent.resolve() for pair in pairs for path in pair}
+    with_both = {folders[file] for file, video in pairs if folders[file] == folders[video]}
+    doubtful = [
+        f"{file} for {video}"
+        for file, video in sorted(pairs)
+        if recording_name(file) in (video.stem, video.name)
+        and with_both & {folders[file], folders[video]}
+        and not folders[file].is_relative_to(folders[video])
+        and not folders[video].is_relative_to(folders[file])
+    ]
+    if doubtful:
+        yield (
+            f"Used for a video in another folder: {listed(doubtful, 3)}. If such a file's own "
+            "video is missing, add it, or move the file away"
+        )
 
 
 def _on_copied_rows(observations: Iterable[Observation]) -> Iterator[str]:

@@ -293,6 +293,18 @@ def test_trials_of_one_video_may_show_different_animals(root, line):
     assert pipelines.agreement(alone, root, videos=root)["kappa"].tolist() == [1, 1]
 
 
+def test_an_animals_id_outranks_the_arena_settings(root, caplog):
+    def trial(folder, animal):
+        more = [["Trial name", folder.name], ["Arena settings", folder.name], ["Mouse ID", animal]]
+        return ethovision(folder, {"groom": ".##....."}, more=more)
+
+    first, _ = trial(root / "a", "m1"), trial(root / "b", "m1")
+
+    assert pipelines.time_budget(root)["total"].tolist() == [2]
+    pipelines.agreement(first, trial(root / "c", "m2"), videos=root)
+    assert "m1 and m2" in caplog.text
+
+
 @pytest.mark.parametrize(("setting", "text", "total"), [("a", "#.......", 1), ("b", "????#...", 3)])
 def test_a_repeated_trial_or_a_later_phase_has_the_same_animal(root, caplog, setting, text, total):
     ethovision(root / "a", {"groom": ".##.????"}, more=[["Trial name", 1], ["Arena settings", "a"]])

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from pipelines.settings.load import read_settings
+from pipelines.settings.pretraining import OWN_OBJECTIVE
 from pipelines.settings.sections import Section, merged, nested
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -21,6 +22,7 @@ ENTRIES = {
 # A shipped recipe of each objective, unless it has the objective's name.
 RECIPES = {
     "": "vcop",
+    OWN_OBJECTIVE: "mine",
     "clip_order": "vcop",
     "instance_recognition": "video_ir",
     "local_aggregation": "video_la",
@@ -44,7 +46,7 @@ def documented() -> dict[str, Section]:
             if row[1].startswith(f"{unset}."):
                 continue
             unset = row[1] if row[2] == "null" else unset
-            place, about = heading, {}
+            place, about = heading, {"objective": "mine.py:Mine"} if tag == OWN_OBJECTIVE else {}
             if is_preset:
                 place = f"presets.paper.{heading}"
                 if heading == "pretraining":

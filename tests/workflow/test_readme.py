@@ -99,6 +99,8 @@ def test_the_python_examples_run(tmp_path):
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 def test_shown_overlays_are_valid(page):
     config = {"datasets": {name: {"root": name} for name in ("mine", "pool")}}
+    if page.stem == "tutorial_method":  # It starts from this example.
+        config = yaml.safe_load((page.parent / "examples/ucf101_few_labels.yaml").read_text())
     blocks = re.findall(r"^```yaml\n(.*?)^```", page.read_text(), re.MULTILINE | re.DOTALL)
 
     for block in blocks:

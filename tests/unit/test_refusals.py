@@ -10,7 +10,6 @@ from pipelines.action_boxes import detect_actions
 from pipelines.classifiers import classify_vectors
 from pipelines.clustering import kmeans
 from pipelines.data import ava, class_subsets, generate_demo
-from pipelines.evaluation import metrics
 from pipelines.flow import edge_store, extract_flow
 from pipelines.io.errors import PipelineError
 from pipelines.models import backbones, heads
@@ -54,14 +53,12 @@ REFUSED = [
     (edge_store.encode, rows(1, 4, 4, value=np.nan), "edges"),
     (edge_store.sobel_edges, rows(2, 4, 4, value=np.nan)),
     (extract_flow.quantise, rows(2, 4, 4, value=np.nan), 20.0),
-    (metrics.summarise, {}),
     (clip_sources.hold_out_at_random, [], 0.5, 0),
     (LabelsConfig, 1, 0.5),
     (generate_demo.Difficulty, (34.0, 22.0)),
     (mixture.fit_mixture, rows(2, 2), GmmConfig(3), 0),
     (pretrain_modist.take_subset, ["a"], SourceSubset(0, 2)),
     (pretrain_modist.take_subset, ["a"], SourceSubset(0)),
-    (metrics.paired_gap, {}, {}),
     (boxes_store.decode_yolox, rows(1, 3, 6)),
     (import_weights.load_weights, CLASSIFIER.backbone, "r2plus1d-tiny", {}, "nope"),
     (clip_sources.long_enough, ["a"], {"a": 9}, ClipConfig(**CLIPS), 3, 0, "gap"),

@@ -110,7 +110,7 @@ def describe_memory(needs: Mapping[Job, Need], budget_gb: float | None) -> str:
     if budget_gb is None:
         return text
     num_split = sum(need.recomputed > budget_gb for need in needs.values())
-    outcome = "no batch is split"
+    outcome = "a GPU splits no batch"
     if most.least > budget_gb:
         outcome = "the run can't start"
     elif num_split:

@@ -118,10 +118,12 @@ def relinked(readings: Readings, with_video: Callable[[Readings], Container[Path
     index = 0
     while waiting:
         tried = {f: _moved(readings[f], links[f][0], links[f][index], f) for f in waiting}
-        found = with_video(tried)
-        result |= {file: tried[file] for file in waiting if file in found}
+        files_with_video = with_video(tried)
+        result |= {file: tried[file] for file in waiting if file in files_with_video}
         index += 1
-        waiting = [file for file in waiting if file not in found and index < len(links[file])]
+        waiting = [
+            file for file in waiting if file not in files_with_video and index < len(links[file])
+        ]
     return result
 
 

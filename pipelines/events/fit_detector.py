@@ -50,7 +50,7 @@ def fit(recordings: Sequence[AnnotatedRecording], seed: int) -> Fitted:
     Inner cross-validation selects mirror augmentation, the weights of the feature sets and the
     decoding parameters, and with many events the weight of a temporal network. A detector without
     one gets a re-scoring classifier if the events have motion volumes. Without video, the
-    keypoints take the place of the motion features.
+    keypoints replace the motion features.
     """
     training = TrainingSet(recordings, seed)
     trainers = [

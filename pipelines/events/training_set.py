@@ -92,19 +92,19 @@ def _sample_steps(
     """
     owners = owners_of(targets)
     steps = np.concatenate([np.arange(len(one)) for one in targets])
-    of_all = np.concatenate(targets)
-    annotated = np.flatnonzero(~np.isnan(of_all).all(axis=1))
+    all_targets = np.concatenate(targets)
+    annotated = np.flatnonzero(~np.isnan(all_targets).all(axis=1))
     if not len(annotated):
         raise DatasetError(
             "expected annotations within the duration of the recordings, and of their tracks if "
             "there are any; found none"
         )
-    known = of_all[annotated]
-    kinds = np.where(np.isnan(known).any(axis=1), -2, -1)
-    is_partial, is_positive = is_unobserved[annotated].any(axis=1), (known > 0).any(axis=1)
-    num_negatives = np.where(known[is_partial] == 0, (known == 0).sum(axis=0), np.inf)
+    indicators = all_targets[annotated]
+    kinds = np.where(np.isnan(indicators).any(axis=1), -2, -1)
+    is_partial, is_positive = is_unobserved[annotated].any(axis=1), (indicators > 0).any(axis=1)
+    num_negatives = np.where(indicators[is_partial] == 0, (indicators == 0).sum(axis=0), np.inf)
     kinds[is_partial] = -3 - num_negatives.argmin(axis=1)
-    kinds[is_positive] = np.nan_to_num(known[is_positive]).argmax(axis=1)
+    kinds[is_positive] = np.nan_to_num(indicators[is_positive]).argmax(axis=1)
     used = balanced_sample(annotated, kinds, MAX_STEPS, rng)
     return [steps[used[owners[used] == owner]] for owner in range(len(targets))]
 

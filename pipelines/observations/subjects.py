@@ -34,10 +34,10 @@ def with_subjects(
         observations, name = [], Path(recording[0].video).name
         for one in recording:
             if not one.subjects:
-                of_file = one.scheme.subjects if one.scheme.is_closed else None
+                project_subjects = one.scheme.subjects if one.scheme.is_closed else None
                 watched = {
                     "companions": one.presumed_subjects or usual,
-                    "all": of_file or by_file[one.file] | usual,
+                    "all": project_subjects or by_file[one.file] | usual,
                     "none": coded or {""},
                 }[zeros]
                 one = one._replace(subjects=tuple(sorted(watched)))

@@ -93,5 +93,5 @@ BackboneName = Literal[
 # Default length of the bins of a time budget.
 BIN_SECONDS = 600
 MIN_BIN_SECONDS = 1.0
-# Which subjects without events in a recording get rows in its time budget.
+# Selects the subjects that get zero counts in a recording's time budget.
 ZEROS = ("companions", "all", "none")

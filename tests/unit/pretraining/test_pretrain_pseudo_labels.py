@@ -145,6 +145,6 @@ def test_features_are_those_of_the_middle_clip_whatever_the_batch(tiny_dataset, 
             for key in videos
         ]
 
-    found = clip_sources.centre_features(model.eval().backbone, videos, store, config)
+    features = clip_sources.centre_features(model.eval().backbone, videos, store, config)
 
-    np.testing.assert_allclose(found, np.stack(expected), rtol=1e-4, atol=1e-5)
+    np.testing.assert_allclose(features, np.stack(expected), rtol=1e-4, atol=1e-5)

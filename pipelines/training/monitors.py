@@ -62,22 +62,26 @@ def captured_outputs(module: nn.Module | None, is_wanted: bool = True) -> Iterat
         yield captured
 
 
+def _gathered(captured: list[Tensor]) -> Tensor | None:
+    """Return the outputs of all processes; None for fewer than two, or for non-finite ones."""
+    if not captured:
+        return None
+    outputs = gather_rows(torch.cat(captured)[:MAX_ROWS].float())[:MAX_ROWS]
+    return outputs if len(outputs) > 1 and outputs.isfinite().all() else None
+
+
 def feature_health(captured: list[Tensor]) -> dict[str, float]:
     """Return the standard deviation and effective rank of the captured features; {} if none."""
-    if not captured:
-        return {}
-    features = gather_rows(torch.cat(captured).float())[:MAX_ROWS]
-    if len(features) < 2 or not bool(features.isfinite().all()):
+    if (features := _gathered(captured)) is None:
         return {}
     return {"feature_spread": embedding_spread(features), "feature_rank": effective_rank(features)}
 
 
 def head_health(captured: list[Tensor]) -> dict[str, float]:
     """Return the spread of the captured embeddings, relative to isotropic ones; {} if none."""
-    health = feature_health(captured)
-    if not health:
+    if (embeddings := _gathered(captured)) is None:
         return {}
-    return {"head_spread": health["feature_spread"] * math.sqrt(captured[0].shape[1])}
+    return {"head_spread": embedding_spread(embeddings) * math.sqrt(embeddings.shape[1])}
 
 
 # Report written when a loss or gradient is NaN or infinite. The optimiser step is skipped, so

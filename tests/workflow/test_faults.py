@@ -13,6 +13,7 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
+from http.client import HTTPException
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -105,7 +106,8 @@ def answer_once(process, log):
         return state if state["read"] == state["recordings"] else None
 
     wait_until(lambda: process.poll() is not None or "http://" in log.read_text())
-    with suppress(OSError, TypeError):  # The command has ended, or refused the answer.
+    # The command may refuse the answer, or end at any time, even in the middle of a response.
+    with suppress(OSError, HTTPException, TypeError):
         url = re.search(r"http://127\.0\.0\.1\S+", log.read_text())[0]
         state = wait_until(scanned)
         assert state["skipped"] == []

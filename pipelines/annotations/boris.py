@@ -13,6 +13,7 @@ import math
 import zlib
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
@@ -86,7 +87,7 @@ def read_project(file: EventFile) -> Annotations:
         not_of_videos = [name for name in by_name if by_name[name]["type"] != "MEDIA"]
     except (*_MALFORMED, gzip.BadGzipFile, zlib.error, EOFError) as error:
         raise _not_boris_7(str(path), error) from error
-    sessions, problems = [], []
+    sessions, problems = [], {}
     states = scheme.behaviours - scheme.points
     for name, observation in by_name.items():
         location = f"{path}, observation {name}"
@@ -94,9 +95,9 @@ def read_project(file: EventFile) -> Annotations:
             if observation["type"] == "MEDIA":
                 sessions.append(_read_session(location, name, observation, states))
         except DatasetError as error:
-            problems.append(str(error))
+            problems[name] = str(error)
         except _MALFORMED as error:
-            problems.append(str(_not_boris_7(location, error)))
+            problems[name] = str(_not_boris_7(location, error))
     remarks = without_videos(path, not_of_videos)
     counts = [Counter(behaviour_of(event.label) for event in one.events) for one in sessions]
     repeated = {label for count in counts for label in count if count[label] > 1}
@@ -108,8 +109,22 @@ def read_project(file: EventFile) -> Annotations:
     description = str(project.get("project_description"))
     if not description.startswith(_BY_MODEL):
         scheme = scheme._replace(unused=scheme.behaviours.difference(*counts))
-    annotations = _without_renamed(path, to_annotations(sessions, scheme, problems, remarks))
-    return annotations._replace(skipped=read_skipped(description))
+    left_out = [f"{problem}. The observation is left out" for problem in problems.values()]
+    annotations = to_annotations(sessions, scheme, left_out, remarks)
+    skipped = {
+        _first_video(name, by_name[name]): f"its observation {name} in {path} is invalid"
+        for name in problems
+    }
+    return _without_renamed(path, annotations)._replace(
+        skipped={**skipped, **read_skipped(description)}
+    )
+
+
+def _first_video(name: str, observation: Mapping[str, Any]) -> str:
+    """Return the first video of an invalid observation, or else its name."""
+    with suppress(*_MALFORMED):
+        return str(observation["file"]["1"][0])
+    return name
 
 
 PROJECT = Format({".boris"}, read_project, is_project=True)

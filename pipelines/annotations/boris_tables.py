@@ -16,7 +16,7 @@ import csv
 import re
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from itertools import repeat
 from pathlib import Path
@@ -36,15 +36,16 @@ from pipelines.annotations.boris import (
     without_videos,
 )
 from pipelines.annotations.observation import Annotations, CodingScheme, Observation
-from pipelines.annotations.sheets import EventFile, Format
+from pipelines.annotations.sheets import WORKBOOK, EventFile, Format
 from pipelines.annotations.timed_events import Event, PlacedVideo, checked, parse_seconds
-from pipelines.io.csv_rows import TABLE_ENDINGS
+from pipelines.io.csv_rows import TABLE_ENDINGS, Sheet, Table
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.video.video_files import plain_path
 
 TABULAR = ("Subject", "Behavior", "Time")
 AGGREGATED = ("Subject", "Behavior", "Start (s)", "Stop (s)")
 _OFFSET = "Time offset (s)"
+_VIDEO_COLUMNS = ("Media file name", "Media file path", "Media file")
 # Placeholders for the video in live observations, or when BORIS can't find the file.
 _NO_VIDEO = {"", "NA", "LIVE", "Not found"}
 _NO_TIME = {"NA", "nan"}  # the time cells of BORIS observations of still images
@@ -54,7 +55,7 @@ _TITLES = {
     for title in (
         *(*TABULAR, *AGGREGATED, _OFFSET, "Observation id", "Observation type", "Source", "Status"),
         *("Media duration (s)", "Total length", "FPS", "FPS (frame/s)", "Behavior type"),
-        *("Media file", "Media file name", "Media file path", "Image index", "Image index start"),
+        *(*_VIDEO_COLUMNS, "Image index", "Image index start"),
     )
 }
 
@@ -78,24 +79,52 @@ def _columns(file: EventFile) -> tuple[str, ...]:
     )
 
 
+def _exported(worksheet: Sheet) -> tuple[Sheet, int] | None:
+    """Return a worksheet that BORIS wrote, with the index of its header."""
+    for index, row in enumerate(worksheet.head):
+        titles = {*_titles(row.cells)}
+        if titles & {*_VIDEO_COLUMNS} and (titles >= {*TABULAR} or titles >= {*AGGREGATED}):
+            return worksheet, index
+    return None
+
+
+def _is_export(file: EventFile) -> bool:
+    return bool(file.layouts(_exported) if file.ending == WORKBOOK else _columns(file))
+
+
+def _tables(file: EventFile) -> Iterator[tuple[Table, Iterable[Sequence[str]]]]:
+    """Yield each table with the rows above its header. A workbook may have one per observation."""
+    if file.ending == WORKBOOK:
+        for sheet, index in file.layouts(_exported):
+            table = sheet._replace(head=[sheet.head[index]], names=_titles).table(())
+            yield table, [row.cells for row in sheet.head[:index]]
+    else:
+        table = file.table(_columns(file), _titles)
+        yield table, csv.reader(table.form.above.splitlines(), delimiter=table.form.separator)
+
+
+def _observations(file: EventFile) -> Iterator[tuple[Rows, Mapping[str, Sequence[str]]]]:
+    """Yield each observation's rows, and the values above their header by title."""
+    for table, rows_above in _tables(file):
+        above: defaultdict[str, list[str]] = defaultdict(list)
+        for title, *cells in filter(None, rows_above):
+            above[title].append("".join(cells[:1]).strip())
+        by_observation: defaultdict[tuple[str, ...], list[dict[str, str]]] = defaultdict(list)
+        for line, values in table.rows:
+            if (values.get("Time") or values.get(AGGREGATED[2])) in _NO_TIME:
+                continue
+            key = tuple(values.get(name, "") for name in ("Observation id", "Source", _OFFSET))
+            by_observation[key].append(values | {"place": f"{file.path} line {line}"})
+        yield from ((rows, above) for rows in by_observation.values())
+
+
 def _read(file: EventFile) -> Annotations:
     """Read the events of all observations, skipping live and image observations."""
-    path, table = file.path, file.table(_columns(file), _titles)
-    reader = csv.reader(table.form.above.splitlines(), delimiter=table.form.separator)
-    above: defaultdict[str, list[str]] = defaultdict(list)
-    for title, *cells in filter(None, reader):
-        above[title].append("".join(cells[:1]).strip())
-    by_observation: defaultdict[tuple[str, ...], list[dict[str, str]]] = defaultdict(list)
-    for line, values in table.rows:
-        if (values.get("Time") or values.get(AGGREGATED[2])) in _NO_TIME:
-            continue
-        key = tuple(values.get(name, "") for name in ("Observation id", "Source", _OFFSET))
-        by_observation[key].append(values | {"place": f"{path} line {line}"})
-    sessions, problems, not_of_videos = [], [], []
-    has_offsets = _OFFSET in above or _OFFSET in table.columns
+    path, sessions, problems, not_of_videos = file.path, [], [], []
     lacks_offset = False
-    for (row_name, *_), rows in by_observation.items():
-        name = row_name or "".join(above["Observation id"])
+    for rows, above in _observations(file):
+        name = rows[0].get("Observation id") or "".join(above.get("Observation id", ()))
+        has_offsets = _OFFSET in above or _OFFSET in rows[0]
         location = f"{path}, observation {name}"
         try:
             videos, remedy = _videos(path, location, rows, above)
@@ -127,7 +156,7 @@ def _read(file: EventFile) -> Annotations:
     return to_annotations(sessions, CodingScheme(), problems, remarks)
 
 
-EXPORT = Format(TABLE_ENDINGS, _read, _columns)
+EXPORT = Format({*TABLE_ENDINGS, WORKBOOK}, _read, _is_export)
 
 
 def _parts(
@@ -289,8 +318,7 @@ def _frame(row: Mapping[str, str]) -> str:
 
 
 def _video_of(row: Mapping[str, str]) -> str:
-    names = ("Media file name", "Media file path", "Media file")
-    return next((row[name] for name in names if name in row), "")
+    return next((row[name] for name in _VIDEO_COLUMNS if name in row), "")
 
 
 def _time(row: Mapping[str, str]) -> float:

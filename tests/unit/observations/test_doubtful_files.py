@@ -2,11 +2,13 @@
 
 from pathlib import Path
 
+import openpyxl
 import pytest
 
 import pipelines
 from tests.unit.observations.test_invariance import boris_export
 from tests.unit.observations.test_missing_passes import counts, eaf, tier, two_days, write  # noqa: F401
+from tests.unit.observations.test_observed_time import observation, project
 
 pytestmark = pytest.mark.usefixtures("two_days")
 
@@ -61,3 +63,27 @@ def test_a_companion_that_one_export_omits(caplog):
     assert pipelines.time_budget("lab")["events"].tolist() == [1, 1, 1]
     assert "f in day2.avi" in caplog.text
     assert pipelines.time_budget("lab", zeros="all")["events"].tolist() == [1, 1, 0, 1]
+
+
+def test_each_worksheet_of_boris_has_its_own_video_and_offset():
+    workbook = openpyxl.Workbook()
+    for video, offset in (("day1.avi", 0), ("day2.avi", 2)):
+        sheet = workbook.create_sheet(video)
+        sheet.append(["Player #1", video])
+        sheet.append(["Time offset (s)", offset])
+        sheet.append(["Time", "Media file path", "Total length", "Subject", "Behavior", "Status"])
+        sheet.append([3, video, 10, "Rex", "sit", "START"])
+        sheet.append([5, video, 10, "Rex", "sit", "STOP"])
+    workbook.save("lab/day1.xlsx")
+
+    budget = pipelines.time_budget("lab/day1.xlsx")
+    assert budget[["events", "total", "latency"]].values.tolist() == [[1, 2, 3], [1, 2, 1]]
+
+
+def test_an_invalid_observation_is_listed_as_skipped():
+    path = project(
+        valid=observation(("", "groom", 1, 2), videos=["lab/day1.avi"]),
+        unpaired=observation(("", "groom", 1), videos=["lab/day2.avi"]),
+    )
+
+    assert [*pipelines.time_budget(path).attrs["skipped"]] == ["lab/day2.avi"]

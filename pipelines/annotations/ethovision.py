@@ -93,7 +93,11 @@ def _animal(properties: Mapping[str, str]) -> str:
     """Return the value of a user-defined variable such as `Mouse ID`; "" without one."""
     built_in = "subject name", "subject id", "subject not found", "track"
     names = (name for name in properties if name not in built_in)
-    return next((properties[n] for n in names if n == "id" or title(n).role == "subject"), "")
+    for name in names:
+        # Property names are lower-case, so MouseID is one word.
+        if name == "id" or title(name.removesuffix("id")).role == "subject":
+            return properties[name]
+    return ""
 
 
 def _video_offset(properties: Mapping[str, str], location: str) -> float:
@@ -128,17 +132,19 @@ def _distinct_animals(observations: Sequence[Observation]) -> dict[tuple[str, ..
         if one.trial:
             by_arena[one.video, one.trial[1:3]].append(one)
     names: dict[tuple[str, ...], str] = {}
+    has_several_ids = False
     for trials in by_arena.values():
         animals = {one.trial: one.trial[4] for one in trials}
         settings = {one.trial: one.trial[3] for one in trials}
         if all(animals.values()):
-            if len({*animals.values()}) > 1:
-                names |= animals
+            has_several_ids |= len({*animals.values()}) > 1
         elif all(settings.values()) and any(
             settings[one.trial] != settings[other.trial] and shared(one.intervals, other.intervals)
             for one, other in combinations(trials, 2)
         ):
             names |= settings
+    if has_several_ids:  # Use them in all videos, so that an animal has one name.
+        return {one.trial: one.trial[4] for one in observations if one.trial} | names
     return names
 
 

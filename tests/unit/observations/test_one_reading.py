@@ -282,7 +282,7 @@ def test_each_arena_may_have_a_file(root):
     assert budget.values.tolist() == [["Arena 1", 8, 2], ["Arena 2", 4, 0]]
 
 
-@pytest.mark.parametrize("line", ["Arena settings", "Mouse ID"])
+@pytest.mark.parametrize("line", ["Arena settings", "Mouse ID", "MouseID"])
 def test_trials_of_one_video_may_show_different_animals(root, line):
     for name, text in {"a": ".##.....", "b": "..###..."}.items():
         path = ethovision(root / name, {"groom": text}, more=[["Trial name", name], [line, name]])
@@ -291,6 +291,15 @@ def test_trials_of_one_video_may_show_different_animals(root, line):
     assert len(annotated(CsvOptions(root=str(root))).recordings[0].events) == 2
     alone = shutil.copy(path, root.with_suffix(".txt"))
     assert pipelines.agreement(alone, root, videos=root)["kappa"].tolist() == [1, 1]
+
+
+def test_an_animal_keeps_its_name_in_a_video_of_its_own(root):
+    for name, animal, video in (("a", "m1", "v.mp4"), ("b", "m2", "v.mp4"), ("c", "m1", "w.mp4")):
+        more = [["Trial name", name], ["Mouse ID", animal], ["Video file", video]]
+        ethovision(root / name, {"groom": ".##....."}, more=more)
+
+    totals = pipelines.time_budget(root).groupby("subject")["total"].sum()
+    assert totals.to_dict() == {"m1": 4, "m2": 2}
 
 
 def test_an_animals_id_outranks_the_arena_settings(root, caplog):

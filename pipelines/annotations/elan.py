@@ -13,7 +13,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
-from pipelines.annotations.elan_document import Document, Tier
+from pipelines.annotations.elan_document import Document, Tier, timeline
 from pipelines.annotations.elan_tiers import read_alone
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.observation import Annotations, Observation, Readings
@@ -22,6 +22,7 @@ from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, read_skipped, skipped_text
 from pipelines.annotations.timed_events import Event, PlacedVideo, checked, within_videos
 from pipelines.io.errors import DatasetError
+from pipelines.video.video_names import matching_names
 
 _SCHEMA = "http://www.mpi.nl/tools/elan/EAFv3.0.xsd"
 # ELAN linguistic type of a tier named after a class; its empty annotations get that class.
@@ -127,13 +128,29 @@ def relinked(readings: Readings, with_video: Callable[[Readings], Container[Path
     return result
 
 
+def linked_like(readings: Readings, others: Readings) -> Readings:
+    """Put first the link that the `others` use, if two observers ordered their cameras differently.
+
+    Only the documents change, so call `with_common_classes` afterwards.
+    """
+    waiting = {file: one.document for file, one in readings.items() if one.document}
+    other_videos, result = {video for one in others.values() for video in one.videos}, {**readings}
+    for index in range(max((len(one.videos) for one in waiting.values()), default=0)):
+        names = {f: one.videos[index].video for f, one in waiting.items() if one.videos[index:]}
+        partners = dict(matching_names({*names.values()}, other_videos))
+        for file, name in names.items():
+            if name in partners:
+                result[file] = readings[file]._replace(document=waiting.pop(file).linked_to(index))
+    return result
+
+
 def _moved(reading: Annotations, old: PlacedVideo, new: PlacedVideo, path: Path) -> Annotations:
     if new == old:
         return reading
     observations = []
     for one in reading.observations:
         events = one.retimed(lambda time: round(time + old.begin - new.begin, 6)).events
-        observations.append(one._replace(video=new.video, events=events))
+        observations.append(one._replace(video=new.video, events=events, intervals=[timeline(new)]))
     remark = f"{path}: {old.video} was not found, so its link to {new.video} is used"
     return reading._replace(observations=observations, remarks=[*reading.remarks, remark])
 

@@ -1,9 +1,11 @@
 """What an ELAN file states, before its annotations have classes."""
 
+import math
 import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from pipelines.annotations.intervals import Span
 from pipelines.annotations.timed_events import Event, PlacedVideo
 
 
@@ -32,12 +34,37 @@ class Tier(NamedTuple):
         return {event.label for event in self.events} - {""}
 
     @property
+    def is_placeholder(self) -> bool:
+        """Whether it is the empty tier that ELAN puts into every new file."""
+        return self.name == "default" and not self.events
+
+    @property
     def is_blank(self) -> bool:
         """Whether it has annotations, and all are without text."""
         return bool(self.events) and not self.texts
+
+
+def timeline(video: PlacedVideo) -> Span:
+    """Return the time of a linked video that ELAN shows: all from its offset on."""
+    return max(0.0, -video.begin), math.inf
 
 
 class Document(NamedTuple):
     videos: Sequence[PlacedVideo]  # the linked files; the events have the times of the first
     tiers: Sequence[Tier]
     omitted: Sequence[Tier] = ()  # the tiers that were not selected
+    names_observer: bool = False  # whether the selection is one observer's side of a comparison
+
+    def linked_to(self, index: int) -> "Document":
+        """Make another link the first, and convert the events to its times."""
+        videos = [*self.videos]
+        videos.insert(0, videos.pop(index))
+        shift = self.videos[0].begin - videos[0].begin
+
+        def moved(event: Event) -> Event:
+            return event._replace(
+                start=round(event.start + shift, 6), end=round(event.end + shift, 6)
+            )
+
+        tiers = [tier._replace(events=[*map(moved, tier.events)]) for tier in self.tiers]
+        return self._replace(videos=videos, tiers=tiers)

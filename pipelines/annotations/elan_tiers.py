@@ -12,7 +12,7 @@ from itertools import combinations
 from pathlib import Path
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.elan_document import Document, Tier
+from pipelines.annotations.elan_document import Document, Tier, timeline
 from pipelines.annotations.frame_layout import names_classes
 from pipelines.annotations.observation import (
     Annotations,
@@ -63,7 +63,7 @@ def select_tiers(
                 tiers.append(tier)
         # The tiers of `motion find` are named after classes, not after the lab's tiers.
         if tiers or not any(tier.is_exported for tier in omitted):
-            document = reading.document._replace(tiers=tiers, omitted=omitted)
+            document = Document(reading.document.videos, tiers, omitted, names_observer)
             selected[file] = reading._replace(document=document)
     return selected
 
@@ -215,8 +215,8 @@ class _Classes:
         if pooled:
             yield (
                 f"Tiers with different names give one class: {listed(sorted(pooled), 3)}. To count "
-                f"them separately, add all those tiers to one file, even empty, or select "
-                "one at a time with --tiers"
+                "them separately, give them specific names such as hand and foot, and have all of "
+                "them in one file, even empty. Or select one at a time with --tiers"
             )
         names = {tier.name for tier in self._tiers if tier.texts and not tier.is_exported}
         if comments := sorted(filter(_COMMENTS.search, names)):
@@ -234,12 +234,17 @@ def _read(path: Path, reading: Annotations, classes: _Classes) -> Annotations:
     for tier in tiers:
         labels = classes.of(tier)
         events += [e._replace(label=labels[e.label]) for e in tier.events if e.label in labels]
-        if tier.name != "default" or tier.events:  # ELAN puts an empty tier into every new file.
+        if not tier.is_placeholder:
             entries = {label: label for label in labels.values()}
             categories.setdefault(tier.category, {}).update(entries)
+    # Unselected tiers still show which files share a template. Observers' tiers differ by design.
+    for tier in document.omitted:
+        if not (tier.is_placeholder or document.names_observer):
+            categories.setdefault(tier.category, {})
     whole = Observation(
         document.videos[0].video,
         events,
+        [timeline(document.videos[0])],
         scheme=_scheme(tiers, events),
         subjects=tuple(dict.fromkeys(tier.subject for tier in tiers if tier.subject)),
         categories=categories,
@@ -251,7 +256,7 @@ def _read(path: Path, reading: Annotations, classes: _Classes) -> Annotations:
     if any(one.is_predicted for one in reading.observations):
         observations[0] = observations[0]._replace(is_predicted=True)
     remarks = [*_on_tiers(tiers, classes), *_on_participants(observations, tiers, classes)]
-    if not categories:
+    if all(tier.is_placeholder for tier in tiers):
         remarks.append(
             "it has no annotations and no tiers of yours, and counts as observed without events. "
             "If it is not coded yet, move it away"
@@ -284,7 +289,8 @@ def _on_participants(
         if foreign:
             yield (
                 f"{subject} has no tier like {listed(foreign, 3)}, but counts as observed for its "
-                f"classes. If that is wrong, {_SELECT}"
+                f"classes. If such a tier is about {subject}, set its participant in ELAN. To omit "
+                f"it, {_SELECT}"
             )
 
 

@@ -2,7 +2,8 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
 from pathlib import Path
 
 from pipelines.annotations.annotation_table import class_key
@@ -93,4 +94,25 @@ def with_common_categories(
         lacking = [name for name in homes if homes[name] & missing and not homes[name] & keys]
         return sheet.without_behaviours(name for name in lacking if class_key(name) not in coded)
 
-    return [aligned(one) if one.categories else one for one in observations], remarks
+    named = [aligned(one) if one.categories else one for one in observations]
+    return named, [*remarks, *_on_other_templates(named)]
+
+
+def _on_other_templates(observations: Sequence[Observation]) -> Iterator[str]:
+    """Warn of zeros for the classes of ELAN files that share no tier and no class with a file."""
+    tiers, classes = defaultdict[Path, set[str]](set), defaultdict[Path, set[str]](set)
+    for one in observations:
+        if one.categories and not one.origin and not one.scheme.is_closed:
+            tiers[one.file].update(map(category_key, one.categories))
+            classes[one.file] |= one.coded_behaviours
+    templates: dict[frozenset[str], tuple[Path, set[str]]] = {}
+    for file in sorted(tiers):
+        templates.setdefault(frozenset(tiers[file]), (file, set()))[1].update(classes[file])
+    for first, second in combinations(templates, 2):
+        (file, labels), (other, other_labels) = templates[first], templates[second]
+        if first.isdisjoint(second) and labels and other_labels and labels.isdisjoint(other_labels):
+            yield (
+                f"{file} and {other} have no tier in common, but each counts as observed for the "
+                "classes of the other. If it was not, read them separately, or select with --tiers"
+            )
+            return

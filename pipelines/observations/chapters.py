@@ -12,8 +12,8 @@ from pipelines.io.errors import listed
 
 # A recording's name, and its observations in each of two files.
 Sides = tuple[str, list[list[Observation]]]
-# An event that is this close to a video's start or end may continue beyond it.
-_EDGE_SECONDS = 0.1
+# An event this close to a video's start or end may continue beyond it, since observers react late.
+_EDGE_SECONDS = 0.5
 
 
 def whole_bouts(events: Iterable[Event], observations: Sequence[Observation]) -> list[Event]:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import joined_names
+from pipelines.annotations.elan import linked_like
 from pipelines.annotations.intervals import Span, merged, shared, within
 from pipelines.annotations.jabs import with_identities
 from pipelines.annotations.observation import (
@@ -133,7 +134,8 @@ def read_pairs(
 ) -> tuple[list[Pair], Skipped]:
     """Pair the recordings that both inputs name, and list the others. `videos` give durations."""
     first, second = (side.path for side in inputs)
-    inputs = with_tiers(inputs, selections)
+    relinked = EventInput(second, linked_like(inputs[1].readings, inputs[0].readings))
+    inputs = with_tiers([inputs[0], relinked], selections)
     # `file` tells the two inputs apart, for naming the animals of EthoVision's trials.
     every = [
         one._replace(file=side.path)
@@ -182,13 +184,24 @@ def read_pairs(
     if not any(pair.observed for pair in pairs):
         problem = f"expected time that both {first} and {second} cover, found none"
         raise DatasetError("\n".join([problem, *skipped_notes(skipped)[:3]]))
-    if left_out and not any(pair.first or pair.second for pair in pairs):
-        raise DatasetError(
-            f"expected events of a behaviour and subject that both {first} and {second} cover, "
-            "found none. Check the spelling. If ELAN's tiers are named after observers, give "
-            f"patterns such as *_anna to {option('first_tiers')} and {option('second_tiers')}"
-        )
+    _check_common_classes(pairs, bool(left_out), f"{first} and {second}")
     return pairs, skipped
+
+
+def _check_common_classes(pairs: Sequence[Pair], has_left_out: bool, files: str) -> None:
+    first = {event.label for pair in pairs for event in pair.first}
+    second = {event.label for pair in pairs for event in pair.second}
+    advice = (
+        "Check the spelling. If ELAN's tiers are named after observers, give one pattern such as "
+        f"*_anna to each of {option('first_tiers')} and {option('second_tiers')}"
+    )
+    if has_left_out and not (first or second):
+        raise DatasetError(
+            f"expected events of a behaviour and subject that both {files} cover, found none. "
+            f"{advice}"
+        )
+    if first and second and first.isdisjoint(second):
+        log.warning(f"{files} have no class in common. {advice}")
 
 
 def _pairs(recordings: Sequence[Sides]) -> tuple[list[Pair], set[str]]:

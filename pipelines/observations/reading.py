@@ -300,5 +300,5 @@ def budget_classes(observations: Sequence[Observation]) -> list[str]:
     schemes = {observation.scheme for observation in observations}
     labels |= {label for scheme in schemes for label in scheme.behaviours - scheme.unused - coded}
     if unused := sorted({label for scheme in schemes for label in scheme.unused} - labels - coded):
-        log.warning(f"No rows for behaviours that no observation uses: {listed(unused)}")
+        log.warning(f"No rows for behaviours without any event: {listed(unused)}")
     return sorted(labels)

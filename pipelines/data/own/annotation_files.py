@@ -269,7 +269,10 @@ def _on_repeats(sources: Mapping[str, Source]) -> Iterator[str]:
     for video, (observations, left_out, _) in sources.items():
         if left_out:
             used = ", ".join(dict.fromkeys(one.title for one in observations))
-            yield f"{video} is coded twice. Used: {used}. Superseded: {', '.join(left_out)}"
+            yield (
+                f"{video} is coded twice. Used: {used}. Superseded: {', '.join(left_out)}. To "
+                "choose yourself, remove one, or select by name in a budget or comparison"
+            )
         trials = {one.trial[0] for one in observations if one.trial and not one.subjects}
         if len(trials) > 1 or (left_out and any(one.trial for one in observations)):
             yield (

@@ -155,4 +155,53 @@ def test_the_first_linked_video_that_is_found_is_used_with_its_offset(first, day
     write_eaf("lab/a.eaf", {"groom": bouts("")}, [(first, 1), ("day2.avi", 3)])
 
     assert counts() == {f"{day} groom": 1}
-    assert budget("lab", columns=["latency"]) == {f"{day} groom": (start,)}
+    recordings = annotated_recordings(CsvOptions(root="lab"))
+    assert [event.start for one in recordings for event in one.events] == [start]
+
+
+def test_a_selection_does_not_turn_a_missing_tier_into_zeros():
+    write_eaf("lab/day1.eaf", {"trial": bouts("test"), "posture": bouts("sit")})
+    write_eaf("lab/day2.eaf", {"trial": bouts("test"), "call": bouts("bark")})
+
+    assert counts("posture", "call") == {"day1 sit": 1, "day2 bark": 1}
+
+
+def test_observers_tiers_in_two_files_are_compared_in_all_classes():
+    write_eaf("a.eaf", {"trial": EARLY, "anna": bouts("sit")}, DAY1)
+    write_eaf("b.eaf", {"trial": EARLY, "ben": bouts("sit", "lie")}, DAY1)
+
+    scores = kappas("a.eaf", "b.eaf", "--first-tiers", "anna", "--second-tiers", "ben")
+    assert (scores["sit"], scores["lie"]) == (1, 0)
+
+
+def test_observers_tiers_that_are_named_in_full_get_advice(caplog):
+    write_eaf("a.eaf", dict.fromkeys(["hand_a", "foot_a", "hand_b", "foot_b"], EARLY), DAY1)
+
+    kappas("a.eaf", "--first-tiers", "hand_a", "foot_a", "--second-tiers", "hand_b", "foot_b")
+    assert "no class in common" in caplog.text
+
+
+@pytest.mark.parametrize(("text", "is_doubtful"), [("look", True), ("sit", False)])
+def test_files_of_different_templates(caplog, text, is_doubtful):
+    write_eaf("lab/day1.eaf", {"posture": bouts("sit")})
+    write_eaf("lab/day2.eaf", {"gaze": bouts(text)})
+
+    counts()
+    assert ("no tier in common" in caplog.text) == is_doubtful
+
+
+@pytest.mark.parametrize("links", [[("day1.avi", 4)], [("side.avi", 1), ("day1.avi", 4)]])
+def test_the_video_before_its_offset_is_not_observed(links):
+    write_eaf("lab/a.eaf", {"groom": bouts("")}, links)
+
+    assert budget("lab", columns=["observed", "latency"]) == {"day1 groom": (6, 1)}
+    recordings = annotated_recordings(CsvOptions(root="lab", fully_marked=True))
+    assert [span[0] for one in recordings for span in one.marked] == [4]
+
+
+def test_observers_may_link_their_cameras_in_any_order():
+    links = [("lab/day1.avi", 3), ("lab/day2.avi", 0)]
+    write_eaf("a.eaf", {"groom": bouts("", "")}, links)
+    write_eaf("b.eaf", {"groom": bouts("", "")}, links[::-1])
+
+    assert kappas("a.eaf", "b.eaf")["groom"] == 1

@@ -49,6 +49,7 @@ rule build_latex_table:
     input:
         settings=settings_of(table_names.build_latex_table),
         table="results/{target}_{table}.csv",
+        counts="results/{target}_{table}_counts.csv",
     output:
         out="results/{target}_{table}.tex",
     log:
@@ -60,7 +61,7 @@ rule build_latex_table:
         ENVIRONMENT
     shell:
         "python -m pipelines.tables.build_latex_table {input.settings} --table {input.table}"
-        " --out {output.out}"
+        " --counts {input.counts} --out {output.out}"
 
 
 rule collect_tables:

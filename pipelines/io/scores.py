@@ -12,7 +12,7 @@ def rounded_score(value: float, digits: int = 0, perfect: float = 100.0) -> floa
     >>> [rounded_score(value) for value in (87.6, 99.5, 99.97, 100.0)]
     [88.0, 99.5, 99.9, 100.0]
     """
-    rounded = round(float(value), digits)
+    rounded = round(float(value), digits) + 0.0  # -0.0 + 0.0 is 0.0
     if rounded != perfect or value > perfect - NOISE:
         return rounded
     scale = 10.0 ** (digits + 1)

@@ -8,8 +8,9 @@ from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.provenance import written_by
 from pipelines.tables import claims
+from pipelines.tables.counts_store import read_counts
 from pipelines.tables.definition import Layout
-from pipelines.tables.headline import GAP_COLUMNS, read_lines
+from pipelines.tables.headline import GAP_COLUMNS, gaps_by_row, read_lines
 from pipelines.tables.latex import escaped, tabular
 from pipelines.tables.publication import Row, one_decimal
 from pipelines.tables.scope import NOT_COMPARABLE, NOT_SELECTED, shared_remarks, split_published
@@ -34,11 +35,16 @@ class BuildLatexTable(Arguments):
     names: dict[str, str]  # display name of each row
     baselines: dict[str, str]  # the row that each gain is over
     table: Path
+    counts: Path  # the table's counts, for the gains that Table 5's CSV file lacks
     out: Output
 
 
 def main(args: BuildLatexTable) -> None:
     lines = read_lines(args.table)
+    if args.layout == "table5":
+        gaps = gaps_by_row(read_counts(args.counts))
+        for line in lines:
+            line |= {name: str(cell) for name, cell in gaps.get(line["row"], {}).items()}
     measured = [line for line in lines if line["status"] in ("measured", "smoke")]
     if args.layout == "claims":
         rows, legend = _claim_rows(measured), claims.legend(measured)
@@ -103,7 +109,7 @@ def _score_rows(
         row.cells[f"{column} (paper)"] = _number(line["published"])
         if line.get("paired_gap_to_random"):
             row.cells["Gain"] = _gain(*(line[key] for key in GAP_COLUMNS))
-        row.remarks += split_published(line["reason"])[0].split("; ")
+        row.remarks += _remarks(line["reason"], line["published"])
         if row.cells.get("Gain"):
             row.remarks.append(f"gain over {names[baselines.get(line['row'], 'random')]}")
         if line.get("additional_labels"):
@@ -120,9 +126,16 @@ def _claim_rows(lines: Sequence[Row]) -> list[LatexRow]:
             "p (Holm)": _p_value(line["p_holm"]),
             "Verdict": line["verdict"],
         }
-        remarks = [f"measured by {_measure_name(line['measure'])}", *line["reason"].split("; ")]
+        remarks = [f"measured by {_measure_name(line['measure'])}"]
+        remarks += _remarks(line["reason"], line["published_effect"])
         rows.append(LatexRow(line["claim"], cells, remarks))
     return rows
+
+
+def _remarks(reason: str, published: str) -> list[str]:
+    """Split a reason, without the remarks on a published value that is not shown."""
+    remarks = split_published(reason)[0].split("; ")
+    return [remark for remark in remarks if published or not remark.startswith("published value")]
 
 
 def _legend(lines: Sequence[Row]) -> str:

@@ -49,15 +49,23 @@ GAP_COLUMNS = ("paired_gap_to_random", "gap_low", "gap_high")
 RENAMED = {"mean": "top1_mean", "std": "top1_std", "published": "published_top1"}
 
 
+def gaps_by_row(scored: TableCounts) -> dict[str, Row]:
+    """Return `GAP_COLUMNS` of each row that has a baseline."""
+    return {
+        gain["row"]: dict(
+            zip(GAP_COLUMNS, (gain["effect"], gain["low"], gain["high"]), strict=True)
+        )
+        for gain in gain_lines(scored)
+    }
+
+
 def method_lines(table: TableConfig, scored: TableCounts) -> list[Row]:
     """Return the lines of `LeaderboardRow`; Table 5 omits the gaps from its CSV file."""
-    lines, gains = [], {gain["row"]: gain for gain in gain_lines(scored)}
+    lines, gaps = [], gaps_by_row(scored)
     for row, cells in zip(table.rows, measure_lines(table, scored), strict=True):
         line = {RENAMED.get(name, name): cell for name, cell in cells.items() if name != "row"}
         line |= dict.fromkeys(GAP_COLUMNS, "") | {"additional_labels": row.additional_labels}
-        if gain := gains.get(row.name):
-            line |= zip(GAP_COLUMNS, (gain["effect"], gain["low"], gain["high"]), strict=True)
-        lines.append(line)
+        lines.append(line | gaps.get(row.name, {}))
     if table.layout == "leaderboard":
         lines.sort(key=lambda line: -(line["top1_mean"] or -1.0))
     return lines

@@ -29,8 +29,7 @@ def one_decimal(score: float | str) -> str:
     """Format a score as rounded from its CSV cell, so that all reports show the same digit."""
     if score == "":
         return ""
-    text = score_text(rounded_score(float(score), 2), 1)
-    return "0.0" if text == "-0.0" else text
+    return score_text(rounded_score(float(score), 2), 1)
 
 
 MEASURES_SHOWN = ["row", "method", "measure", "value", "published", "source", "status", "reason"]

@@ -4,6 +4,7 @@ import subprocess
 import pytest
 
 from pipelines.tables import build_latex_table, build_table
+from pipelines.tables.definition import BY_METHOD
 from tests.commands import run_command
 from tests.unit.tables.conftest import row, table_config
 
@@ -11,17 +12,18 @@ TEXT = r"[a] 5 % & $x_1^2$ #3 {~} \input{b} <ü> | λ ≤ `"
 DOCUMENT = r"\documentclass{article}\usepackage{booktabs}\begin{document}\input{t}\end{document}"
 
 
-@pytest.fixture(params=["measures", "leaderboard", "claims"])
+@pytest.fixture(params=["measures", "table5", "leaderboard", "claims"])
 def typeset(request, build, runs):
     layout = request.param
     base, mine = ("1/t/random", "1/t/mosi") if layout == "claims" else ("random", "mosi")
-    gain = {} if layout == "leaderboard" else {"measures": ["top1", "gain"], "gain_over": base}
+    gain = {} if layout in BY_METHOD else {"measures": ["top1", "gain"], "gain_over": base}
     better = [runs.record("random", [1, 1, 1], seed=seed) for seed in range(2)]
     worse = [runs.record("mosi", [1, 1, 0], seed=seed) for seed in range(2)]
     rows = [row(base, better, method="random"), row(mine, worse, title=TEXT, note=TEXT, **gain)]
     _, out = build(build_table, **table_config(layout, []) | {"rows": rows})
     texts = {"title": TEXT, "names": {base: "Random", mine: TEXT}, "baselines": {}}
-    run_command(build_latex_table, **texts, layout=layout, table=out / "t.csv", out=out / "t.tex")
+    files = {"table": out / "t.csv", "counts": out / "counts.csv", "out": out / "t.tex"}
+    run_command(build_latex_table, **texts, **files, layout=layout)
     return out / "t.tex"
 
 

@@ -30,6 +30,8 @@ from pipelines.training.tasks import Batch, Classification, FrozenTeacher, Task,
 CPU = torch.device("cpu")
 # A larger batch is cut to two videos, since this may run on a login node.
 MAX_PIXELS = 3_000_000
+# What torchvision and timm call a network's classifier.
+CLASSIFIER_NAMES = ("fc", "head", "classifier")
 
 
 class Trial(msgspec.Struct):
@@ -54,6 +56,8 @@ def main(args: TryStages) -> None:
                 raise
             except Exception as error:  # A user's code can raise anything.
                 report = _own_traceback(error, files)
+                if isinstance(error, KeyError) and error.args in (("flow",), ("edges",)):
+                    report += f"\nAdd {error.args[0]} to `reads` in the recipe."
                 raise ConfigError(f"{', '.join(trial.code)} failed:\n{report}") from error
     _warn_of_added_folders(library_folders)
 
@@ -65,6 +69,13 @@ def _try(trial: Trial) -> None:
     if isinstance(backbone := model.backbone, OwnBackbone):
         stages = "; ".join(f"{name}: {listed(group, 3)}" for name, group in backbone.layers.items())
         log.info("%s has %d features. %s", settings["backbone"], backbone.num_features, stages)
+        last_layer = backbone.layers[backbone.stage_names[-1]][0]
+        if last_layer.partition(".")[0] in CLASSIFIER_NAMES:
+            log.warning(
+                "%s ends with %s. If that is a classifier, replace it with nn.Identity()",
+                settings["backbone"],
+                last_layer,
+            )
     if "weights" in settings:
         load_file(backbone, settings["backbone"], settings["layout"], Path(settings["weights"]))
         return

@@ -29,7 +29,7 @@ def needed_gb(num_bytes: float) -> float:
 
 def does_not_fit(what: str, least_gb: float, budget_gb: float) -> str:
     return (
-        f"{what} needs {least_gb:.3g} GB even in its smallest batches, but the budget is "
+        f"{what} needs at least {least_gb:.3g} GB in its smallest batches, but the budget is "
         f"{budget_gb:.3g} GB ({KEY}, or the GPU's memory). Use a larger device, precision: "
         "bfloat16 on a GPU, a smaller backbone, or a lower num_frames or crop_px in its clips"
     )

@@ -74,17 +74,15 @@ class OwnTask(Task):
         if hasattr(self.objective, "after_step"):
             self.objective.after_step()
 
-    def projection_head(self) -> nn.Module | None:
-        """Return the last trained linear layer, which can collapse while the backbone does not."""
-        in_backbone = {*self.model.backbone.modules()}
-        for layer in reversed([*self.objective.modules()]):
-            if (
-                isinstance(layer, nn.Linear)
-                and layer.weight.requires_grad
-                and layer not in in_backbone
-            ):
-                return layer if layer.out_features >= MIN_EMBEDDING_SIZE else None
-        return None
+    def projection_heads(self) -> list[nn.Module]:
+        """Return each child's last trained linear layer; it can collapse without the backbone."""
+        in_backbone, heads = {*self.model.backbone.modules()}, list[nn.Module]()
+        for child in self.objective.children():
+            linear = [layer for layer in child.modules() if isinstance(layer, nn.Linear)]
+            trained = [one for one in linear if one.weight.requires_grad and one not in in_backbone]
+            if trained and trained[-1].out_features >= MIN_EMBEDDING_SIZE:
+                heads.append(trained[-1])
+        return heads
 
     def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
         """Return the objective itself if it can run on the meta device, or else its backbone."""

@@ -73,6 +73,8 @@ class RunLog(logging.Handler):
         terminal.filters, self._console = self.default.filters, terminal
 
     def emit(self, record: logging.LogRecord) -> None:
+        if record.args:  # Snakemake's console would print the bare format string.
+            record.msg, record.args = record.getMessage(), ()
         for listener in self.listeners:
             listener.handle(record)
         if self._console and record.msg != "Assuming unrestricted shared filesystem usage.":

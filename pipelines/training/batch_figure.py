@@ -28,9 +28,13 @@ def draw_next_batch(task: Task, config: ClipConfig, folder: Path) -> None:
 
     def draw(module: nn.Module, arguments: tuple[Batch], output: object) -> None:
         hooks.close()
+        batch = arguments[0]
+        # If the network got one clip of each video, the other panels show the same videos.
+        has_one_clip = len(shown.get(task.modality, ())) == len(batch["video_id"])
         for name in MODALITIES:
-            if name in arguments[0]:
-                shown.setdefault(name, arguments[0][name])
+            if name in batch:
+                is_cut = has_one_clip and batch[name].ndim == 6
+                shown.setdefault(name, batch[name][:, 0] if is_cut else batch[name])
         if panels := [_panel(name, clips.flatten(0, -5), config) for name, clips in shown.items()]:
             image = cv2.cvtColor(np.vstack(panels), cv2.COLOR_RGB2BGR)
             write_bytes(folder / FILE_NAME, cv2.imencode(".png", image)[1].tobytes())

@@ -11,6 +11,7 @@ import zipfile
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import MappingProxyType
@@ -251,10 +252,11 @@ def train(
             # which are not thread-safe.
             upcoming = prefetcher.submit(next, groups, None)
             started = time.monotonic()
-            with (
-                captured_outputs(getattr(task.model, "backbone", None), is_validated) as features,
-                captured_outputs(task.projection_head(), is_validated) as embeddings,
-            ):
+            with ExitStack() as hooks:
+                features, *embeddings = (
+                    hooks.enter_context(captured_outputs(module, is_validated))
+                    for module in (getattr(task.model, "backbone", None), *task.projection_heads())
+                )
                 values = take_step(run, network, group, device, step_info, checkpoints.folder)
             run.step_seconds.append(time.monotonic() - started)
             wait([upcoming])

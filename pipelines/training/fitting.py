@@ -54,7 +54,7 @@ def choose_fit(
     task: Task, batch: Batch, recipe: RecipeConfig, device: torch.device, budget_gb: float
 ) -> Fit:
     """Return the mildest way in which every process fits; `batch` is this process's part."""
-    max_parts = min(gather_lists([len(batch["video_id"]) // task.norm_group_size(batch)]))
+    max_parts = min(gather_lists([len(batch["video_id"]) // task.min_videos(batch)]))
     recomputed = [Fit(True, num_parts) for num_parts in range(1, max_parts + 1)]
     estimate = functools.cache(functools.partial(step_bytes, task.train(), batch, recipe, device))
 

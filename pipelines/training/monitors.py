@@ -77,11 +77,14 @@ def feature_health(captured: list[Tensor]) -> dict[str, float]:
     return {"feature_spread": embedding_spread(features), "feature_rank": effective_rank(features)}
 
 
-def head_health(captured: list[Tensor]) -> dict[str, float]:
-    """Return the spread of the captured embeddings, relative to isotropic ones; {} if none."""
-    if (embeddings := _gathered(captured)) is None:
-        return {}
-    return {"head_spread": embedding_spread(embeddings) * math.sqrt(embeddings.shape[1])}
+def head_health(heads: Sequence[list[Tensor]]) -> dict[str, float]:
+    """Return the least spread of any head's embeddings, relative to isotropic ones; {} if none."""
+    spreads = [
+        embedding_spread(embeddings) * math.sqrt(embeddings.shape[1])
+        for embeddings in map(_gathered, heads)
+        if embeddings is not None
+    ]
+    return {"head_spread": min(spreads)} if spreads else {}
 
 
 # Report written when a loss or gradient is NaN or infinite. The optimiser step is skipped, so

@@ -99,13 +99,20 @@ class Task(nn.Module):
         teachers = [child for child in self.children() if isinstance(child, FrozenTeacher)]
         return [Pass(self.model.backbone, clips), *(Pass(teacher, batch) for teacher in teachers)]
 
-    def projection_head(self) -> nn.Module | None:
-        """Return a layer to monitor for collapse, unless the task logs its embeddings' spread."""
-        return None
+    def projection_heads(self) -> list[nn.Module]:
+        """Return layers to monitor for collapse, unless the task logs its embeddings' spread."""
+        return []
 
     def norm_group_size(self, batch: Batch) -> int:
         """Return the number of consecutive videos that must share a micro-batch."""
         return 1
+
+    def min_videos(self, batch: Batch) -> int:
+        """Return the size of the smallest possible micro-batch."""
+        # Batch norm of feature vectors, as in a projection head, fails on a single sample.
+        if any(isinstance(layer, nn.BatchNorm1d) for layer in self.modules()):
+            return min(2, len(batch["video_id"]))
+        return self.norm_group_size(batch)
 
     def micro_batches(self, batch: Batch, num_parts: int) -> list[Batch]:
         """Split a batch into nearly equal parts, whose gradients are accumulated."""

@@ -35,6 +35,14 @@ def test_a_wrong_draft_starts_no_job(workspace):
     assert not (work.folder / "logs").exists()
 
 
+def test_a_dry_run_shows_what_the_trial_found(workspace):
+    work = workspace(**CONFIG)
+    (work.folder / "net.py").write_text(NET)
+    (work.folder / "flow.py").write_text(OBJECTIVE)
+
+    assert "6 features" in work.snakemake(PRETRAINED, "-n").stdout
+
+
 def test_a_failed_job_is_debugged_and_resumed_on_two_processes(smoke, tmp_path, monkeypatch):
     work = smoke.copy(tmp_path / "work")
     monkeypatch.chdir(work.folder)

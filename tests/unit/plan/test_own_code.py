@@ -67,7 +67,7 @@ def test_options_that_only_the_code_knows_can_be_set(planned):
     ("file", "text", "changes", "cause"),
     [
         ("flow.py", OBJECTIVE, "pretraining.mine.options.weighs=2", 'flow.py", line 6.*weight'),
-        ("flow.py", OBJECTIVE, "pretraining.mine.reads=[rgb]", '(?s)flow.py", line 13.*KeyError'),
+        ("flow.py", OBJECTIVE, "pretraining.mine.reads=[rgb]", '(?s)flow.py", line 13.*`reads`'),
         ("flow.py", OBJECTIVE.replace("().mean()", "()"), "", r'flow.py", line 11.*\(4, 2\)'),
         ("flow.py", OBJECTIVE.replace(".mean()", ".mean().item()"), "", "gradient"),
         ("flow.py", OBJECTIVE.replace("features, 2", "features, 3"), "", 'flow.py", line 14'),
@@ -88,6 +88,19 @@ def test_a_trial_names_the_users_line(planned, file, text, changes, cause):
 
     with pytest.raises(ConfigError, match=cause):
         run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_a_forgotten_classifier_gets_a_warning(planned, caplog, is_removed):
+    removal = "network.fc = nn.Identity(); " * is_removed
+    imports = "from torch import nn\nfrom torchvision.models.video import mc3_18\n"
+    write("net.py", f"{imports}def build(): network = mc3_18(); {removal}return network")
+    plan = planned()
+    stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
+
+    run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+
+    assert ("nn.Identity" in caplog.text) != is_removed
 
 
 def test_a_module_that_is_not_hashed_gets_a_warning(planned, monkeypatch, caplog):

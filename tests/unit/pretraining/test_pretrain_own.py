@@ -97,7 +97,9 @@ class Flow(torch.nn.Module):
     def __init__(self, backbone):
         super().__init__()
         self.encoder = torch.nn.Sequential(backbone, torch.nn.Linear(backbone.num_features, 16))
+        self.other_head = torch.nn.Linear(8, 8, bias=False)
     def forward(self, batch):
+        self.other_head(torch.eye(8))
         embeddings = torch.nn.functional.normalize(self.encoder(batch["rgb"][:, 0]))
         return SIGN * (embeddings @ embeddings.T).mean()
 """

@@ -34,6 +34,20 @@ def test_a_budget_below_one_video_is_refused(step):
         choose_fit(*step, 1.0)
 
 
+def test_batch_norm_of_vectors_gets_two_videos_or_more_and_none_is_lost():
+    task = Classification(build_classifier("r2plus1d-tiny", 3, 5, 0.0, 0), "rgb")
+    task.norm = torch.nn.BatchNorm1d(4)
+    batch = {"video_id": [*"abcdefg"], "rgb": torch.empty(7, 1, 3, 16, 112, 112, device="meta")}
+    step = task, batch, RecipeConfig(batch_size=7), CPU
+    least_gb = memory_budget.needed_gb(step_bytes(*step, Fit(True, 3)))
+
+    parts = task.micro_batches(batch, choose_fit(*step, least_gb).num_micro_batches)
+
+    assert ["".join(part["video_id"]) for part in parts] == ["ab", "cd", "efg"]
+    with pytest.raises(ConfigError, match=memory_budget.KEY):
+        choose_fit(*step, 0.9 * least_gb)
+
+
 @pytest.fixture
 def teacher(tiny_dataset, tmp_path):
     def train(name):

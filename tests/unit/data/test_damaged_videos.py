@@ -56,7 +56,8 @@ def test_a_damaged_file_raises_nothing_else(tmp_path, suffix):
     rng = np.random.default_rng(20261217)
     num_refused = 0
     # The peak belongs to the process, which may have loaded a large model in an earlier test.
-    limit_kb = max(2**21, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss)
+    # If it is still at that peak, even a small allocation raises it.
+    limit_kb = max(2**21, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss + 2**18)
     for number in range(NUM_COPIES):
         # A new name: Python's message of a failure then shows which copy it was.
         copy = tmp_path / f"{number}.{suffix}"

@@ -196,7 +196,7 @@ def test_the_tutorial_of_an_own_method_repeats_no_baseline(wheel, motion, smoke,
     assert len(logs) == 6  # Two variants are pretrained, fine-tuned and tested.
     assert "options.num_speeds: 2" in printed
     assert pd.read_csv("results/smoke_speed_claims.csv").effect.notna().all()
-    assert re.search("(?is)MotionFit &.*speed.* &", Path("results/smoke_table5.tex").read_text())
+    assert re.search("(?ims)^MotionFit.*^speed", Path("results/smoke_table5.tex").read_text())
     assert "Three speeds" in Path("results/smoke_speeds.tex").read_text()
     copies = {path.read_text() for path in Path("results/pretraining").glob("*/code/speed.py")}
     assert copies == {Path("speed.py").read_text()}

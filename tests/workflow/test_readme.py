@@ -8,9 +8,11 @@ import sys
 import pytest
 import yaml
 
+from pipelines import paired_gains
 from pipelines.cli.main import build_parser
 from pipelines.settings.load import read_settings
 from pipelines.settings.sections import merged
+from pipelines.tables.publication import one_decimal
 from tests.systems.test_own_videos import write_video
 from tests.workflow.workspace import REPOSITORY
 
@@ -105,3 +107,21 @@ def test_shown_overlays_are_valid(page):
 
     for block in blocks:
         read_settings(merged(config, yaml.safe_load(block)), REPOSITORY / "workflow")
+
+
+def test_the_published_gains_follow_from_the_committed_counts():
+    scores = REPOSITORY / "docs/scores"
+    pairs = [("motionfit", "stc"), ("motionfit", "distinit")]
+    tables = [
+        paired_gains(scores / "ucf101_table5_counts.csv"),
+        paired_gains(scores / "ucf101_table5_counts.csv", pairs),
+        paired_gains(scores / "ucf101_claims_counts.csv"),
+    ]
+    computed = {
+        tuple(map(one_decimal, (gain.effect, gain.low, gain.high)))
+        for table in tables
+        for gain in table.itertuples()
+    }
+    few_labels, _ = (REPOSITORY / "docs/results.md").read_text().split("\n## With all labels")
+
+    assert set(re.findall(r"(-?[\d.]+) \((-?[\d.]+) to (-?[\d.]+)\)", few_labels)) == computed

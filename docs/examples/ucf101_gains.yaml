@@ -1,4 +1,4 @@
-# The papers' claims, with the videos and labels of ucf101_few_labels.yaml:
+# The papers' claims, with the videos and labels of ucf101_few_labels.yaml. Named after that file, it gives Table 5 these seeds.
 #   snakemake --cores all results/ucf101_verdicts.html --configfile docs/examples/ucf101_gains.yaml
 datasets:
   ucf101: {classes: 9, num_shards: 2}

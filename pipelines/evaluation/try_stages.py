@@ -114,9 +114,12 @@ def _try_step(
         for name, value in batch.items()
     }
     task.before_step(0)
-    task.train()(batch)["loss"].backward()
+    loss = task.train()(batch)["loss"]
+    loss.backward()
     task.after_step()
     if isinstance(task, OwnTask):
+        if not loss.isfinite():
+            log.warning("%s: the loss on random clips is %s", values["code"], loss.item())
         if all(weight.grad is None for weight in model.backbone.parameters()):
             log.warning("%s: the backbone gets no gradient, but only it is saved", values["code"])
         if hasattr(task.objective, "score"):

@@ -141,7 +141,7 @@ def channels_last(module: nn.Module) -> None:
             parameter.data = parameter.data.contiguous(memory_format=layout)
 
 
-# Environment variable for the setting compute.compile_networks. Only `Backbone.forward_map` is
+# Environment variable for the setting compute.compile_networks. Only `Backbone.run_stages` is
 # compiled; objectives and hooks run eagerly. docs/speed.md has the speed-up.
 VARIABLE = "PIPELINE_COMPILE_NETWORKS"
 COMPILERS = ("gcc", "clang", "cc")
@@ -168,8 +168,8 @@ def compile_backbones(task: nn.Module) -> None:
         if isinstance(part, OwnBackbone):
             part.network.compile(dynamic=False)
         elif isinstance(part, Backbone):
-            part.forward_map = torch.compile(  # type: ignore[method-assign]
-                part.forward_map, dynamic=False
+            part.run_stages = torch.compile(  # type: ignore[method-assign]
+                part.run_stages, dynamic=False
             )
 
 

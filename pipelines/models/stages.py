@@ -8,7 +8,8 @@ for each.
 """
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 import torch
@@ -19,6 +20,8 @@ from pipelines.io.errors import ConfigError
 # Initialises one layer in place from a CPU generator. A scheme must cover every weight of its
 # backbone, so that the result depends only on the generator.
 Rule = Callable[[nn.Module, torch.Generator], None]
+# Gets a module, its positional arguments and its output.
+ForwardHook = Callable[[nn.Module, tuple[torch.Tensor, ...], torch.Tensor], None]
 
 
 def he_fan_out(layer: nn.Module, generator: torch.Generator) -> None:
@@ -140,6 +143,7 @@ class Backbone(nn.Module):
         self.num_features = num_features
         self.rule = rule
         self.limits = limits or ClipLimits()
+        self._map_hooks: list[ForwardHook] = []
         for name, stage in stages.items():
             self.add_module(name, stage)
 
@@ -150,8 +154,31 @@ class Backbone(nn.Module):
         """Return the module that makes the last feature map."""
         return self.stage(self.stage_names[-1])
 
+    @contextmanager
+    def observed(self, hook: ForwardHook) -> Iterator[None]:
+        """Register a forward hook that `forward_map` also calls."""
+        self._map_hooks.append(hook)
+        try:
+            with self.register_forward_hook(hook):
+                yield
+        finally:
+            self._map_hooks.remove(hook)
+
     def forward_map(self, clips: torch.Tensor) -> torch.Tensor:
         """Return the last stage's feature map, (N, C, T, H, W) -> (N, D, T', H', W')."""
+        feature_map = self.run_stages(clips)
+        for hook in self._map_hooks:
+            hook(self, (clips,), feature_map)
+        return feature_map
+
+    def run_stages(self, clips: torch.Tensor) -> torch.Tensor:
+        """Compute `forward_map` without its hooks, which must not be compiled."""
+        if clips.ndim != 5:
+            # Unlike a ConfigError, this keeps the traceback to the caller's line.
+            raise ValueError(
+                f"expected clips (N, C, T, H, W), found the shape {tuple(clips.shape)}; "
+                "flatten(0, 1) merges a batch's videos and clips"
+            )
         self.check_clip(*clips.shape[2:])
         features = clips
         for name in self.stage_names:
@@ -160,7 +187,7 @@ class Backbone(nn.Module):
 
     def forward(self, clips: torch.Tensor) -> torch.Tensor:
         """Return features averaged over time and space, (N, C, T, H, W) -> (N, D)."""
-        return self.forward_map(clips).mean(dim=(2, 3, 4))
+        return self.run_stages(clips).mean(dim=(2, 3, 4))
 
     def check_clip(self, num_frames: int, height: int, width: int) -> None:
         """Raise ConfigError if the architecture does not accept this clip size."""

@@ -50,7 +50,7 @@ class TokenStage(Blocks):
 class ClassTokenBackbone(Backbone):
     """Backbone whose features are the class token, as the pretrained classifier expects."""
 
-    def forward_map(self, clips: torch.Tensor) -> torch.Tensor:
+    def run_stages(self, clips: torch.Tensor) -> torch.Tensor:
         """Return patch tokens after the final norm, (N, C, T, H, W) -> (N, D, T', H', W')."""
         tokens, size = self._tokens(clips)
         return tokens[:, 1:].transpose(1, 2).reshape(len(tokens), self.num_features, *size)
@@ -60,7 +60,7 @@ class ClassTokenBackbone(Backbone):
         return self._tokens(clips)[0][:, 0]
 
     def _tokens(self, clips: torch.Tensor) -> Tokens:
-        tokens: Any = super().forward_map(clips)
+        tokens: Any = super().run_stages(clips)
         return tokens
 
 

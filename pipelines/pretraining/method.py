@@ -259,5 +259,6 @@ def pretrain(args: PretrainArguments, build: Callable[[Context, Any], Training])
         image_network=args.image_network,
         image_features=args.image_features,
     )
-    measures = knn_monitor(args)
-    train_and_publish(args, dataclasses.replace(build(context, recipe), measures=measures))
+    training = build(context, recipe)
+    measures = {**training.measures, **knn_monitor(args)}
+    train_and_publish(args, dataclasses.replace(training, measures=measures))

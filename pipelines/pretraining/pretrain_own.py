@@ -17,6 +17,7 @@ from pipelines.pretraining import method
 from pipelines.settings.pretraining import OwnRecipe
 from pipelines.training.distributed import rank
 from pipelines.training.engine import MICRO_BATCHES
+from pipelines.training.monitors import weight_change
 from pipelines.training.tasks import Batch, Task, videos_of
 from pipelines.training.trainer import Training
 
@@ -26,6 +27,7 @@ OBJECTIVE = 1
 RESERVED = {"step", "num_steps", "learning_rate", "validation_score", MICRO_BATCHES}
 # A narrower head may be a regression whose outputs rightly all point the same way.
 MIN_EMBEDDING_SIZE = 8
+HEAD_LAYERS = (nn.Linear, nn.Conv1d, nn.Conv2d, nn.Conv3d)
 
 
 class OwnTask(Task):
@@ -75,12 +77,13 @@ class OwnTask(Task):
             self.objective.after_step()
 
     def projection_heads(self) -> list[nn.Module]:
-        """Return each child's last trained linear layer; it can collapse without the backbone."""
-        in_backbone, heads = {*self.model.backbone.modules()}, list[nn.Module]()
+        """Return the backbone, and each child's last trained layer, which can collapse alone."""
+        backbone = self.model.backbone
+        in_backbone, heads = {*backbone.modules()}, list[nn.Module]([backbone])
         for child in self.objective.children():
-            linear = [layer for layer in child.modules() if isinstance(layer, nn.Linear)]
-            trained = [one for one in linear if one.weight.requires_grad and one not in in_backbone]
-            if trained and trained[-1].out_features >= MIN_EMBEDDING_SIZE:
+            layers = [layer for layer in child.modules() if isinstance(layer, HEAD_LAYERS)]
+            trained = [one for one in layers if one.weight.requires_grad and one not in in_backbone]
+            if trained and len(trained[-1].weight) >= MIN_EMBEDDING_SIZE:
                 heads.append(trained[-1])
         return heads
 
@@ -112,7 +115,8 @@ def build(context: method.Context, recipe: OwnRecipe) -> Training:
         context = replace(context, videos=sorted([*context.videos, *context.held]), held=[])
     if context.edges is not None:
         context = context.with_videos("motion maps", context.edges.num_frames)
-    return method.clip_training(context, task, recipe.clips_per_video)
+    training = method.clip_training(context, task, recipe.clips_per_video)
+    return replace(training, measures={"backbone_change": weight_change(task.model.backbone)})
 
 
 def main(args: PretrainOwn) -> None:

@@ -101,7 +101,7 @@ class MotionBackbone(Backbone):
     def forward(self, clips: Tensor) -> Tensor:
         """Return the maximum over time, for brief motions, and the halves' means, for order."""
         scale = clips.square().mean(dim=(1, 2, 3, 4), keepdim=True).sqrt() + MOTION_FLOOR
-        steps = self.forward_map((clips / scale).permute(0, 4, 1, 2, 3)).mean(dim=(3, 4))
+        steps = self.run_stages((clips / scale).permute(0, 4, 1, 2, 3)).mean(dim=(3, 4))
         halves = (half.mean(dim=2) for half in steps.chunk(2, dim=2))
         return torch.cat([steps.amax(dim=2), *halves], dim=1)
 

@@ -22,7 +22,7 @@ def draw_next_batch(task: Task, config: ClipConfig, folder: Path) -> None:
     """Write the figure during the task's next forward pass."""
     hooks, shown = ExitStack(), dict[str, Tensor]()
 
-    def keep_input(backbone: nn.Module, arguments: tuple[Tensor, ...]) -> None:
+    def keep_input(backbone: nn.Module, arguments: tuple[Tensor, ...], output: Tensor) -> None:
         if arguments:
             shown.setdefault(task.modality, arguments[0])
 
@@ -41,7 +41,7 @@ def draw_next_batch(task: Task, config: ClipConfig, folder: Path) -> None:
         shown.clear()
 
     if backbone := getattr(task.model, "backbone", None):
-        hooks.enter_context(backbone.register_forward_pre_hook(keep_input))
+        hooks.enter_context(backbone.observed(keep_input))
         hooks.enter_context(task.register_forward_hook(draw))
 
 

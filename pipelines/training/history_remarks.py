@@ -1,4 +1,4 @@
-"""What a finished training's history says about its model: a collapse, or split batches."""
+"""What a finished training's history says about its model: a failure, or split batches."""
 
 import numpy as np
 import pandas as pd
@@ -15,6 +15,7 @@ COLLAPSE_LIMITS = {
 MIN_STEPS = 20
 COLLAPSED = "collapsed to nearly constant outputs"
 AT_CHANCE = "ended at chance level on its own task"
+UNCHANGED = "left the backbone's weights unchanged"
 SPLIT = "split its batches to fit memory, which changes batch norm"
 
 
@@ -23,6 +24,8 @@ def failure(history: pd.DataFrame) -> str:
     if history.empty or history["step"].iloc[-1] < MIN_STEPS:
         return ""
     last = history.iloc[-1]
+    if last.get("backbone_change") == 0:
+        return UNCHANGED
     if any(last.get(name, np.nan) < limit for name, limit in COLLAPSE_LIMITS.items()):
         return COLLAPSED
     # Guessing among K >= 2 classes has an accuracy of 1 / K and a cross-entropy of log K. Testing

@@ -5,7 +5,7 @@ A falling loss together with a vanishing spread or rank indicates collapse.
 
 import json
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -15,6 +15,7 @@ from torch.nn import functional
 
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import PipelineError, listed
+from pipelines.models.stages import Backbone
 from pipelines.training.distributed import gather_lists, gather_rows, rank
 
 # Maximum number of feature vectors for the collapse monitors; a larger SVD takes seconds.
@@ -49,16 +50,23 @@ def _unit(features: Tensor) -> Tensor:
 
 @contextmanager
 def captured_outputs(module: nn.Module | None, is_wanted: bool = True) -> Iterator[list[Tensor]]:
-    """Yield a list to which a forward hook adds the module's detached outputs (N, D)."""
+    """Yield a list to which a forward hook adds the module's detached outputs (N, D).
+
+    A feature map is averaged over its positions.
+    """
     captured: list[Tensor] = []
 
     def keep(module: nn.Module, arguments: object, output: Tensor) -> None:
-        captured.append(output.detach().reshape(-1, output.shape[-1]))
+        if isinstance(module, nn.Linear):  # Its channels are last.
+            captured.append(output.detach().reshape(-1, output.shape[-1]))
+        else:
+            captured.append(output.detach().unsqueeze(-1).flatten(2).mean(dim=2))
 
     if not is_wanted or module is None:
         yield captured
         return
-    with module.register_forward_hook(keep):
+    register = module.observed if isinstance(module, Backbone) else module.register_forward_hook
+    with register(keep):
         yield captured
 
 
@@ -85,6 +93,16 @@ def head_health(heads: Sequence[list[Tensor]]) -> dict[str, float]:
         if embeddings is not None
     ]
     return {"head_spread": min(spreads)} if spreads else {}
+
+
+def weight_change(module: nn.Module) -> Callable[[object], float]:
+    """Return a measure of the L2 distance of a module's parameters from their present values."""
+
+    def weights() -> Tensor:
+        return torch.cat([weight.detach().cpu().flatten() for weight in module.parameters()])
+
+    initial = weights()
+    return lambda task: float(torch.dist(weights(), initial))
 
 
 # Report written when a loss or gradient is NaN or infinite. The optimiser step is skipped, so

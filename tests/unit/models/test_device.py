@@ -67,7 +67,7 @@ def test_nothing_is_compiled_unless_it_is_chosen(monkeypatch):
 
     compile_backbones(task)
 
-    assert "forward_map" not in vars(task.model.backbone)
+    assert "run_stages" not in vars(task.model.backbone)
     with uncompiled() as context:
         assert context is None
 

@@ -71,6 +71,12 @@ def test_options_that_only_the_code_knows_can_be_set(planned):
         ("flow.py", OBJECTIVE.replace("().mean()", "()"), "", r'flow.py", line 11.*\(4, 2\)'),
         ("flow.py", OBJECTIVE.replace(".mean()", ".mean().item()"), "", "gradient"),
         ("flow.py", OBJECTIVE.replace("features, 2", "features, 3"), "", 'flow.py", line 14'),
+        (
+            "flow.py",
+            OBJECTIVE.replace('["rgb"].flatten(0, 1)', '["rgb"]'),
+            "backbones.appearance=tiny3d",
+            r'(?s)flow.py", line 14.*\(N, C, T, H, W\)',
+        ),
         ("losses.py", "import not_installed", "", '(?s)losses.py", line 1.*not_installed'),
         (
             "net.py",
@@ -79,7 +85,7 @@ def test_options_that_only_the_code_knows_can_be_set(planned):
             r'net.py", line 3.*\(2, 3, 3136\)',
         ),
     ],
-    ids=["option", "key", "loss", "item", "shape", "import", "features"],
+    ids=["option", "key", "loss", "item", "shape", "clips", "import", "features"],
 )
 def test_a_trial_names_the_users_line(planned, file, text, changes, cause):
     write(file, text)
@@ -101,6 +107,16 @@ def test_a_forgotten_classifier_gets_a_warning(planned, caplog, is_removed):
     run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
 
     assert ("nn.Identity" in caplog.text) != is_removed
+
+
+def test_a_loss_that_is_not_finite_gets_a_warning(planned, caplog):
+    write("flow.py", OBJECTIVE.replace("weight=1.0", "weight=np.nan"))
+    plan = planned()
+    stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
+
+    run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+
+    assert "is nan" in caplog.text
 
 
 def test_a_module_that_is_not_hashed_gets_a_warning(planned, monkeypatch, caplog):

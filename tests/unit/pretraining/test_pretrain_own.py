@@ -14,7 +14,12 @@ from pipelines.pretraining import pretrain_own
 from pipelines.research import EdgeStore, FrameStore
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import OWN_OBJECTIVE
-from pipelines.training.history_remarks import COLLAPSED, history_remarks
+from pipelines.training.history_remarks import (
+    COLLAPSE_LIMITS,
+    COLLAPSED,
+    UNCHANGED,
+    history_remarks,
+)
 from pipelines.training.history_store import read_history
 from tests.own_code import OBJECTIVE, folder, write  # noqa: F401 - a fixture
 from tests.tiny_dataset import NUM_FRAMES, RECIPE, SIZE, TRAIN
@@ -105,18 +110,41 @@ class Flow(torch.nn.Module):
 """
 
 
-@pytest.mark.parametrize(("sign", "remarks"), [("-1", [COLLAPSED]), ("1", [])])
-def test_a_collapsed_head_is_noticed_although_the_backbone_has_rank(train, sign, remarks):
-    schedule = RECIPE["schedule"] | {
-        "unit": "steps",
-        "length": 40,
-        "drops": [],
-        "validate_every": 40,
-    }
+DENSE = """import copy, torch
+class Flow(torch.nn.Module):
+    def __init__(self, backbone):
+        super().__init__()
+        self.backbone, self.head = backbone, torch.nn.Conv3d(backbone.num_features, 16, 1)
+    def forward(self, batch):
+        feature_map = self.head(self.backbone.forward_map(batch["rgb"][:, 0]))
+        embeddings = torch.nn.functional.normalize(feature_map.mean((2, 3, 4)))
+        return SIGN * (embeddings @ embeddings.T).mean()
+"""
+
+
+def long_history(train, text):
+    schedule = {"unit": "steps", "length": 40, "drops": [], "validate_every": 40}
     optimizer = RECIPE["optimizer"] | {"learning_rate": 1.0}
+    model = train(text, schedule=RECIPE["schedule"] | schedule, optimizer=optimizer)
+    return read_history(model.with_name("history.parquet"))
 
-    model = train(SIAMESE.replace("SIGN", sign), schedule=schedule, optimizer=optimizer)
 
-    history = read_history(model.with_name("history.parquet"))
+@pytest.mark.parametrize("text", [SIAMESE, DENSE], ids=["linear", "convolution"])
+@pytest.mark.parametrize(("sign", "remarks"), [("-1", [COLLAPSED]), ("1", [])])
+def test_a_collapsed_head_is_noticed_although_the_backbone_has_rank(train, text, sign, remarks):
+    history = long_history(train, text.replace("SIGN", sign))
+
     assert history_remarks(history) == remarks
-    assert history_remarks(history.drop(columns="head_spread")) == []
+    assert history["feature_rank"].iloc[-1] > COLLAPSE_LIMITS["feature_rank"]
+
+
+def test_training_a_copy_of_the_backbone_is_noticed(train):
+    text = DENSE.replace("SIGN", "1").replace("= backbone,", "= copy.deepcopy(backbone),")
+
+    assert history_remarks(long_history(train, text)) == [UNCHANGED]
+
+
+def test_the_batch_figure_shows_the_input_of_forward_map(train):
+    model = train(DENSE.replace("SIGN", "1").replace("[:, 0]", "[:, 0].mul(0).add(9)"))
+
+    assert (cv2.imread(str(model.with_name("batch.png")))[24:120, :96] == 255).all()

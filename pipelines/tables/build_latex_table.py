@@ -9,7 +9,7 @@ from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.provenance import written_by
 from pipelines.tables import claims
 from pipelines.tables.counts_store import read_counts
-from pipelines.tables.definition import Layout
+from pipelines.tables.definition import Layout, main_measure
 from pipelines.tables.headline import GAP_COLUMNS, gaps_by_row, read_lines
 from pipelines.tables.latex import escaped, tabular
 from pipelines.tables.publication import Row, one_decimal
@@ -25,6 +25,8 @@ MEASURE_NAMES = {
 }
 # About this many characters fit into a line of the class article. Names wrap to stay within it.
 LINE_CHARACTERS = 78
+# A wider table spans both columns of a two-column paper.
+COLUMN_CHARACTERS = 46
 MIN_NAME_CHARACTERS = 20
 MIN_SHOWN_P_VALUE = 0.001
 
@@ -67,18 +69,20 @@ def main(args: BuildLatexTable) -> None:
     if not_run:
         notes.append(escaped(f"Not run: {'; '.join(not_run)}."))
     first_column = "Claim" if args.layout == "claims" else "Method"
+    body, num_characters = _tabular(first_column, rows, _score_rows(quoted, args.names, {}))
+    environment = "table*" if num_characters > COLUMN_CHARACTERS else "table"
     source = [
         rf"% Needs \usepackage{{booktabs}}. {written_by()}",
-        r"\begin{table}[tbp]",
+        rf"\begin{{{environment}}}[tbp]",
         r"\centering\footnotesize\setlength{\tabcolsep}{4pt}",
         rf"\caption{{{escaped(args.title[:1].upper() + args.title[1:])}}}",
         rf"\label{{tab:{args.table.stem}}}",
         r"\smallskip",
-        *_tabular(first_column, rows, _score_rows(quoted, args.names, {})),
+        *body,
         r"\par\smallskip\raggedright\scriptsize",
         escaped(legend),
         *notes,
-        r"\end{table}",
+        rf"\end{{{environment}}}",
     ]
     write_text(args.out, "\n".join(source) + "\n")
     log.info("%s", args.out)
@@ -111,7 +115,9 @@ def _score_rows(
             row.cells["Gain"] = _gain(*(line[key] for key in GAP_COLUMNS))
         row.remarks += _remarks(line["reason"], line["published"])
         if row.cells.get("Gain"):
-            row.remarks.append(f"gain over {names[baselines.get(line['row'], 'random')]}")
+            measure = main_measure([one["measure"] for one in lines if one["row"] == line["row"]])
+            baseline = names[baselines.get(line["row"], "random")]
+            row.remarks.append(f"gain in {_measure_name(measure)} over {baseline}")
         if line.get("additional_labels"):
             row.remarks.append(f"also uses {line['additional_labels']}")
     return [*rows.values()]
@@ -160,14 +166,17 @@ def _footnotes(rows: Sequence[LatexRow]) -> list[str]:
     return notes + [f"$^{{{number}}}${escaped(remark)}." for remark, number in numbers.items()]
 
 
-def _tabular(first_column: str, *blocks: Sequence[LatexRow]) -> list[str]:
+def _tabular(first_column: str, *blocks: Sequence[LatexRow]) -> tuple[list[str], int]:
+    """Return the source lines, and the width in characters before names are wrapped."""
     rows = [row for block in blocks for row in block]
     columns = [*dict.fromkeys(title for row in rows for title in row.cells if row.cells[title])]
     widths = [
         max(len(title), *(len(row.cells.get(title, "")) for row in rows)) for title in columns
     ]
-    room = max(LINE_CHARACTERS - sum(width + 1 for width in widths), MIN_NAME_CHARACTERS)
-    is_wrapped = any(len(row.name + row.marks) > room for row in rows)
+    scores_width = sum(width + 1 for width in widths)
+    name_width = max((len(row.name + row.marks) for row in rows), default=0)
+    room = max(LINE_CHARACTERS - scores_width, MIN_NAME_CHARACTERS)
+    is_wrapped = name_width > room
 
     def cells(row: LatexRow) -> list[str]:
         name = escaped(row.name) + (f"$^{{{row.marks}}}$" if row.marks else "")
@@ -178,7 +187,8 @@ def _tabular(first_column: str, *blocks: Sequence[LatexRow]) -> list[str]:
     name_column = rf"p{{{room / LINE_CHARACTERS:.2f}\linewidth}}" if is_wrapped else "l"
     alignments = name_column + "r" * len(columns)
     header = [*map(escaped, [first_column, *columns])]
-    return tabular(alignments, header, *([*map(cells, block)] for block in blocks))
+    source = tabular(alignments, header, *([*map(cells, block)] for block in blocks))
+    return source, name_width + scores_width
 
 
 def _measure_name(measure: str) -> str:

@@ -25,6 +25,10 @@ _ESCAPES = {
     "≥": r"$\geq$",
     "≈": r"$\approx$",
     "\N{MINUS SIGN}": "$-$",
+    # As text, these may become bitmap fonts, which publishers reject.
+    "±": r"$\pm$",
+    "\N{MULTIPLICATION SIGN}": r"$\times$",
+    "→": r"$\rightarrow$",
 }
 
 

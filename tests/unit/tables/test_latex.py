@@ -37,8 +37,10 @@ def test_every_layout_has_the_same_gain_and_escapes_its_texts(typeset):
 
 
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex with booktabs")
-def test_the_table_compiles_and_fits_the_page(typeset):
-    command = ["pdflatex", "-halt-on-error", "-interaction=nonstopmode", DOCUMENT]
+@pytest.mark.parametrize("columns", ["onecolumn", "twocolumn"])
+def test_the_table_compiles_and_fits_the_page(typeset, columns):
+    document = DOCUMENT.replace("{article}", f"[{columns}]{{article}}")
+    command = ["pdflatex", "-halt-on-error", "-interaction=nonstopmode", document]
 
     result = subprocess.run(command, cwd=typeset.parent, capture_output=True, check=False)
 

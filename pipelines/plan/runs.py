@@ -42,7 +42,8 @@ def check_target(plan: Plan, target: str) -> None:
     try:
         teacher_labels = plan.settings.targets[target]["teacher_labels"]
     except ConfigError as error:
-        raise ConfigError(f"{error}; a file of your own needs --configfile") from error
+        advice = "change to the folder of your config.yaml, or name your file with --configfile"
+        raise ConfigError(f"{error}; {advice}") from error
     dataset = plan.dataset(target)
     datasets = dict.fromkeys([dataset, teacher_labels["dataset"], *plan.datasets.in_target(target)])
     missing = []

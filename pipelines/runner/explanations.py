@@ -32,6 +32,7 @@ MAX_NAMED_ROWS = 8
 MAIN_COLUMNS = (
     *("verdict", "effect"),
     *("measure", "mean", "top1_mean", "published", "published_top1", "status"),
+    *("low", "high", "p_holm"),
 )
 # A report's <meta> description is within this many characters of its start.
 HEAD_CHARACTERS = 2000
@@ -57,14 +58,21 @@ def show_results(console: Console, files: Iterable[str]) -> None:
     if len(made) > MAX_FILES:
         lines.append(f"and {len(made) - MAX_FILES} more files")
     for stem in dict.fromkeys(path.with_suffix("") for path in made):
-        page, markdown = stem.with_suffix(".html"), stem.with_suffix(".md")
-        if page in made or _is_current(page, markdown):
-            lines.append(f"Open {page}")
-        elif markdown.is_file():
-            lines.append(f"Open {markdown}")
-        lines += _next_commands(stem, described.get(page, ""))
+        lines += _other_formats(stem, made)
+        lines += _next_commands(stem, described.get(stem.with_suffix(".html"), ""))
     for line in lines:
         console.print(Text(line, style="bold"), soft_wrap=True)
+
+
+def _other_formats(stem: Path, made: Sequence[Path]) -> Iterator[str]:
+    """Name the file in which to read a result, and its LaTeX file if that is out of date."""
+    page, markdown, latex = map(stem.with_suffix, (".html", ".md", ".tex"))
+    if page in made or _is_current(page, markdown):
+        yield f"Open {page}"
+    elif markdown.is_file():
+        yield f"Open {markdown}"
+    if latex.is_file() and latex not in made and not _is_current(latex, markdown):
+        yield f"{latex} is older than its table; request it again"
 
 
 def _is_current(page: Path, markdown: Path) -> bool:
@@ -153,6 +161,9 @@ def _as_text(table: CsvTable, width: int) -> Table:
         if not fitting or (any(column[1:]) and needed <= min(width, limit + 2)):
             fitting.append(column)
             width -= needed
+    interval = [column for column in fitting if column[0] in ("low", "high")]
+    if len(interval) == 1:
+        fitting.remove(interval[0])
     in_order = [column for column in columns if column in fitting]
     shown = Table.grid(padding=(0, 2))
     for column in in_order:
@@ -221,7 +232,8 @@ def explain(
     asked = path.split("/")
     is_folder = any(pattern.startswith(f"{path}/") for pattern in candidates)
     if not is_folder and (len(asked) == 1 or (asked[0] == "results" and len(asked) == 2)):
-        results = [file for file in candidates if re.fullmatch(r"results/[^/]+\.(html|csv)", file)]
+        suffix = "tex" if path.endswith(".tex") else "html|csv"
+        results = [file for file in candidates if re.fullmatch(rf"results/[^/]+\.({suffix})", file)]
         return f"{path}: no such file or rule{_meant(asked[-1], results, targets)}"
     for depth, name in enumerate(asked):
         fitting = [pattern for pattern in candidates if _fits(name, pattern.split("/"), depth)]

@@ -361,7 +361,8 @@ def _check_methods(key_path: str, target: Section, methods: tuple[str, ...]) -> 
         for method in target[key] or ():
             check_one_of(f"{key_path}.{key}", method, methods)
     for method in target["methods"]:
-        check_one_of(f"{key_path}.methods", method, dict.fromkeys((*methods, *REFERENCE_ROWS)))
+        place = f"{key_path}.methods, with the preset {target['preset']}"
+        check_one_of(place, method, dict.fromkeys((*methods, *REFERENCE_ROWS)))
 
 
 def _check_source(key_path: str, source: Iterable[str], settings: Settings) -> None:

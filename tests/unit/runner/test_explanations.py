@@ -91,6 +91,22 @@ def test_a_long_claim_keeps_its_verdict(results):
     assert shown(80, "results/mine.csv")[0] == ["claim", "effect", "verdict"]
 
 
+@pytest.mark.parametrize(("width", "interval"), [(18, []), (24, ["low", "high"])])
+def test_an_interval_is_shown_whole_or_not_at_all(results, width, interval):
+    (results / "mine.csv").write_text("row,mean,low,high\na,2.0,1.0,3.0\n")
+
+    assert shown(width, "results/mine.csv")[0] == ["row", "mean", *interval]
+
+
+@pytest.mark.parametrize("seconds", [1, 3])
+def test_latex_that_is_older_than_its_table_is_pointed_out(results, seconds):
+    for name, modified in {"mine.md": 2, "mine.tex": seconds}.items():
+        (results / name).touch()
+        os.utime(results / name, (modified, modified))
+
+    assert ("results/mine.tex" in shown(80, "results/mine.csv")[-1]) == (seconds == 1)
+
+
 def test_each_of_several_tables_is_called_by_its_file(results):
     (results / "next.csv").write_text("video,guess\na.mp4,wave\n")
 

@@ -38,6 +38,7 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
     backbone = plan.setting(preset, "backbones.appearance")
     settings = {"backbone": backbone, "recipe": as_given(values), "seed": seed}
     if "code" in values:
+        del settings["recipe"]["title"]
         # Only the user's code knows what these mean, even if one is called `frame_size` or `root`.
         settings["recipe"]["options"] = values["options"]
         made_from["content"] = digest_of(canonical(values["options"]).encode())

@@ -62,6 +62,12 @@ def label_budget(plan: Plan, target: str, method: str) -> Iterator[str]:
         yield "pretrained on the labels of all training videos"
 
 
+def linear_probe(preset: Section, method: str) -> Iterator[str]:
+    """Mark a linear probe in a table whose rows are usually fine-tuned."""
+    if preset["evaluation"]["methods"].get(method, {}).get("trainable") == "linear_probe":
+        yield "linear probe"
+
+
 def unapplied_changes(preset: Section, table: TableDefinition, row: RowDefinition) -> Iterator[str]:
     """Name the values that set a row apart in the paper, but that a preset does not get."""
     for path, change in _own_changes(table, row).items():

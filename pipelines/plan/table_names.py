@@ -5,18 +5,19 @@ import re
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage
 from pipelines.plan.table_rows import definition
-from pipelines.plan.tables import named_rows
+from pipelines.plan.tables import named_rows, recipe_title
 from pipelines.settings.methods import method_name
 from pipelines.tables.definition import BY_METHOD
 
 
 def build_latex_table(plan: Plan, target: str, table: str) -> Stage:
     about = definition(plan, table)
-    rows = named_rows(plan, about.targets.get(target, target), table)
+    target = about.targets.get(target, target)
+    rows = named_rows(plan, target, table)
     methods = [row.method for row in rows.values()]
     names = {}
     for key, row in rows.items():
-        name = _short_name(plan, row.method)
+        name = recipe_title(plan, target, row.method) or _short_name(plan, row.method)
         variant = row.name.removeprefix(f"{row.method}_").replace("_", " ")
         if row.name != row.method:
             if about.layout in BY_METHOD:

@@ -75,6 +75,8 @@ def row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Secti
     remarks = [row.note, *row_remarks.teacher_labels(dataset, planned)]
     if role == "test":  # Retrieval and detection use all labels.
         remarks += row_remarks.label_budget(plan, variants[0], row.method)
+    if about.layout in BY_METHOD:
+        remarks += row_remarks.linear_probe(preset, row.method)
     if not has_papers_settings(plan, base):
         remarks += row_remarks.unapplied_changes(plan.settings.presets[base], about, row)
         remarks += row_remarks.scaled_value(preset, about, row)
@@ -132,6 +134,11 @@ def _row_targets(plan: Plan, target: str, table: str, row: RowDefinition) -> tup
     if row.on_encoder:
         changes = _on_encoder(_encoder(plan, target), row.method) | changes
     protocol = row.judged_by(values["dataset"])
+    if plan.settings.presets.is_retrieval(protocol) and _role(row) != "retrieval":
+        raise ConfigError(
+            f"measures: expected a recall for the protocol {protocol}, found "
+            f"{', '.join(row.measures)}; write `measures: [recall_1]`"
+        )
     variant = partial(plan.changed_target, target, protocol=protocol, source=source, base=base)
     first = variant(changes)
     labels = plan.setting(plan.preset(first), "evaluation.labels")

@@ -83,6 +83,8 @@ def _defined_rows(plan: Plan, target: str, table: str) -> list[Section]:
     for row in sorted(defined, key=lambda row: len(row.changes)):
         config = rows[row.name]
         first = first_names.setdefault((_scored(config), row.measures, row.gain_over), row.name)
+        if row.gain_over in rows and _scored(config) == _scored(rows[row.gain_over]):
+            first = row.gain_over
         if config["runs"] and first != row.name:
             config["unavailable"] = _no_effect(preset, first)
     return [*rows.values()]
@@ -113,7 +115,8 @@ def _method_rows(plan: Plan, target: str, table: str, methods: Sequence[str]) ->
     defined, downloads = about.rows_by_key(), needed_weights(preset)
     references = [row.method for row in about.references if row.method in methods]
     for method in dict.fromkeys([*(row.method for row in about.rows), *references, *methods]):
-        row = defined.get(method) or RowDefinition(method_name(method), method)
+        title = recipe_title(plan, target, method) or method_name(method)
+        row = defined.get(method) or RowDefinition(title, method)
         is_published = bool(about.published(row, plan.dataset(target)))
         cells = {"title": row.name, "caption": row.caption}
         cells["additional_labels"] = row.additional_labels
@@ -129,6 +132,11 @@ def _method_rows(plan: Plan, target: str, table: str, methods: Sequence[str]) ->
         elif method not in methods:
             row = replace(row, unavailable=NOT_SELECTED)
         yield row_config(plan, target, table, row) | cells
+
+
+def recipe_title(plan: Plan, target: str, method: str) -> str:
+    """Return the name that a user's recipe gives its method, or ""."""
+    return plan.setting(plan.preset(target), "pretraining").get(method, {}).get("title", "")
 
 
 def _quoted_cells(table: TableDefinition, row: RowDefinition) -> Section:
@@ -161,8 +169,11 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
         about = definition(plan, claim.table, target)
         defined = named_rows(plan, target, claim.table)
         measure, pair = _shared_measure(place, defined, claim), []
+        published = _published_gain(about, defined, claim, measure)
         for name in (claim.row, claim.gain_over):
             plain = replace(defined[name], measures=(measure,), gain_over="")
+            if about.layout in BY_METHOD and plain.printed and not published:
+                plain = replace(plain, note="")  # It is about the published value.
             config = row_config(plan, target, claim.table, plain)
             pair.append(config | {"name": f"{number}/{claim.table}/{name}"})
         row, baseline = pair
@@ -175,7 +186,7 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
             "title": claim.text,
             "measures": (measure, "gain"),
             "gain_over": baseline["name"],
-            "published": _published_gain(about, defined, claim, measure),
+            "published": published,
             "unavailable": reason,
             "note": "; ".join(dict.fromkeys(filter(None, remarks))),
         }

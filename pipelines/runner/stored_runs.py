@@ -1,8 +1,9 @@
 """Command `motion runs`: list the tested runs, with the settings in which a method's differ."""
 
 import re
+import time
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
@@ -12,8 +13,10 @@ from pipelines.evaluation.prediction_store import read_predictions, read_retriev
 from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, ContractError, check_one_of
 from pipelines.plan.evaluation import FOLDER
-from pipelines.plan.stage import ADDRESS, Stages, hashed_settings
+from pipelines.plan.stage import ADDRESS, CODE_FOLDER, Stage, Stages, hashed_settings
 from pipelines.settings.sections import canonical
+from pipelines.training.history_remarks import history_remarks
+from pipelines.training.history_store import read_history
 
 MEASURES = {"test.parquet": "top-1", "retrieval.parquet": "R@1"}
 MAX_VALUE_LENGTH = 90
@@ -23,6 +26,7 @@ class StoredRun(NamedTuple):
     path: Path
     score: float
     settings: dict[str, str]  # Of all its stages, such as `fit_clusters.kmeans.num_clusters`.
+    details: list[str]
 
 
 def list_runs(methods: Collection[str]) -> Iterator[str]:
@@ -40,8 +44,10 @@ def list_runs(methods: Collection[str]) -> Iterator[str]:
         address, method = path.parts[2:4]
         if methods and method not in methods:
             continue
+        upstream = _upstream(stages, address)
         try:
-            run = StoredRun(path, _score(path), _all_settings(stages, address))
+            details = [text for stage in upstream.values() if stage for text in _details(stage)]
+            run = StoredRun(path, _score(path), _all_settings(upstream), details)
         except ContractError as error:
             yield f"Not listed: {error}"
         else:
@@ -71,26 +77,45 @@ def _variants(runs: list[StoredRun]) -> Iterator[str]:
         yield f"  {fmean(run.score for run in same):.1f}, the mean of {len(same)}"
         yield from (f"    {key}: {_value(same[0], key) or 'no such stage'}" for key in keys)
         for run in sorted(same, key=lambda run: run.path.parts[4:]):
-            yield f"    {run.score:5.1f}  {run.path.parent.as_posix()}"
+            tested = time.strftime("%Y-%m-%d %H:%M", time.localtime(run.path.stat().st_mtime))
+            yield f"    {run.score:5.1f}  {tested}  {run.path.parent.as_posix()}"
+        yield from dict.fromkeys(f"    {text}" for run in same for text in run.details)
+
+
+def _details(stage: Stage) -> Iterator[str]:
+    """Yield the folder of a stage's copy of the user's code, and remarks on its trainings."""
+    if (code := Path(stage.folder, CODE_FOLDER)).is_dir():
+        yield f"code: {code.as_posix()}"
+    for path in sorted(Path(stage.folder).rglob("history.parquet")):
+        for predicate in history_remarks(read_history(path)):
+            yield f"{path.parent.as_posix()} {predicate}"
 
 
 def _value(run: StoredRun, key: str) -> str:
     return run.settings.get(key, "unset") if key.partition(".")[0] in run.settings else ""
 
 
-def _all_settings(stages: Stages, address: str) -> dict[str, str]:
-    settings, counts, waiting = dict[str, str](), Counter[str](), [address]
+def _upstream(stages: Stages, last_address: str) -> dict[str, Stage | None]:
+    """Return a stage and all before it by content hash, breadth first; None for a deleted one."""
+    upstream, waiting = dict[str, Stage | None](), [last_address]
     for address in waiting:
+        if address in upstream:
+            continue
         try:
-            stage = stages[address]
+            upstream[address] = stage = stages[address]
         except ConfigError:
+            upstream[address] = None
+        else:
+            waiting += ADDRESS.findall(canonical(stage.made_from))
+    return upstream
+
+
+def _all_settings(upstream: Mapping[str, Stage | None]) -> dict[str, str]:
+    settings, counts = dict[str, str](), Counter[str]()
+    for address, stage in upstream.items():
+        if stage is None:
             settings["missing upstream stage"] = address
             continue
-        waiting += [
-            a
-            for a in dict.fromkeys(ADDRESS.findall(canonical(stage.made_from)))
-            if a not in waiting
-        ]
         counts[stage.command] += 1
         name = stage.command + (f"#{count}" if (count := counts[stage.command]) > 1 else "")
         settings[name] = stage.version

@@ -281,6 +281,9 @@ class Presets(KnownNames[Section]):
         root, before, protocol = self._variants.get(name, Variant(name, {}))
         return self.name(root, {**before, **changes}, protocol)
 
+    def is_retrieval(self, protocol: str) -> bool:
+        return self._protocols.get(protocol, {}).get("measures") == "retrieval"
+
     def root_of(self, name: str) -> str:
         """Return the configured preset of a variant; any other name is returned unchanged."""
         return self._variants[name].root if name in self._variants else name

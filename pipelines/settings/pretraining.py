@@ -395,6 +395,7 @@ class OwnRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="FIL
     schedule: ScheduleConfig = SelfTrainingRecipe().schedule
     checkpoint: Literal["best", "last"] = "last"
     options: dict[str, Any] = {}  # Keyword arguments of your class.
+    title: str = ""  # Its name in LaTeX and in Table 5's report. An edit repeats no training.
     code: str = ""  # Filled in from `objective`.
 
     def __post_init__(self) -> None:

@@ -1,14 +1,20 @@
 """Which stages depend on a user's code, and what a trial of them reports."""
 
 import sys
+from pathlib import Path
 
 import pytest
 
 from pipelines.evaluation import try_stages
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.io.errors import ConfigError
 from pipelines.plan import evaluation
 from pipelines.plan.links import link_all
 from pipelines.plan.pretraining import pretrain
+from pipelines.plan.table_names import build_latex_table
+from pipelines.runner.stored_runs import list_runs
+from pipelines.training.history_remarks import COLLAPSED
+from pipelines.training.history_store import write_history
 from tests.commands import run_command
 from tests.own_code import NET, OBJECTIVE, folder, write  # noqa: F401 - a fixture
 
@@ -52,6 +58,33 @@ def test_an_edit_changes_exactly_the_stages_that_depend_on_it(planned, tmp_path,
     after = stages(planned())
 
     assert sorted(after[key].command for key in after.keys() - before) == sorted(repeated)
+
+
+def test_a_title_names_the_row_and_repeats_no_job(planned):
+    plan = planned("pretraining.mine.title=FlowNCE")
+
+    assert stages(plan).keys() == stages(planned()).keys()
+    assert build_latex_table(plan, "smoke", "table5").settings["names"]["mine"] == "FlowNCE"
+
+
+def test_stored_runs_are_listed_with_their_differences_code_and_failures(planned):
+    for weight, predicted, rank in [(1, "a", 9.0), (2, "b", 1.0)]:
+        plan = planned(f"pretraining.mine.options.weight={weight}")
+        tested = plan.stages[evaluation.test_model(plan, "smoke", "mine", "split1", 0, "test")]
+        trained = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
+        for stage in plan.stages.values():
+            write(stage.path, stage.text())
+        trained.copy_code()
+        answers = [PredictionRow("v", "a", predicted, [1.0])]
+        write_predictions(Path(tested.folder, "mine/split1/seed0/test.parquet"), answers, {})
+        history = [{"step": 99, "feature_rank": rank}]
+        write_history(Path(trained.folder, "mine/history.parquet"), history, {})
+
+    _, first, second = "\n".join(list_runs([])).split("options.weight: ")
+
+    assert (first.split()[:2], second.split()[:2]) == (["1", "100.0"], ["2", "0.0"])
+    assert (COLLAPSED in first, COLLAPSED in second) == (False, True)
+    assert f"{trained.folder}/code" in second
 
 
 def test_options_that_only_the_code_knows_can_be_set(planned):

@@ -45,6 +45,7 @@ def test_a_claim_may_name_any_recipe_as_a_row_of_table_5(plan_with):
 
     assert baseline["runs"] == rows(plan, "table5")[0]["runs"]
     assert (row["runs"][0]["method"], row["published"]) == ("mosi", {})
+    assert "published" not in row["note"]
 
 
 def test_unrelated_files_change_no_built_in_table(plan_with):
@@ -106,3 +107,33 @@ def test_rows_have_readable_and_distinct_names_in_latex(plan_with):
     assert names["mine"] == {"a_8": "Ours, 8"}
     assert (names["table5"]["motionfit"], names["mosi_table1"]["xy"]) == ("MotionFit", "MoSI, xy")
     assert all(len({*by_row.values()}) == len(by_row) for by_row in names.values())
+
+
+def test_a_retrieval_protocol_never_reports_the_accuracy_of_fine_tuning(plan_with):
+    with pytest.raises(ConfigError, match=r"row a.*recall_1"):
+        rows(plan_with({"mine": TABLE + "protocol: motionfit_retrieval"}), "mine")
+
+
+@pytest.mark.parametrize("recipe", ["mosi", "modist"])
+def test_an_ablation_of_another_recipe_has_no_gain(plan_with, recipe):
+    table = f"""title: mine
+method: mosi
+rows:
+  - name: a
+  - {{name: b, measures: [gain], gain_over: a, changes: {{pretraining.{recipe}.dropout: 0.3}}}}
+"""
+
+    _, ablation = rows(plan_with({"mine": table}), "mine")
+
+    assert bool(ablation["unavailable"]) == (recipe == "modist")
+
+
+def test_table_5_says_which_rows_are_linear_probes(make_plan):
+    preset = {"protocol": "linear_probe", "evaluation": {"methods": {"mers": {"trainable": "all"}}}}
+
+    notes = {
+        row["name"]: row["note"] for row in rows(make_plan(presets={"smoke": preset}), "table5")
+    }
+
+    assert "probe" in notes["random"]
+    assert "probe" not in notes["mers"]

@@ -192,6 +192,8 @@ def run(
             else:
                 main(read_arguments(takes, sys.argv[1:]))
     except PipelineError as error:
+        if sys.orig_argv[1:3] == ["-m", "pdb"]:
+            raise  # Start post-mortem debugging.
         log.error("%s: %s", type(error).__name__, error)
         logging.shutdown()
         # Not sys.exit: after a failed write to a full disk, HDF5 crashes during interpreter

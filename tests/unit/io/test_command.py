@@ -48,6 +48,23 @@ run(main, argparse.ArgumentParser())
     assert (answer.returncode, lines) == (1, expected)
 
 
+def test_pdb_stops_where_an_expected_error_is_raised(tmp_path):
+    (tmp_path / "job.py").write_text("""
+import argparse
+from pipelines.io.command import run
+from pipelines.io.errors import PipelineError
+def main(args):
+    step = 7
+    raise PipelineError("loss is nan")
+run(main, argparse.ArgumentParser())
+""")
+    command = [sys.executable, "-m", "pdb", str(tmp_path / "job.py")]
+
+    printed = subprocess.check_output(command, input="c\np 'at', step\nq\ny\n", text=True, cwd=ROOT)
+
+    assert "('at', 7)" in printed
+
+
 def test_a_bug_keeps_its_traceback(monkeypatch):
     def main(args):
         raise ZeroDivisionError("a bug")

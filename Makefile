@@ -62,6 +62,7 @@ lint: setup ## ruff, mypy, import layers, generated docs, snakefmt, snakemake --
 	$(BIN)/python -m docs.scripts.write_api --check
 	$(BIN)/python -m docs.scripts.write_layers --check
 	$(BIN)/python -m docs.scripts.write_tables --check
+	$(BIN)/python -m docs.scripts.write_verdicts --check
 	$(BIN)/snakefmt --check workflow/Snakefile rules
 	$(BIN)/snakemake --lint
 	$(BIN)/codespell

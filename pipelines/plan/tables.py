@@ -169,7 +169,7 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
         about = definition(plan, claim.table, target)
         defined = named_rows(plan, target, claim.table)
         measure, pair = _shared_measure(place, defined, claim), []
-        published = _published_gain(about, defined, claim, measure)
+        published = published_gain(about, defined, claim, measure)
         for name in (claim.row, claim.gain_over):
             plain = replace(defined[name], measures=(measure,), gain_over="")
             if about.layout in BY_METHOD and plain.printed and not published:
@@ -216,12 +216,13 @@ def _shared_measure(
     return measure
 
 
-def _published_gain(
+def published_gain(
     table: TableDefinition,
     defined: Mapping[str, RowDefinition],
     claim: ClaimDefinition,
     measure: str,
 ) -> Section:
+    """Return the paper's effect on UCF101 under the key `gain`, if it compares the claim's rows."""
     rows = [defined[name] for name in (claim.row, claim.gain_over)]
     if claim.published:
         score, baseline = (transcript().get(cell) for cell in claim.published)

@@ -115,7 +115,7 @@ def test_the_published_gains_follow_from_the_committed_counts():
     tables = [
         paired_gains(scores / "ucf101_table5_counts.csv"),
         paired_gains(scores / "ucf101_table5_counts.csv", pairs),
-        paired_gains(scores / "ucf101_claims_counts.csv"),
+        paired_gains(scores / "ucf101_verdicts_counts.csv"),
     ]
     computed = {
         tuple(map(one_decimal, (gain.effect, gain.low, gain.high)))

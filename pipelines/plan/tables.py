@@ -180,7 +180,12 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
         reason = row["unavailable"] or baseline["unavailable"]
         if not reason and _scored(row) == _scored(baseline):
             reason = _no_effect(plan.preset(target), claim.gain_over)
-        remarks = "; ".join([claim.note, row["note"], baseline["note"]]).split("; ")
+        remarks = "; ".join([claim.note, row["note"]]).split("; ")
+        remarks += [
+            f"in the baseline, {remark}"
+            for remark in baseline["note"].split("; ")
+            if remark and remark not in remarks
+        ]
         yield baseline
         yield row | {
             "title": claim.text,

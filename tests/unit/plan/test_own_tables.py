@@ -48,6 +48,19 @@ def test_a_claim_may_name_any_recipe_as_a_row_of_table_5(plan_with):
     assert "published" not in row["note"]
 
 
+def test_a_claim_tells_its_baselines_notes_from_its_rows(plan_with):
+    table = """title: t
+rows:
+  - {name: a, method: random, note: shared; frozen}
+  - {name: b, method: mosi, note: shared; longer}
+"""
+    claim = "title: t\nclaims: [{text: b wins, table: pair, row: b, gain_over: a}]"
+
+    _, row = rows(plan_with({"pair": table, "mine": claim}), "mine")
+
+    assert row["note"].split("; ") == ["shared", "longer", "in the baseline, frozen"]
+
+
 def test_unrelated_files_change_no_built_in_table(plan_with):
     before = plan_with({})
     names = ("notes", "table5", "a (1)", "plan", "setups/mosi_finetuning")

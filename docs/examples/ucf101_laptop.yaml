@@ -9,4 +9,4 @@ targets:
     teacher_labels: {dataset: ucf101, split: same}
     splits: [split1]
     seeds: [0, 1, 2]
-    methods: [random, supervised, motionfit] # without this line, the table also has appearance, mers and mars
+    methods: [random, supervised, motionfit, motion_teacher] # without this line, the table also has appearance, mers and mars

@@ -116,12 +116,13 @@ def test_the_published_gains_follow_from_the_committed_counts():
         paired_gains(scores / "ucf101_table5_counts.csv"),
         paired_gains(scores / "ucf101_table5_counts.csv", pairs),
         paired_gains(scores / "ucf101_verdicts_counts.csv"),
+        paired_gains(scores / "ucf101_all_labels_counts.csv"),
     ]
     computed = {
         tuple(map(one_decimal, (gain.effect, gain.low, gain.high)))
         for table in tables
         for gain in table.itertuples()
     }
-    few_labels, _ = (REPOSITORY / "docs/results.md").read_text().split("\n## With all labels")
+    page = (REPOSITORY / "docs/results.md").read_text()
 
-    assert set(re.findall(r"(-?[\d.]+) \((-?[\d.]+) to (-?[\d.]+)\)", few_labels)) == computed
+    assert set(re.findall(r"(-?[\d.]+) \((-?[\d.]+) to (-?[\d.]+)\)", page)) == computed

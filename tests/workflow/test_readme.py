@@ -112,11 +112,13 @@ def test_shown_overlays_are_valid(page):
 def test_the_published_gains_follow_from_the_committed_counts():
     scores = REPOSITORY / "docs/scores"
     pairs = [("motionfit", "stc"), ("motionfit", "distinit")]
+    equal_compute = ("motionfit", "random_equal_compute")
     tables = [
         paired_gains(scores / "ucf101_table5_counts.csv"),
         paired_gains(scores / "ucf101_table5_counts.csv", pairs),
         paired_gains(scores / "ucf101_verdicts_counts.csv"),
         paired_gains(scores / "ucf101_all_labels_counts.csv"),
+        paired_gains(scores / "ucf101_equal_compute_counts.csv", [equal_compute]),
     ]
     computed = {
         tuple(map(one_decimal, (gain.effect, gain.low, gain.high)))

@@ -10,8 +10,6 @@ import re
 import sys
 from pathlib import Path
 
-from pipelines.evaluation.intervals import holm
-from pipelines.evaluation.metrics import LEVEL
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.plan.tables import published_gain
 from pipelines.tables.claims import ClaimLine
@@ -53,7 +51,6 @@ def merged(*tables: TableCounts) -> TableCounts:
 
 
 def verdict_lines(counts: TableCounts) -> list[Row]:
-    """Return a line for each claim. In Holm's correction, one without counts has p = 1."""
     gains = {gain["row"]: gain for gain in gain_lines(counts)}
     lines = []
     for number, claim in enumerate(CLAIMS, start=1):
@@ -61,16 +58,10 @@ def verdict_lines(counts: TableCounts) -> list[Row]:
         rows = table.rows_by_key()
         published = published_gain(table, rows, claim, main_measure(rows[claim.row].measures))
         line: Row = dict.fromkeys(COLUMNS, "")
-        line |= gains.get(f"{number}/{claim.table}/{claim.row}", {})
+        line |= gains[f"{number}/{claim.table}/{claim.row}"]
         line |= {"claim": claim.text, "table": claim.table, "row": claim.row}
         line |= {"baseline": claim.gain_over, "published_effect": published.get("gain", "")}
         lines.append(line)
-    if len(gains) < len(CLAIMS):
-        for line, p_holm in zip(lines, holm([line["p_value"] or 1 for line in lines]), strict=True):
-            if line["p_value"]:
-                line["p_holm"] = float(f"{p_holm:.3g}")
-                if p_holm >= 1 - LEVEL:
-                    line["verdict"] = "inconclusive"
     return lines
 
 
@@ -80,13 +71,11 @@ def markdown(lines: list[Row]) -> str:
         "| verdict |\n|---|---|---|---|---|---|---|---|\n"
     )
     for number, line in enumerate(lines, start=1):
-        effect = p_holm = ""
-        if line["verdict"]:
-            effect = "{} ({} to {})".format(*(one_decimal(line[key]) for key in INTERVAL))
-            p_holm = "< 0.001" if line["p_holm"] < 0.001 else f"{line['p_holm']:.3f}"
+        effect = "{} ({} to {})".format(*(one_decimal(line[key]) for key in INTERVAL))
+        p_holm = "< 0.001" if line["p_holm"] < 0.001 else f"{line['p_holm']:.3f}"
         cells = [str(number), markdown_text(line["claim"]), one_decimal(line["row_mean"]), effect]
         cells += [one_decimal(line["baseline_mean"]), one_decimal(line["published_effect"])]
-        text += f"| {' | '.join([*cells, p_holm, line['verdict'] or 'not run'])} |\n"
+        text += f"| {' | '.join([*cells, p_holm, line['verdict']])} |\n"
     return text
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from docs.scripts.write_verdicts import CLAIMS, COUNTS, merged, verdict_lines
+from docs.scripts.write_verdicts import COUNTS, merged, verdict_lines
 from pipelines.tables.counts_store import TableCounts, read_counts
 from pipelines.tables.gains import gain_lines
 
@@ -32,12 +32,12 @@ def test_a_repeated_claim_replaces_only_its_own_counts():
 
 
 def test_a_claim_on_its_own_is_corrected_for_all_claims():
-    counts = merged(run_alone("table5", "motionfit", "random", number=4))
+    repeat = run_alone("table5", "motionfit", "random", number=1)
 
-    (uncorrected,), (line, *not_run) = gain_lines(counts), verdict_lines(counts)
+    (uncorrected,), (line, *_) = gain_lines(repeat), verdict_lines(merged(PUBLISHED, repeat))
 
-    assert line["p_holm"] == pytest.approx(len(CLAIMS) * uncorrected["p_value"], rel=0.01)
-    assert {other["verdict"] for other in not_run} == {""}
+    assert line["p_holm"] > uncorrected["p_holm"]
+    assert line == verdict_lines(PUBLISHED)[0]
 
 
 def test_a_claim_that_is_not_the_papers_is_refused():

@@ -57,8 +57,7 @@ def verdict_lines(counts: TableCounts) -> list[Row]:
         table = read_definition(TABLES / f"{claim.table}.yaml")
         rows = table.rows_by_key()
         published = published_gain(table, rows, claim, main_measure(rows[claim.row].measures))
-        line: Row = dict.fromkeys(COLUMNS, "")
-        line |= gains[f"{number}/{claim.table}/{claim.row}"]
+        line = gains[f"{number}/{claim.table}/{claim.row}"]
         line |= {"claim": claim.text, "table": claim.table, "row": claim.row}
         line |= {"baseline": claim.gain_over, "published_effect": published.get("gain", "")}
         lines.append(line)

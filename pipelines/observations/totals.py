@@ -61,6 +61,7 @@ class TotalAgreement(NamedTuple):
     icc_low: float
     icc_high: float
     verdict: Verdict = "not validated"
+    slope: float = math.nan  # the share of a difference between animals that the second side keeps
 
     @property
     def name(self) -> str:
@@ -135,7 +136,18 @@ def _compare(totals: Sequence[PairedTotal]) -> TotalAgreement:
         bias + spread,
         *estimate_icc(ratings),
     )
-    return row._replace(verdict=_judge(row, totals))
+    return row._replace(verdict=_judge(row, totals), slope=_fit_slope(totals))
+
+
+def _fit_slope(totals: Sequence[PairedTotal]) -> float:
+    """Regress the second side on the first. Time and bouts are rates, weighted by observed time."""
+    observed = np.array([total.observed for total in totals])
+    values = np.array([(total.first, total.second) for total in totals]).T
+    first, second = values if totals[0].measure == "mean_duration" else values / observed
+    if len(totals) < MIN_RECORDINGS or np.allclose(first, first[0]):
+        return math.nan
+    variance, covariance = np.cov(first, second, aweights=observed)[0]
+    return float(covariance / variance)
 
 
 def _judge(row: TotalAgreement, totals: Sequence[PairedTotal]) -> Verdict:
@@ -155,7 +167,15 @@ def _judge(row: TotalAgreement, totals: Sequence[PairedTotal]) -> Verdict:
     return "reliable" if is_precise and row.icc_low >= MIN_ICC_BOUND else "inconclusive"
 
 
-TITLES = ("n", "bias", "bias in %", "limits of agreement", "ICC (95 % interval)", "verdict")
+TITLES = (
+    "n",
+    "bias",
+    "bias in %",
+    "limits of agreement",
+    "ICC (95 % interval)",
+    "slope",
+    "verdict",
+)
 
 
 def format_agreement(row: TotalAgreement) -> list[str]:
@@ -172,5 +192,6 @@ def format_agreement(row: TotalAgreement) -> list[str]:
         "" if math.isnan(row.bias_percent) else f"{row.bias_percent:+z.0f}",
         limits if row.n > 1 else "",
         icc,
+        "" if math.isnan(row.slope) else f"{row.slope:z.2f}",
         row.verdict,
     ]

@@ -67,6 +67,13 @@ def test_bias_and_limits_are_those_of_the_differences():
     assert (row.limit_low, row.limit_high) == pytest.approx(limits)
 
 
+def test_the_slope_shows_a_shrunken_difference_that_has_no_bias():
+    (row,) = compare_totals(paired([10, 20, 30, 40, 50], [18, 24, 30, 36, 42]))
+
+    assert (row.bias, row.slope) == pytest.approx((0, 0.6))
+    assert np.isnan(compare_totals(paired([2] * 5, range(5)))[0].slope)
+
+
 @pytest.mark.parametrize("num_recordings", [4, 10])
 def test_the_intervals_cover_the_truth(num_recordings):
     assert min(total_coverage(num_recordings, 300)) > 85
@@ -109,6 +116,7 @@ def test_recordings_of_different_lengths_make_no_total_reliable():
     )
 
     assert row.icc_low > 0.9
+    assert row.slope == pytest.approx(-1)
     assert (row.verdict, compare_totals(totals)[0].verdict) == ("inconclusive", "reliable")
 
 

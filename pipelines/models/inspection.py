@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 import torch
 from torch import Tensor, nn
+from torch.autograd.function import BackwardCFunction
 from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_leaves
-from torch.utils.hooks import RemovableHandle
 
 # With fewer children, such as `features` alone, the largest is replaced by its own children.
 MIN_STAGES = 3
@@ -64,9 +64,21 @@ def trace(network: nn.Module, clips: Tensor) -> Trace:
         stack.enter_context(torch.random.fork_rng(devices=[]))
         order = stack.enter_context(_WeightOrder())
         output = network(clips.clone())
+    # A network may keep a tensor, such as its attention. With a graph, that can't be deep-copied.
+    _predict(network, clips)
     if not isinstance(output, Tensor):
         return Trace(clips, output, calls, set(), [])
-    return Trace(clips, output.detach(), calls, _leaves(output), [*order.weights])
+    nodes = _graph_nodes(output)
+    used_weights = {node.variable for node in nodes if hasattr(node, "variable")}
+    # Reentrant activation checkpointing is a custom function that hides its weights from the graph.
+    if any(isinstance(node, BackwardCFunction) for node in nodes):
+        used_weights |= order.untracked_weights
+    return Trace(clips, output.detach(), calls, used_weights, [*order.weights])
+
+
+def _predict(network: nn.Module, clips: Tensor) -> Tensor:
+    with torch.no_grad(), torch.random.fork_rng(devices=[]):
+        return network(clips.clone())
 
 
 class _WeightOrder(TorchFunctionMode):
@@ -75,6 +87,7 @@ class _WeightOrder(TorchFunctionMode):
     def __init__(self) -> None:
         super().__init__()
         self.weights: dict[Tensor, None] = {}
+        self.untracked_weights: set[Tensor] = set()  # Used while gradients are disabled.
 
     def __torch_function__(
         self,
@@ -86,7 +99,10 @@ class _WeightOrder(TorchFunctionMode):
         result = func(*args, **(kwargs or {}))
         if any(isinstance(leaf, Tensor) for leaf in tree_leaves(result)):  # Unlike `weight.dtype`.
             leaves = tree_leaves((args, kwargs))
-            self.weights |= {leaf: None for leaf in leaves if isinstance(leaf, nn.Parameter)}
+            weights: list[Tensor] = [leaf for leaf in leaves if isinstance(leaf, nn.Parameter)]
+            self.weights |= dict.fromkeys(weights)
+            if not torch.is_grad_enabled():
+                self.untracked_weights.update(weights)
         return result
 
 
@@ -108,14 +124,14 @@ def unfrozen(module: nn.Module) -> Iterator[None]:
             weight.requires_grad = False
 
 
-def _leaves(output: Tensor) -> set[Tensor]:
-    """Return the tensors that a backward pass from `output` would give a gradient."""
-    nodes, waiting = set(), [output.grad_fn]
+def _graph_nodes(output: Tensor) -> set[object]:
+    """Return the autograd nodes that a backward pass from `output` would visit."""
+    nodes, waiting = set[object](), [output.grad_fn]
     while waiting:
         if (node := waiting.pop()) is not None and node not in nodes:
             nodes.add(node)
             waiting += [earlier for earlier, _ in node.next_functions]
-    return {node.variable for node in nodes if hasattr(node, "variable")}
+    return nodes
 
 
 def find_stages(network: nn.Module, run: Trace) -> list[list[str]]:
@@ -182,7 +198,7 @@ def find_map(network: nn.Module, run: Trace) -> MapLayer | str:
     """Return the layer that makes the last feature map, or else why none does.
 
     That is the last five-dimensional output from which alone the network's output follows, by
-    pooling and by layers on one vector per clip.
+    average or max pooling and by layers on one vector per clip.
     """
     reason = "no layer has a five-dimensional output"
     for index, call in reversed([*enumerate(run.calls)]):
@@ -196,7 +212,7 @@ def find_map(network: nn.Module, run: Trace) -> MapLayer | str:
             return MapLayer("", 1)
         if axis := _channel_axis(network, run, index):
             return MapLayer(call.name, axis)
-        reason = f"the features don't come from pooling the output of {call.name}"
+        reason = f"the features don't come from the mean or maximum of the output of {call.name}"
         if any(weight.ndim > 1 for weight in _used_weights(network, run, call.name)):
             return reason
     return reason
@@ -228,52 +244,38 @@ def _layer_on_positions(network: nn.Module, run: Trace, calls: Sequence[Call]) -
 def _channel_axis(network: nn.Module, run: Trace, index: int) -> int | None:
     """Return the channel axis of a call's output, if the network's output follows from it alone.
 
-    With the two clips' maps exchanged, their features must be exchanged. If that also holds after
-    averaging a map over three axes, the remaining one has the channels.
+    With the two clips' maps exchanged, their features must be exchanged.
     """
-    call = run.calls[index]
-    for axis in (1, 4, 2):
-        if _follows(network, run, index, [other for other in (1, 2, 3, 4) if other != axis]):
+    exchanged = _predict_changed(network, run, index, lambda output: output.flip(0))
+    if not _is_close(exchanged, run.output.flip(0)):
+        return None
+    # An untrained network's map can be nearly constant, which would hide a later `F.relu`.
+    noise = torch.randn(*run.calls[index].output_shape, generator=torch.Generator().manual_seed(0))
+    # An in-place activation changes the noise, as it changes the map that a hook has returned.
+    expected = _predict_changed(network, run, index, lambda _: noise)
+    for pool, axis in itertools.product((torch.mean, torch.amax), (1, 4, 2)):
+        pooled = pool(noise, [other for other in (1, 2, 3, 4) if other != axis], keepdim=True)
+        if _is_close(_predict_changed(network, run, index, pooled.expand_as), expected):
             return axis
-    # Other heads, such as max pooling, need a convolution to show where the channels are.
-    layers = (network.get_submodule(earlier.name) for earlier in run.calls[index::-1])
-    convolution = next((layer for layer in layers if isinstance(layer, nn.Conv3d)), None)
-    is_channels_first = convolution and call.output_shape[1] % convolution.out_channels == 0
-    is_plain = is_channels_first and not _has_functional_head(network, run, index)
-    return 1 if is_plain and _follows(network, run, index, []) else None
+    return None
 
 
-def _has_functional_head(network: nn.Module, run: Trace, index: int) -> bool:
-    """Return whether a weight matrix is used after a call, but by no layer, as in `x @ w`."""
-    with _changing_output(network, run, index, Tensor.detach):
-        weights = trace(network, run.clips).used_weights
-    for call in run.calls[index + 1 :]:
-        if not is_map(call.input_shape):
-            weights -= {*network.get_submodule(call.name).parameters(recurse=False)}
-    return any(weight.ndim > 1 for weight in weights)
+def _is_close(output: Tensor, expected: Tensor) -> bool:
+    return bool(torch.dist(output, expected) <= TOLERANCE * torch.dist(expected, expected.flip(0)))
 
 
-@torch.no_grad()
-def _follows(network: nn.Module, run: Trace, index: int, averaged_axes: list[int]) -> bool:
-    def exchange(output: Tensor) -> Tensor:
-        mean = output.mean(averaged_axes, keepdim=True) if averaged_axes else output
-        return mean.expand_as(output).flip(0).contiguous()
-
-    with _changing_output(network, run, index, exchange), torch.random.fork_rng(devices=[]):
-        output = network(run.clips.clone())
-    expected = run.output.flip(0)
-    return bool(torch.dist(output, expected) <= TOLERANCE * torch.dist(run.output, expected))
-
-
-def _changing_output(
+def _predict_changed(
     network: nn.Module, run: Trace, index: int, change: Callable[[Tensor], Tensor]
-) -> RemovableHandle:
-    """Change the output of one call in the next forward pass."""
+) -> Tensor:
+    """Run the network again, and change the output of one call."""
     name = run.calls[index].name
     num_earlier_calls = sum(call.name == name for call in run.calls[:index])
     call_numbers = itertools.count()
 
     def hook(module: nn.Module, arguments: object, output: Tensor) -> Tensor | None:
-        return change(output) if next(call_numbers) == num_earlier_calls else None
+        if next(call_numbers) != num_earlier_calls:
+            return None
+        return change(output).to(output).contiguous()
 
-    return network.get_submodule(name).register_forward_hook(hook)
+    with network.get_submodule(name).register_forward_hook(hook):
+        return _predict(network, run.clips)

@@ -1,3 +1,4 @@
+import copy
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,7 @@ def test_a_stage_is_a_layer_with_its_normalisation():
 TOKENS = """
 import torch
 from torch import nn
+from torch.utils.checkpoint import checkpoint
 
 class build(nn.Module):
     def __init__(self):
@@ -71,14 +73,48 @@ def test_a_layer_whose_output_is_not_used_is_no_stage():
         "(patches.flatten(2).mT @ self.block.weight).tanh().mean(1)",
         "patches.mean((2, 3, 4)) + self.other(clips).mean((2, 3, 4))",
         "self.other(clips.repeat(3, 1, 1, 1, 1)).view(3, len(clips), 8, -1).mean((0, 3))",
+        "patches.relu().mean((2, 3, 4))",
+        "self.other(clips.mean((2, 3, 4), keepdim=True).expand_as(clips)).relu().mean((2, 3, 4))",
     ],
-    ids=["tokens", "functional", "two_pathways", "several_views"],
+    ids=["tokens", "functional", "two_pathways", "several_views", "relu", "relu_of_constant_map"],
 )
 def test_a_map_from_which_the_features_do_not_follow_is_refused(output):
     backbone = built(text=TOKENS.replace("OUTPUT", output)).backbone
 
     with pytest.raises(ConfigError, match="forward_map"):
         backbone.forward_map(torch.randn(CLIPS))
+
+
+@pytest.mark.parametrize(
+    ("activated", "pooling"),
+    [("patches", "mean"), ("patches", "amax"), ("patches.relu_()", "mean")],
+)
+def test_the_features_are_the_pooled_map(activated, pooling):
+    backbone = built(text=TOKENS.replace("OUTPUT", f"{activated}.{pooling}((2, 3, 4))")).backbone
+    clips = torch.randn(CLIPS)
+
+    pooled = getattr(backbone.forward_map(clips), pooling)((2, 3, 4))
+
+    torch.testing.assert_close(pooled, backbone(clips))
+
+
+@pytest.mark.filterwarnings("ignore:None of the inputs")
+@pytest.mark.parametrize("is_reentrant", [False, True])
+def test_activation_checkpointing_hides_no_layer(is_reentrant):
+    output = f"checkpoint(self.block, patches.flatten(2).mT, use_reentrant={is_reentrant}).mean(1)"
+    backbone = built(text=TOKENS.replace("OUTPUT", output)).backbone
+
+    assert [*backbone.stage_layers.values()] == [["patches"], ["block"]]
+    with pytest.raises(ConfigError, match="forward_map"):
+        backbone.forward_map(torch.randn(CLIPS))
+
+
+def test_a_network_that_keeps_an_activation_can_be_copied():
+    text = TOKENS.replace("OUTPUT", "self.block(patches.flatten(2).mT).mean(1)")
+    backbone = built(text=text.replace(" patches =", " self.last = patches =")).backbone
+    clips = torch.randn(CLIPS)
+
+    torch.testing.assert_close(copy.deepcopy(backbone)(clips), backbone(clips))
 
 
 def test_a_map_that_is_computed_last_but_not_used_is_passed_over():

@@ -40,7 +40,7 @@ pretraining:
       schedule: {length: 800, warmup: 80}
     options:
       <<: &momentum_encoder {momentum: 0.9, queue_size: 256, crop_area: [0.4, 1.0], blur: null}
-      negatives: key_modality # Equation 2 as printed collapses in short trainings
+      negatives: key_modality # Equation 2 as printed is slow to start
       motion: {backbone: tiny3d, clips: {crop_px: 48}}
   rgb_contrast: {<<: *contrast, options: *momentum_encoder}
   video_ir_warmup: {schedule: {length: 300, warmup: 30}}

@@ -14,6 +14,7 @@ from pipelines.plan.video import flow_size
 from pipelines.settings.methods import transfer_method
 from pipelines.settings.relative import absolute
 from pipelines.settings.sections import Section, at_path, is_known
+from pipelines.settings.storage import COMPACT_CODECS
 from pipelines.tables.definition import RowDefinition, TableDefinition
 from pipelines.tables.runs_store import RunConfig
 
@@ -64,7 +65,7 @@ def stretched_frames(plan: Plan, preset: Section, runs: Iterable[RunConfig]) -> 
 
 
 def add_codecs(plan: Plan, rows: Sequence[Section]) -> None:
-    """Add to the rows' notes how their shards are stored, if that differs within a table."""
+    """Add to the rows' notes the codecs that are compact, or that differ within a table."""
     codecs_by_row = []
     for row in rows:
         paths = [*(run.predictions for run in row["runs"]), *row["retrievals"]]
@@ -75,7 +76,7 @@ def add_codecs(plan: Plan, rows: Sequence[Section]) -> None:
         remarks = [
             f"{command.partition('_')[2]} stored with the codec {codec}"
             for command, codec in sorted(codecs)
-            if num_codecs[command] > 1
+            if num_codecs[command] > 1 or codec == COMPACT_CODECS[STORAGE_KEYS[command]]
         ]
         row["note"] = "; ".join(filter(None, [row["note"], *remarks]))
 

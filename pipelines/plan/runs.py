@@ -11,6 +11,7 @@ from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.plan import classifiers, data, evaluation, student
 from pipelines.plan.datasets import parts
 from pipelines.plan.plan import Plan
+from pipelines.plan.scope import PAPER_PRESETS, PAPER_SOURCE, built_in_preset
 from pipelines.plan.stage import ADDRESS, Stage, addressed
 from pipelines.plan.training import uses_true_motions
 from pipelines.settings.methods import (
@@ -54,11 +55,23 @@ def check_target(plan: Plan, target: str) -> None:
         except PipelineError as error:
             missing.append(str(error))
     if missing:
-        raise ConfigError("\n\n".join([*missing, *_wrong_folder(plan)]))
+        raise ConfigError("\n\n".join([*missing, *_wrong_folder(plan), *_cost(plan, target)]))
     for name in datasets:
         plan.datasets.splits(name)
     for split in plan.splits(target):
         plan.datasets.check_split(f"targets.{target}.splits", dataset, split)
+
+
+def _cost(plan: Plan, target: str) -> Iterator[str]:
+    """Warn of a full-size experiment before its datasets are downloaded."""
+    is_on_kinetics = plan.settings.targets[target]["source"] == [PAPER_SOURCE]
+    if is_on_kinetics and built_in_preset(plan, plan.preset(target)) in PAPER_PRESETS:
+        yield (
+            "Before you download: with the papers' settings, Table 5 takes days on a GPU and "
+            "hundreds of GB of disk. docs/table5.md has the forecasts, and cheaper checks to run "
+            "first. For a laptop's version on nine classes of UCF101, without Kinetics, add in a "
+            "clone: --configfile docs/examples/ucf101_few_labels.yaml docs/examples/one_seed.yaml"
+        )
 
 
 def _wrong_folder(plan: Plan) -> Iterator[str]:

@@ -48,6 +48,7 @@ def table_scope(
         manifest=f"results/data/{dataset}/manifest.parquet",
         differences=tuple(differences),
         source_differences=tuple(_source_differences(plan, target)) if uses_source else (),
+        remarks=tuple(dict.fromkeys(filter(None, _edits(plan, preset).values()))),
     )
 
 
@@ -69,11 +70,39 @@ def built_in_preset(plan: Plan, preset: str) -> str:
 
 
 def _preset_differences(plan: Plan, preset: str) -> Iterator[str]:
+    if built_in_preset(plan, preset) not in PAPER_PRESETS:
+        yield f"preset {preset} instead of the paper's settings"
+    elif changed := [path for path, remark in _edits(plan, preset).items() if not remark]:
+        yield f"settings differ from the paper's in {listed(changed, 2)}"
+
+
+@cache
+def _edits(plan: Plan, preset: str) -> dict[str, str]:
+    """Return the edited paths of a paper's preset, each with its `_hardware_remark`."""
     name = built_in_preset(plan, preset)
     if name not in PAPER_PRESETS:
-        yield f"preset {preset} instead of the paper's settings"
-    elif changed := _changed_paths(_shipped().presets[name], plan.settings.presets[preset]):
-        yield f"settings differ from the paper's in {listed(changed, 2)}"
+        return {}
+    original, edited = _shipped().presets[name], plan.settings.presets[preset]
+    changed = _changed_paths(original, edited)
+    return {path: _hardware_remark(original, edited, path) for path in changed}
+
+
+def _hardware_remark(original: Section, edited: Section, path: str) -> str:
+    """Describe an edit that only adapts a training to the GPUs, as profiles do; else return ""."""
+    training, _, key = path.rpartition(".")
+    if not is_known(edited, path):
+        return ""
+    if key == "precision":
+        return f"precision {at_path(edited, path)}"
+    if key in ("batch_size", "grad_accum_steps"):
+        before, after = at_path(original, training), at_path(edited, training)
+        if _effective_batch_size(before) == _effective_batch_size(after):
+            return f"{training} accumulates the paper's batch in parts of {after['batch_size']}"
+    return ""
+
+
+def _effective_batch_size(training: Section) -> int:
+    return int(training.get("batch_size", 1) * training.get("grad_accum_steps", 1))
 
 
 def _changed_paths(original: Section, preset: Section) -> Sequence[str]:

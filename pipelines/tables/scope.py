@@ -43,6 +43,7 @@ class Scope(Config):
     manifest: str = ""  # Path of the manifest; once it exists, videos are counted from it instead.
     differences: tuple[str, ...] = ()  # How settings and splits differ from the paper's.
     source_differences: tuple[str, ...] = ()  # How the pretraining data differs from the paper's.
+    remarks: tuple[str, ...] = ()  # Differences that leave scores comparable, such as precision.
 
     def caveats(self) -> list[str]:
         """Return the differences that concern every row. Reads the manifest."""
@@ -71,7 +72,7 @@ def qualify(rows: Iterable[dict[str, Any]], scope: Scope) -> list[dict[str, Any]
         remarks, published = [row["reason"]], row["published"]
         if row["status"] == "measured":
             seeds = [ONE_SEED] if row["num_seeds"] == 1 else []
-            remarks = [*caveats, *seeds, *remarks]
+            remarks = [*caveats, *scope.remarks, *seeds, *remarks]
         if row["status"] == "published":
             if common:
                 remarks.append(NOT_COMPARABLE)

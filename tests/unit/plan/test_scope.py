@@ -1,9 +1,13 @@
 import pytest
+import yaml
+from msgspec.structs import replace
 
 from pipelines.data.manifest import ProbedVideo, write_manifest
+from pipelines.io.errors import ConfigError
+from pipelines.plan.runs import check_target
 from pipelines.plan.scope import table_scope
 from pipelines.tables.scope import ONE_SEED, Coverage, Scope, qualify
-from tests.workflow.workspace import write_ucf101
+from tests.workflow.workspace import REPOSITORY, write_ucf101
 
 WHOLE = Coverage(2, 2, 2)
 
@@ -40,6 +44,7 @@ def test_shortened_lists_and_subsets_count_against_the_official_size(scope_of):
         ({"preset": "copy"}, {"presets": {"copy": {"base": "paper", "compare": ["random"]}}}, ""),
         ({"preset": "cpu"}, {}, "cpu"),
         ({}, {"set": "clustering.kmeans.num_clusters=7"}, "num_clusters"),
+        ({}, {"set": "pretraining.mosi.batch_size=7"}, "batch_size"),
         ({"splits": ["split2"]}, {}, "split2"),
     ],
 )
@@ -48,6 +53,25 @@ def test_other_settings_than_the_papers_are_named(scope_of, target, config, word
 
     assert [word in text for text in scope.differences] == [True] * bool(word)
     assert "kinetics400" in scope.source_differences[0]
+
+
+@pytest.mark.parametrize("profile", ["1_gpu", "8_gpus"])
+def test_a_profile_keeps_the_published_values(scope_of, profile):
+    config = yaml.safe_load((REPOSITORY / f"workflow/profiles/{profile}/settings.yaml").read_text())
+    scope = scope_of(**config)
+
+    (qualified,) = qualify([row()], replace(scope, listed=scope.complete))
+
+    assert qualified["published"] == 58.9
+    assert qualified["reason"].count("bfloat16") == 1
+
+
+@pytest.mark.parametrize("preset", ["paper", "laptop"])
+def test_without_data_a_full_size_target_names_the_laptops_configuration(make_plan, preset):
+    with pytest.raises(ConfigError, match="motion download") as error:
+        check_target(make_plan(targets={"ucf101": {"preset": preset}}), "ucf101")
+
+    assert ("ucf101_few_labels.yaml" in str(error.value)) == (preset == "paper")
 
 
 def test_a_published_value_stays_only_beside_a_comparable_one():

@@ -10,12 +10,7 @@ from pipelines.annotations.cells import UNCLEAR, is_missing, merged
 from pipelines.annotations.columns import EVENT_COLUMNS, TIMES, event_columns, title
 from pipelines.annotations.observation import Annotations, Observation, Review
 from pipelines.annotations.observed_file import is_model_labelled, observed_path, with_observed
-from pipelines.annotations.review_table import (
-    STATUS,
-    apply_statuses,
-    is_review_table,
-    report_outdated,
-)
+from pipelines.annotations.review_table import STATUS, apply_statuses, is_review_table
 from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.table_names import recording_name
 from pipelines.annotations.time_cells import time_reader, without_days
@@ -95,9 +90,7 @@ def _read(file: EventFile) -> Annotations:
         observations = [
             part._replace(review=part.review or Review()) for part in reading.observations
         ]
-        return reading._replace(
-            observations=observations, remarks=[*reading.remarks, *report_outdated(path)]
-        )
+        return reading._replace(observations=observations)
     return reading
 
 

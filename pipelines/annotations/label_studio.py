@@ -50,7 +50,7 @@ def _has_events(file: EventFile) -> bool:
 
 
 def _read(file: EventFile) -> Annotations:
-    path, observations = file.path, []
+    path, observations, uses_frame_rate = file.path, [], False
     try:
         if file.ending == ".json":
             tasks = json.loads(path.read_bytes())
@@ -61,6 +61,7 @@ def _read(file: EventFile) -> Annotations:
             data: Mapping[str, Any] = task.get("data", task)
             if not (video := _video(data)):
                 continue
+            uses_frame_rate |= not _frame_rate(data)
             rate, location = _frame_rate(data) or file.frame_rate, f"{path}, {video}"
             for name, regions in _regions(task).items():
                 events = [checked(e, location) for region in regions for e in _events(region, rate)]
@@ -69,7 +70,7 @@ def _read(file: EventFile) -> Annotations:
         raise DatasetError(
             f"{path}: expected events that Label Studio has exported, found {error!r}"
         ) from error
-    return Annotations(observations)
+    return Annotations(observations, uses_frame_rate=uses_frame_rate)
 
 
 class _Steps(StudySteps):

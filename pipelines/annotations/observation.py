@@ -8,7 +8,7 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from enum import IntEnum
 from functools import reduce
 from pathlib import Path
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from pipelines.annotations.annotation_table import class_key, one_spelling
 from pipelines.annotations.intervals import ALWAYS, Span, merged, shared, within, without
@@ -23,6 +23,7 @@ SUBJECTS_VARIABLE = "observed subjects"
 # Subject -> name -> value, such as a treatment. Those of the subject "" apply to all.
 Variables = Mapping[str, Mapping[str, str]]
 NO_VARIABLES: Variables = {}
+Decision = Literal["unchecked", "accepted", "changed", "deleted", "added"]
 
 
 class Origin(IntEnum):
@@ -67,6 +68,7 @@ class Review(NamedTuple):
 
     intervals: Sequence[Span] = ()  # in which no event is wrong or missing
     checked: Sequence[Event] = ()  # single events that were accepted, corrected or added
+    decisions: Sequence[tuple[Event, Decision]] | None = None  # None without the original events
 
 
 class Observation(NamedTuple):
@@ -211,6 +213,7 @@ class Annotations(NamedTuple):
     project: Path | None = None  # the folder with its videos, if the program has such a layout
     details: object = None  # as in `Observation`
     search: SearchRecord | None = None
+    uses_frame_rate: bool = False  # whether its times depend on the option of that name
 
     @property
     def videos(self) -> set[str]:

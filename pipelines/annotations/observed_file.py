@@ -10,6 +10,7 @@ import math
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -23,6 +24,7 @@ from pipelines.annotations.skipped import Skipped, animal_in
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.io.atomic import digest_of, sibling
 from pipelines.io.errors import DatasetError, listed
+from pipelines.io.provenance import sampled_digest
 from pipelines.video.video_names import matching_names
 
 SIGNATURE = b'{"states": '  # the start of each sidecar
@@ -39,6 +41,10 @@ class _Recording(msgspec.Struct, omit_defaults=True):
     with_events: list[str] | None = None  # subjects; legacy (0.5): not stored
     gaps: Sequence[Span] = ()  # time without frames
     misses: Sequence[Miss] = ()
+    digest: str = ""  # of its file; legacy (0.9): not stored
+    # Only in a review: the detections that it was given, and a checksum of their search.
+    proposed: list[Event] | None = None
+    search_digest: str = ""
 
 
 class Sidecar(msgspec.Struct, omit_defaults=True):
@@ -51,6 +57,10 @@ class Sidecar(msgspec.Struct, omit_defaults=True):
     # The columns video and label -> their values before any edit. Legacy (0.5): only in DataFrames.
     with_events: dict[str, list[str]] = {}
     search: SearchRecord | None = None  # legacy (0.8): not stored
+    # Only in a review. The paths are relative to its folder.
+    source: str = ""  # its search, unless it is named after that
+    is_named: bool = False  # whether it began with --table, as a second person's does
+    earlier: dict[str, str] = {}  # the reviews that it continues; direct ones with their checksums
 
     def encode(self) -> bytes:
         return f"{json.dumps(msgspec.to_builtins(self))}\n".encode()
@@ -63,6 +73,14 @@ def is_model_labelled(file: EventFile) -> bool:
 
 def observed_path(path: Path) -> Path:
     return sibling(path, f"{path.name}.observed.json")
+
+
+def digest_recording(path: Path) -> str:
+    """Hash a recording's file; "" for an unreadable one, or a folder of frames."""
+    try:
+        return sampled_digest(path)
+    except OSError:
+        return ""
 
 
 def describe_observed(
@@ -84,6 +102,7 @@ def describe_observed(
                 sorted(one.coded_subjects),
                 tuple(without([(0.0, one.seconds)], one.intervals)),
                 (misses or {}).get(one.video, ()),
+                digest_recording(Path(one.video)),
             )
             for one in observations
         },
@@ -107,6 +126,13 @@ def read_sidecar(path: Path) -> Sidecar | None:
         raise DatasetError(
             f"{observed_path(path)} is damaged ({error}); restore it, or search again"
         ) from error
+
+
+def list_hashed_recordings(path: Path) -> set[str]:
+    with suppress(DatasetError):
+        if sidecar := read_sidecar(path):
+            return {name for name, recording in sidecar.recordings.items() if recording.digest}
+    return set()
 
 
 def with_observed(path: Path, annotations: Annotations, is_detected: bool = True) -> Annotations:

@@ -12,17 +12,15 @@ observed. The status `observed` restricts a table of a person's own annotations 
 """
 
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from pipelines.annotations.intervals import merged
 from pipelines.annotations.observation import Observation, Review
-from pipelines.annotations.observed_file import observed_path, read_sidecar
+from pipelines.annotations.observed_file import Sidecar, observed_path
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import Table
-from pipelines.io.errors import DatasetError, listed
-from pipelines.io.system import absolute, command_line
+from pipelines.io.system import absolute
 
 _ENDING = "_reviewed.csv"
 STATUS = "review_status"
@@ -39,17 +37,8 @@ def is_review_table(path: Path, table: Table) -> bool:
     )
 
 
-def report_outdated(review: Path) -> list[str]:
-    """Name the recordings that a later search has added, but that its review still lacks."""
-    events = review.with_name(review.name.replace(_ENDING, ".csv"))
-    with suppress(DatasetError):
-        searched, reviewed = read_sidecar(events), read_sidecar(review)
-        if searched and reviewed and (added := searched.recordings.keys() - reviewed.recordings):
-            command = command_line(["motion", "label", events])
-            return [
-                f"{review}: it lacks {listed(sorted(added), 3)} of {events}. To add them: {command}"
-            ]
-    return []
+def search_path(review: Path, sidecar: Sidecar) -> Path:
+    return review.parent / (sidecar.source or review.name.replace(_ENDING, ".csv"))
 
 
 def apply_statuses(

@@ -31,6 +31,7 @@ from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.criterion import apply_criterion, choose_criterion
 from pipelines.observations.reading import BudgetInput, budget_classes, read_observations
+from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.time_budget import COLUMNS, Budget, budget_bytes
 from pipelines.observations.variables import VariableTable, collect_variables
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
@@ -86,6 +87,7 @@ def time_budget(
         `attrs["assumptions"]` lists what was assumed about the files, each as a dict of `topic`,
         `text` and `where`. For detections, `attrs["notes"]` says how much was reviewed and which
         totals can be trusted, and `attrs["validation"]` has a dict for each behaviour and measure.
+        For a review, `attrs["methods"]` is a paragraph on how much was reviewed and changed.
 
     Raises:
         PipelineError: If the events can't be read, or `out` would overwrite other work.
@@ -118,6 +120,8 @@ def time_budget(
         log.log(
             logging.WARNING if caveats.warnings or caveats.validities else logging.INFO, "%s", note
         )
+    if methods := describe_methods(budget.recordings, budget.criterion):
+        log.info("Methods: %s", methods)
     rows, columns = budget.tabulate(bin_seconds)
     if out and out.suffix == ".csv":
         from pipelines.web_pages.build_new_recordings_page import budget_report  # slow to load
@@ -134,6 +138,7 @@ def time_budget(
     table = pd.DataFrame(rows, columns=columns).astype(types)
     table.attrs = {"skipped": dict(study.skipped), "assumptions": as_records(study.assumptions)}
     table.attrs |= {"notes": notes, "validation": [row._asdict() for row in caveats.validities]}
+    table.attrs["methods"] = methods
     return table
 
 

@@ -6,10 +6,15 @@ import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pipelines.io.atomic import short_name
+from pipelines.io.errors import as_command, warn_of_unused
 from pipelines.io.threads import limit_cores
 from pipelines.models.onnx_runtime import PROVIDER_VARIABLE, provider
+
+if TYPE_CHECKING:
+    from pipelines.inference.model import Model
 
 SECONDS = {"": 1.0, "ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 
@@ -50,6 +55,29 @@ def apply_machine_options(args: argparse.Namespace) -> None:
         os.environ[PROVIDER_VARIABLE] = args.provider
     if "provider" in args:
         provider()  # refuses a missing one before any work
+
+
+@as_command()
+def load_given_model(args: argparse.Namespace, device: str | None) -> "Model":
+    """Load a command's model, and warn of the hardware options that it can't use."""
+    from pipelines.inference.event_member import Events
+    from pipelines.inference.members import EncoderConfig, MotionConfig, NetworkConfig
+    from pipelines.inference.model_folder import load_model
+
+    model = load_model(args.model, device, args.backbone)
+    uses_torch = uses_onnx = False
+    for member, config in zip(model.members, model.config.members, strict=True):
+        if isinstance(config, EncoderConfig | NetworkConfig):
+            uses_torch = True
+        elif isinstance(member, Events):
+            uses_onnx |= bool(member.encoder or member.detector.video_network)
+        elif not isinstance(config, MotionConfig):
+            uses_onnx = True
+    if not uses_torch:
+        warn_of_unused("on this model, which does not use PyTorch", device=device == "cuda")
+    if not uses_onnx:
+        warn_of_unused("on this model, which does not use onnxruntime", provider=args.provider)
+    return model
 
 
 def _cores(text: str) -> int | None:

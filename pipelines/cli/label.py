@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pipelines.cli.arguments import add_tiers, print_line
 from pipelines.cli.train import check_folders, configured_folders, read_dataset_options
 from pipelines.inference.paths import video_paths
-from pipelines.io.errors import ConfigError, as_command
+from pipelines.io.errors import ConfigError, as_command, warn_of_unused
 from pipelines.io.system import command_line
 from pipelines.io.written_files import RECORDS
 from pipelines.runner import launch
@@ -51,7 +51,15 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         "--new", action="store_true", help="accept new classes even if they look misspelt"
     )
     label.add_argument(
-        "--table", type=Path, help="the annotation table, if it is not the folder's annotations.csv"
+        "--table",
+        type=Path,
+        help="the annotation table, if it is not the folder's annotations.csv; for detections, "
+        "the table of another review, such as a second person's",
+    )
+    label.add_argument(
+        "--blind",
+        action="store_true",
+        help="hide the recordings' names and folders, and shuffle their order",
     )
     label.add_argument(
         "--as",
@@ -73,7 +81,16 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 def _label(args: argparse.Namespace) -> None:
     moved_videos = video_paths(args.video_folders, "instead") if args.video_folders else []
     if args.into is None:
-        label_here(args.labels, args.unlabelled, args.tiers, args.table, args.kind, moved_videos)
+        warn_of_unused("without --into", new=args.new)
+        label_here(
+            args.labels,
+            args.unlabelled,
+            args.tiers,
+            args.table,
+            args.kind,
+            moved_videos,
+            args.blind,
+        )
     if not args.labels.is_file():
         raise ConfigError(
             f"{args.labels}: expected the table of `motion find` or of the labelling interface, "
@@ -81,13 +98,20 @@ def _label(args: argparse.Namespace) -> None:
         )
     from pipelines.data.own.manual_labels import add_labels
     from pipelines.labelling.add_reviewed import add_reviewed
-    from pipelines.labelling.review import is_search
+    from pipelines.labelling.review import find_review, is_search
 
+    warn_of_unused("with --into", unlabelled=args.unlabelled, blind=args.blind, **{"as": args.kind})
     if is_search(args.labels):
+        warn_of_unused("for a review", new=args.new)
         check_folders(args.into)
-        options = read_dataset_options(args.into, args.tiers, str(args.table or ""))
-        lines = add_reviewed(args.labels, options, moved_videos)
+        if args.table and is_search(args.table):
+            review, annotations = find_review(args.labels, args.table), ""
+        else:
+            review, annotations = args.labels, str(args.table or "")
+        options = read_dataset_options(args.into, args.tiers, annotations)
+        lines = add_reviewed(review, options, moved_videos)
     else:
+        warn_of_unused("for clips", tiers=args.tiers, videos=moved_videos)
         lines = add_labels(args.labels, args.into, args.table, may_look_alike=args.new)
     for line in lines:
         print_line(line)
@@ -101,6 +125,7 @@ def label_here(
     table: Path | None = None,
     kind: str | None = None,
     moved_videos: Sequence[str] = (),
+    is_blind: bool = False,
 ) -> NoReturn:
     """Serve the interface that suits a path, until Ctrl-C."""
     if not path.exists():
@@ -114,10 +139,14 @@ def label_here(
     from pipelines.tracks.track_reading import track_header
     from pipelines.video.tracker_names import is_track_file
 
+    if path.is_file():
+        warn_of_unused("for a file", **{"as": kind == "clips"})
     if is_search(path):
-        _review(path, moved_videos)
+        warn_of_unused("for a review", tiers=tiers)
+        _review(path, moved_videos, is_blind, table)
     if path.is_file() and (is_track_file(path) or is_event_file(path)) and not track_header(path):
         raise _refuse(path, "another file")
+    warn_of_unused("without the table of `motion find`", videos=moved_videos)
     folder = path if path.is_dir() else path.parent
     # It may be in a subfolder of a dataset.
     roots = (root for root in (folder, *folder.absolute().parents) if configured_folders(root)[2])
@@ -126,7 +155,11 @@ def label_here(
     if not kind:
         kind = "clips" if unlabelled or pool or not has_recordings(options) else "recordings"
     if path.is_file() or kind == "recordings":
-        _annotate(path, options)
+        warn_of_unused("for recordings", unlabelled=unlabelled)
+        _annotate(path, options, is_blind)
+    if is_blind:
+        raise ConfigError(f"{path}: --blind expects recordings, found clips; add --as recordings")
+    warn_of_unused("for clips", tiers=tiers)
     from pipelines.labelling.label_clips import label_in_browser
 
     if not unlabelled:
@@ -143,7 +176,7 @@ def _refuse(path: Path, actual: str) -> ConfigError:
     )
 
 
-def _annotate(path: Path, options: "CsvOptions") -> NoReturn:
+def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
     from pipelines.annotations.observed_file import read_sidecar
     from pipelines.data.own.annotation_files import USUAL_TABLE
     from pipelines.data.own.csv_adapter import table_path
@@ -153,18 +186,24 @@ def _annotate(path: Path, options: "CsvOptions") -> NoReturn:
     sidecar = read_sidecar(table) if table.is_file() else None
     # Legacy (0.8): detections in a folder's own table were corrected in place.
     if sidecar and (sidecar.search or table.name != USUAL_TABLE):
-        _review(table, within=path)
+        _review(table, (), is_blind, within=path)
     opening = "Training needs at least two annotated recordings in this folder."
     if path.is_dir():
         opening += " To give each video one class instead, add --as clips."
     closing = f"To train a model on these labels: motion train {command_line([options.root])}"
-    _serve(open_annotations(path, options), path.resolve().name, opening, closing)
+    _serve(open_annotations(path, options), path.resolve().name, opening, closing, is_blind)
 
 
-def _review(events: Path, moved_videos: Sequence[str] = (), within: Path | None = None) -> NoReturn:
+def _review(
+    events: Path,
+    moved_videos: Sequence[str],
+    is_blind: bool,
+    table: Path | None = None,
+    within: Path | None = None,
+) -> NoReturn:
     from pipelines.labelling.review import open_review
 
-    playlist = open_review(events, moved_videos)
+    playlist = open_review(events, moved_videos, table)
     review = playlist.items[0].table.path
     if within:
         items = [
@@ -180,13 +219,21 @@ def _review(events: Path, moved_videos: Sequence[str] = (), within: Path | None 
         f"To train on the reviewed parts: motion label {command_line([review])} "
         "--into TRAINING_FOLDER"
     )
-    _serve(
-        playlist, review.name, f"Corrections go to {review}; the original detections stay.", closing
-    )
+    opening = f"Corrections go to {review}; the original detections stay."
+    _serve(playlist, review.name, opening, closing, is_blind)
 
 
-def _serve(playlist: "Playlist", title: str, opening: str, closing: str) -> NoReturn:
+def _serve(
+    playlist: "Playlist", title: str, opening: str, closing: str, is_blind: bool
+) -> NoReturn:
+    from pipelines.labelling import blinding
     from pipelines.labelling.annotate_recording import Editor
     from pipelines.labelling.local_server import OPENING, serve
 
-    serve(Editor(playlist, title, RECENT_KEYS).list_handlers(), f"{OPENING}\n{opening}", closing)
+    if is_blind:
+        editor = Editor(blinding.blind_playlist(playlist), blinding.TITLE, RECENT_KEYS)
+        handlers = blinding.blind_handlers(editor.list_handlers())
+        blinding.hide_warnings()
+    else:
+        handlers = Editor(playlist, title, RECENT_KEYS).list_handlers()
+    serve(handlers, f"{OPENING}\n{opening}", closing)

@@ -30,20 +30,21 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from pipelines.cli import download, label, make, recordings, train
 from pipelines.cli.arguments import (
     add_backbone_option,
     add_machine_options,
     apply_machine_options,
+    load_given_model,
     output_file,
     print_line,
     seconds,
 )
 from pipelines.inference.paths import MODEL_CONFIG, check_model, video_paths
 from pipelines.io.atomic import explained_full_disk, write_bytes
-from pipelines.io.errors import ConfigError, PipelineError
+from pipelines.io.errors import ConfigError, PipelineError, as_command, warn_of_unused
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import code_version
 from pipelines.io.system import command_line, print_any_text
@@ -59,7 +60,30 @@ BACKBONE_FORMATS = ("torchvision", "mmaction2", "slowfast", "pt2")
 log = logging.getLogger("pipelines")
 
 
+class _Store(argparse.Action):
+    """Of a repeated option, argparse silently keeps the last. Join lists, and warn of the rest."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: object,
+        option_string: str | None = None,
+    ) -> None:
+        previous = getattr(namespace, self.dest)
+        if previous is not self.default and previous != values:
+            if isinstance(values, list):
+                values = previous + values
+            else:
+                log.warning("%s %s has no effect, since it is given again", option_string, previous)
+        setattr(namespace, self.dest, values)
+
+
 class _Parser(argparse.ArgumentParser):
+    def __init__(self, **settings: Any) -> None:  # noqa: ANN401 - those of argparse
+        super().__init__(**settings)
+        self.register("action", None, _Store)
+
     def parse_known_args(  # type: ignore[override] # only one overload is used
         self, args: Sequence[str] | None = None, namespace: argparse.Namespace | None = None
     ) -> tuple[argparse.Namespace, list[str]]:
@@ -189,7 +213,17 @@ def main(args: argparse.Namespace) -> None:
     apply_machine_options(args)
     if "videos" in args:
         args.videos = video_paths(args.videos)
+    if "shown" in args:
+        _check_shown(args)
     args.command(args)
+
+
+@as_command()
+def _check_shown(args: argparse.Namespace) -> None:
+    if not args.every:
+        warn_of_unused("without --every", shown=args.shown)
+    elif args.shown and args.shown < args.every:
+        log.warning("--shown is shorter than --every, so each whole segment is shown")
 
 
 def _is_model(path: str) -> bool:
@@ -207,10 +241,8 @@ def _check_order(args: argparse.Namespace) -> None:
 
 def _predict(args: argparse.Namespace) -> None:
     """Print one line per video or, with -o, write a table and print the class counts."""
-    from pipelines.inference.model_folder import load_model
-
     if args.out is None:
-        model = load_model(args.model, args.device, args.backbone)
+        model = load_given_model(args, args.device)
         _results(model, args.videos, args.every, args.shown, is_printing=True)
         return
     from pipelines.inference.predict_videos import class_table, write_class_table
@@ -239,22 +271,20 @@ def _embed(args: argparse.Namespace) -> None:
 def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Prediction"]]]:
     """Predict all videos, saving progress so that an interrupted command can resume."""
     from pipelines.inference.model import Prediction
-    from pipelines.inference.model_folder import load_model
     from pipelines.io.unfinished import Unfinished
 
     with Unfinished(args.out, Prediction) as unfinished:
-        model = load_model(args.model, args.device, args.backbone)
+        model = load_given_model(args, args.device)
         predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
         yield model, predictions
 
 
 def _search(args: argparse.Namespace) -> None:
-    from pipelines.inference.model_folder import load_model
     from pipelines.inference.predict_videos import read_results
     from pipelines.inference.search import caption, nearest, search_page
 
     query_paths = {os.path.abspath(video): video for video in args.videos}  # noqa: PTH100
-    model = load_model(args.model, args.device, args.backbone)
+    model = load_given_model(args, args.device)
     indexed = read_results(args.index, model)
     indexed_by_path = {
         os.path.abspath(entry.video): entry  # noqa: PTH100 - normalises ".."
@@ -312,6 +342,7 @@ def _export_onnx(args: argparse.Namespace) -> None:
     print_line(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
 
 
+@as_command()
 def _export(args: argparse.Namespace) -> None:
     if args.format in BACKBONE_FORMATS:
         _export_backbone(args)
@@ -324,6 +355,7 @@ def _export(args: argparse.Namespace) -> None:
         return
     if args.out is None:
         raise ConfigError("expected -o with the output folder")
+    warn_of_unused("on a model folder; give it when you use the model", backbone=args.backbone)
     for model in args.models:
         if _is_model(model):
             raise ConfigError(f"{model} is already a model folder; copy it instead")

@@ -11,13 +11,14 @@ from pipelines.cli.arguments import (
     add_backbone_option,
     add_machine_options,
     add_tiers,
+    load_given_model,
     output_file,
     print_line,
     seconds,
 )
 from pipelines.cli.train import read_dataset_options
 from pipelines.inference.paths import check_model
-from pipelines.io.errors import ConfigError, as_command
+from pipelines.io.errors import ConfigError, as_command, warn_of_unused
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 
 
@@ -125,9 +126,8 @@ def _add_bin(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--bin",
         type=_bin_seconds,
-        default=f"{BIN_SECONDS // 60}min",
         metavar="TIME",
-        help="bin length of the time budget (default: %(default)s)",
+        help=f"bin length of the time budget (default: {BIN_SECONDS // 60}min)",
     )
 
 
@@ -199,14 +199,17 @@ def _positive(text: str) -> float:
 
 @as_command()
 def _find(args: argparse.Namespace) -> None:
-    from pipelines import find_events, load_model
+    from pipelines import find_events
 
+    if not args.out or args.out.suffix == ".mp4":
+        warn_of_unused("without an event file in -o", bin=args.bin)
+    model = load_given_model(args, "cpu") if args.backbone or args.provider else args.model
     events = find_events(
-        load_model(args.model, "cpu", args.backbone) if args.backbone else args.model,
+        model if args.backbone else args.model,  # A folder also leads to cached features.
         args.recordings,
         args.out,
         sensitivity=args.sensitivity,
-        bin_seconds=args.bin,
+        bin_seconds=args.bin or BIN_SECONDS,
         verbose=not args.out,
         min_gap=args.min_gap,
         min_bout=args.min_bout,
@@ -221,10 +224,16 @@ def _budget(args: argparse.Namespace) -> None:
     from pipelines.api.budgets import budget_beside, time_budget
 
     out = args.out or budget_beside(args.events if args.events.name else args.events.resolve())
+    if out.suffix != ".csv":
+        warn_of_unused(f"on an {out.suffix} file", bin=args.bin)
+    if out.suffix == ".mp4":
+        warn_of_unused("on an .mp4 file", by=args.by, variables=args.variables)
+    elif out.suffix == ".svg" and not args.by:
+        warn_of_unused("on the ethogram; add --by", variables=args.variables)
     time_budget(
         args.events,
         out,
-        bin_seconds=args.bin,
+        bin_seconds=args.bin or BIN_SECONDS,
         videos=args.video_folders,
         observations=args.observations,
         modifiers=args.modifiers,
@@ -258,6 +267,8 @@ def _compare(args: argparse.Namespace) -> None:
     from pipelines.api.comparison import DIFFERENCE, TITLES, agreement, agreement_cells
     from pipelines.observations import totals
 
+    if args.first_tiers and args.second_tiers:
+        warn_of_unused("with both --first-tiers and --second-tiers", tiers=args.tiers)
     table = agreement(
         args.first,
         args.second,

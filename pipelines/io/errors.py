@@ -5,6 +5,7 @@ Each message states what was expected, what was found and what to do.
 
 import difflib
 import errno
+import logging
 import mmap
 import os
 import re
@@ -90,6 +91,13 @@ def as_command() -> Iterator[None]:
 def option(argument: str) -> str:
     """Name a public function's argument in a message, or the option if a command called it."""
     return f"--{argument.replace('_', '-')}" if _IS_COMMAND.get() else f"the argument `{argument}`"
+
+
+def warn_of_unused(reason: str, **arguments: object) -> None:
+    """Warn of those `arguments` that were given. `reason` continues "--bin has no effect"."""
+    for name, value in arguments.items():
+        if value:
+            logging.getLogger(__name__).warning("%s has no effect %s", option(name), reason)
 
 
 def check_one_of(key: str, value: str, choices: Iterable[str]) -> None:

@@ -1,31 +1,36 @@
 """`motion label events.csv --into FOLDER`: add the reviewed intervals of a search to training."""
 
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 
-from pipelines.annotations.intervals import seconds
+from pipelines.annotations.intervals import ALWAYS, Span, seconds, shared, within, without
 from pipelines.annotations.observation import Observation
+from pipelines.annotations.observed_file import read_sidecar
 from pipelines.annotations.review_table import REVIEWED, STATUS
 from pipelines.annotations.skipped import warn_of_skipped
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.csv_adapter import annotated, table_path
+from pipelines.data.own.event_labels import EventTable, read_editable, read_rows
 from pipelines.data.own.study import StudySource
 from pipelines.data.own.study_videos import is_same_entry, locate
 from pipelines.features.step_source import video_digest
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import csv_bytes
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import ConfigError, PipelineError, listed
 from pipelines.io.system import command_line, relative
-from pipelines.io.written_files import check_replaceable, write_files
+from pipelines.io.written_files import check_replaceable, origin_of, write_files
 from pipelines.labelling.review import find_review
-from pipelines.observations.caveats import count_checked_elsewhere, reviewed_time
+from pipelines.observations.caveats import ROUNDING_SECONDS, count_checked_elsewhere, reviewed_time
 from pipelines.observations.reading import read_observations
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
 
 COLUMNS = ("video", "start", "end", "label", "subject", "group", STATUS)
+SIGNATURE = ",".join(COLUMNS).encode()
+PREFIX = "from_"
 
 
 def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] = ()) -> list[str]:
@@ -41,30 +46,25 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
             "found none. Give that folder in --into"
         )
     observations = _read_review(review, moved_videos)
-    out = sibling(_choose_folder(options) / review.name, f"from_{review.stem}.csv")
-    check_replaceable(out, ",".join(COLUMNS).encode())
-    earlier, annotated_in = [], {}
+    out = sibling(_choose_folder(options) / review.name, _name_table(review))
+    check_replaceable(out, SIGNATURE)
+    in_training = defaultdict(list)
     for source in dataset.sources.values():
-        if any(is_same_entry(file, out) for file in source.files):
-            earlier.append(source.name)
-        else:
-            annotated_in[_identify(source.name)] = source.files[0]
+        in_training[_identify(source.name)] += source.observations
     in_review = {_identify(observation.video) for observation in observations}
+    earlier = [part.video for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
     if lost := [video for video in earlier if _identify(video) not in in_review]:
         raise ConfigError(
             f"{out} has labels of {listed(lost, 3)}, from another review. Rename it to keep both"
         )
-    added, lines = [], []
+    sidecar = read_sidecar(review)
+    continued = [_name_table(Path(name)) for name in sidecar.earlier] if sidecar else []
+    overlaps, added = _Overlaps(out, continued), []
     for observation in observations:
-        if not (spans := reviewed_time([observation])):
-            continue
-        if file := annotated_in.get(_identify(observation.video)):
-            lines.append(
-                f"Not added: {file} has labels of {observation.video}. To use this review "
-                "instead, remove them there, and repeat this command"
-            )
-        else:
+        spans = overlaps.resolve(observation, in_training[_identify(observation.video)])
+        if spans:
             added.append(observation.clipped(spans))
+    lines = overlaps.lines
     if num_checked := count_checked_elsewhere(observations):
         lines.append(f"Not added: {num_checked} checked events outside the reviewed intervals")
     if not (added or earlier):
@@ -73,15 +73,86 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
             f"{command_line(['motion', 'label', events])}"
         )
         raise ConfigError("\n".join([problem, *lines]))
-    return lines + _write(out, added)
+    lines += _write(out, added, continued)
+    for table, spans_by_video in overlaps.replaced.items():
+        _remove_time(table, Path(options.root), spans_by_video)
+    return lines
 
 
-def _write(out: Path, added: Sequence[Observation]) -> list[str]:
+def _name_table(review: Path) -> str:
+    return f"{PREFIX}{review.stem}.csv"
+
+
+def _is_unedited_copy(observation: Observation) -> bool:
+    """Return whether this command wrote its table, which may thus be changed."""
+    try:
+        check_replaceable(observation.file, SIGNATURE)
+    except PipelineError:
+        return False
+    return observation.review is not None and observation.file.name.startswith(PREFIX)
+
+
+class _Overlaps:
+    """Decides who counts where a review overlaps other training data."""
+
+    def __init__(self, out: Path, continued: Sequence[str]) -> None:
+        self._out, self._continued = out, continued
+        self.lines: list[str] = []
+        self.replaced = defaultdict[Path, dict[str, Sequence[Span]]](dict)  # by table and video
+
+    def resolve(self, observation: Observation, in_training: Sequence[Observation]) -> list[Span]:
+        """Return the reviewed time to add."""
+        spans = reviewed = reviewed_time([observation])
+        for other in in_training if reviewed else ():
+            if is_same_entry(other.file, self._out):
+                continue
+            is_copy = _is_unedited_copy(other)
+            if is_copy and not shared(reviewed, other.intervals):
+                continue
+            if is_copy and self._outranks(reviewed, other):
+                self.replaced[other.file][other.video] = reviewed
+                self.lines.append(f"This review of {other.video} replaces that in {other.file}")
+            else:
+                spans = without(spans, other.intervals) if is_copy else []
+                self.lines.append(
+                    f"{'Added in part' if spans else 'Not added'}: {other.file} has labels of "
+                    f"{observation.video}. To use this review instead, remove them there, and "
+                    "repeat this command"
+                )
+        return spans
+
+    def _outranks(self, reviewed: Sequence[Span], other: Observation) -> bool:
+        """A later round outranks those that it continues; otherwise the fuller review does."""
+        if other.file.name in self._continued:
+            return True
+        if self._out.name in (origin_of(other.file) or {}).get("continued", ()):
+            return False
+        return seconds(reviewed) > seconds(other.intervals) + ROUNDING_SECONDS
+
+
+def _remove_time(path: Path, root: Path, spans_by_video: Mapping[str, Sequence[Span]]) -> None:
+    table, rows = read_editable(path), []
+    removed = {locate(Path(video)): spans for video, spans in spans_by_video.items()}
+    names = [row.values["video"] for row in table.rows]
+    videos = EventTable(path, root, names).find_videos()
+    for entry, cells in read_rows(path, table):
+        spans = removed.get(locate(videos.get(cells["video"], path)), [])
+        for start, end, *_ in within([entry.event], without([ALWAYS], spans)):
+            rows.append(cells | {"start": seconds_text(start), "end": seconds_text(end)})
+    # Without an interval, a remaining point event would make its whole recording observed.
+    marked = {row["video"] for row in rows if row["label"] == NOTHING}
+    if rows := [row for row in rows if row["video"] in marked]:
+        write_files({path: csv_bytes(table.columns, rows)}, {path: origin_of(path) or {}})
+    else:
+        path.unlink()
+
+
+def _write(out: Path, added: Sequence[Observation], continued: Sequence[str]) -> list[str]:
     if not added:
         out.unlink()
         return [f"Removed {out}, since its intervals are no longer marked as reviewed"]
     rows = chain(*(_list_rows(observation, out) for observation in added))
-    write_files({out: csv_bytes(COLUMNS, rows)})
+    write_files({out: csv_bytes(COLUMNS, rows)}, {out: {"continued": continued}})
     minutes = sum(seconds(observation.intervals) for observation in added) / 60
     num_events = sum(len(observation.events) for observation in added)
     videos = listed([observation.video for observation in added], 3)

@@ -94,12 +94,12 @@ class Editor:
             return as_json(
                 [
                     {
-                        "name": path.as_posix(),
+                        "name": alias or path.as_posix(),
                         "entries": table.list_entries(path),
                         "subjects": subjects,
                         "misses": misses,
                     }
-                    for path, table, subjects, misses in self._playlist.items
+                    for path, table, subjects, misses, alias in self._playlist.items
                 ]
             )
 

@@ -36,6 +36,7 @@ class PlaylistItem(NamedTuple):
     table: EventTable
     subjects: Sequence[str] = ()  # those that were searched; otherwise the tracks name them
     misses: Sequence[Miss] = ()
+    alias: str = ""  # shown instead of the path
 
 
 class Playlist(NamedTuple):

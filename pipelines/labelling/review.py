@@ -4,20 +4,19 @@ import logging
 from collections.abc import Sequence
 from pathlib import Path
 
-from pipelines.annotations.observed_file import (
-    Sidecar,
-    is_model_labelled,
-    observed_path,
-    read_sidecar,
-)
-from pipelines.annotations.review_table import STATUS, is_review_table, review_path
+from pipelines.annotations.assumptions import warn_of_assumptions
+from pipelines.annotations.observed_file import is_model_labelled, observed_path
+from pipelines.annotations.review_table import is_review_table, review_path
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import warn_of_skipped
 from pipelines.data.own.event_labels import EventTable, read_editable
-from pipelines.io.atomic import check_unedited, update_file, write_bytes
-from pipelines.io.csv_rows import TABLE_ENDINGS, write_csv_rows
-from pipelines.io.errors import ConfigError, listed
+from pipelines.data.own.search_tables import SearchTable, report_changed_recordings
+from pipelines.io.atomic import update_file
+from pipelines.io.csv_rows import TABLE_ENDINGS
+from pipelines.io.errors import ConfigError, listed, warn_of_unused
+from pipelines.labelling.earlier_reviews import report_continued
 from pipelines.labelling.playlist import Playlist, PlaylistItem
+from pipelines.labelling.update_review import update_review
 
 log = logging.getLogger(__name__)
 
@@ -29,73 +28,51 @@ def is_search(path: Path) -> bool:
     return is_model_labelled(EventFile(path)) or observed_path(path).is_file()
 
 
-def find_review(events: Path) -> Path:
-    return events if is_review_table(events, read_editable(events)) else review_path(events)
+def find_review(events: Path, table: Path | None = None) -> Path:
+    """Return the review's path. `events` is a search or a review, and `table` the user's choice."""
+    is_same_file = table and table.resolve() == events.resolve()
+    if is_review_table(events, read_editable(events)):
+        if table and not is_same_file:
+            raise ConfigError(
+                f"{events}: expected the output of `motion find` with --table, found a review. "
+                "Give that output, so that the second review is independent"
+            )
+        return events
+    if table and (is_same_file or table.suffix.lower() != ".csv" or table.is_dir()):
+        raise ConfigError(f"--table: expected another .csv file for the review, found {table}")
+    return table or review_path(events)
 
 
-def open_review(events: Path, moved_videos: Sequence[str] = ()) -> Playlist:
-    """Start or resume the review of a search, given its table or that of the review."""
-    review = find_review(events)
-    if review != events:
-        update_file(review, lambda: _copy_new_recordings(events, review))
-    sidecar = _require_sidecar(review)
-    table = EventTable(review, review.parent, [*sidecar.recordings], moved_videos)
-    paths = table.find_videos()
+def open_review(
+    events: Path, moved_videos: Sequence[str] = (), table: Path | None = None
+) -> Playlist:
+    """Start or resume the review of a search; for the arguments, see `find_review`."""
+    path = find_review(events, table)
+    if path == events:
+        review = SearchTable(path)
+        review.recover_proposed(search := review.read_search())
+        messages = review.report_outdated(search)
+    else:
+        messages = update_file(path, lambda: update_review(events, path, is_named=bool(table)))
+        review = SearchTable(path)
+    for message in (*messages, *report_continued(review)):
+        log.warning("%s", message)
+    editable = EventTable(path, path.parent, [*review.recordings], moved_videos)
+    videos, sidecar = editable.find_videos(), review.sidecar
     items = [
-        PlaylistItem(paths[name], table, recording.subjects, recording.misses)
-        for name, recording in sidecar.recordings.items()
-        if name in paths
+        PlaylistItem(videos[name], editable, recording.subjects, recording.misses)
+        for name, recording in review.recordings.items()
+        if name in videos
     ]
-    if missing := sorted(sidecar.recordings.keys() - paths.keys()):
+    if missing := sorted(review.recordings.keys() - videos.keys()):
         problem = f"{events}: {listed(missing, 3)} not found; give their folder in --videos"
         if not items:
             raise ConfigError(problem)
         log.warning("%s", problem)
+    moved_paths = {Path(video).resolve() for video in moved_videos}
+    if moved_paths.isdisjoint(video.resolve() for video in videos.values()):
+        warn_of_unused("since it has none of the searched recordings", videos=moved_videos)
+    paths = {(path, name): video for name, video in videos.items()}
+    warn_of_assumptions([*report_changed_recordings(paths)])
     warn_of_skipped(sidecar.skipped)
     return Playlist(items, [*sidecar.states, *sidecar.points], sidecar.points, is_review=True)
-
-
-def _require_sidecar(table: Path) -> Sidecar:
-    if sidecar := read_sidecar(table):
-        return sidecar
-    raise ConfigError(
-        f"{table}: expected {observed_path(table).name} beside it, which lists what was searched; "
-        "found no such file. Move and rename the two together"
-    )
-
-
-def _copy_new_recordings(events: Path, review: Path) -> None:
-    """Create the review, or add the recordings that a later search has added."""
-    detected, searched = read_editable(events), _require_sidecar(events)
-    # Unlike an edit in a spreadsheet, a review never renames a class or an animal.
-    searched.with_events = {"video": [], "label": []}
-    for recording in searched.recordings.values():
-        recording.with_events = []
-    if not review.exists():
-        write_bytes(observed_path(review), searched.encode())
-        columns = [*dict.fromkeys([*detected.columns, "probability", STATUS])]
-        write_csv_rows(review, columns, (row.values for row in detected.rows), detected.form)
-        return
-    if not EventFile(review).has_columns([STATUS]):
-        raise ConfigError(
-            f"{review}: expected the review of {events}, found another file; rename it"
-        )
-    table, reviewed = read_editable(review), _require_sidecar(review)
-    if _is_other_search(searched, reviewed):
-        raise ConfigError(
-            f"{review} is the review of another search than {events}. To continue it, give that "
-            "file. To review the new search, give `motion find` another name in -o"
-        )
-    if added := searched.recordings.keys() - reviewed.recordings.keys():
-        # After a crash between the two writes, the rows are there already.
-        added -= {row.values["video"] for row in table.rows}
-        rows = table.rows + [row for row in detected.rows if row.values["video"] in added]
-        check_unedited(review, table.form.digest)
-        write_csv_rows(review, table.columns, (row.values for row in rows), table.form)
-        write_bytes(observed_path(review), searched.encode())
-
-
-def _is_other_search(searched: Sidecar, reviewed: Sidecar) -> bool:
-    if searched.search and reviewed.search and searched.search.identity != reviewed.search.identity:
-        return True
-    return not reviewed.recordings.keys() <= searched.recordings.keys()

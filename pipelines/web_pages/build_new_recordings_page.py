@@ -18,6 +18,7 @@ from pipelines.io.system import command_line
 from pipelines.io.threads import in_order, num_processors
 from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.caveats import needs_review
+from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.time_budget import subjects_of, time_budget
 from pipelines.observations.variables import ByVariable
 from pipelines.web_pages.clips import rendered
@@ -116,6 +117,7 @@ def _report(
         "classes": classes,
         "notes": [*dict.fromkeys([*notes, *caveats.warnings])],
         "caveats": caveats,
+        "methods": describe_methods(recordings, budget.criterion),
         "criterion": budget.criterion.describe(),
         "plots": {variable: plot_by_variable(budget, variable) for variable in plotted},
         "num_events": sum(len(part.events) for part in observations) - num_continued,

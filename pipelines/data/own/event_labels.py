@@ -121,14 +121,18 @@ class EventTable:
         if digest == self._digest:
             return
         self._table = table = read_editable(self.path)
-        pairs = zip(table_events(self.path, table), table.rows, strict=True)
-        self._rows = [(_make_entry(event, row.values), row.values) for event, row in pairs]
+        self._rows = read_rows(self.path, table)
         marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
         self._decimal_mark = "," if "," in marks else "."
         names = {*self._searched, *(row.values["video"] for row in table.rows)}
         matches = self._matcher.match({self.path: Annotations([*map(Observation, names)])})
         self._videos = {name: path for (_, name), path in sorted(matches.paths.items())}
         self._digest = digest
+
+
+def read_rows(path: Path, table: Table) -> list[tuple[Entry, Values]]:
+    pairs = zip(table_events(path, table), table.rows, strict=True)
+    return [(_make_entry(event, row.values), row.values) for event, row in pairs]
 
 
 def _make_entry(event: Event, values: Values) -> Entry:

@@ -25,9 +25,10 @@ from pipelines.annotations.skipped import Skipped
 from pipelines.annotations.study_steps import Observations, Selection
 from pipelines.annotations.table_names import recording_name
 from pipelines.data.own.annotation_files import StudyFiles, read_files
+from pipelines.data.own.search_tables import add_decisions, report_changed_recordings
 from pipelines.data.own.study_recordings import combine_files, drop_lookalikes
 from pipelines.data.own.study_videos import Matches, RecordingIndex, VideoMatcher
-from pipelines.io.errors import ConfigError, did_you_mean, listed
+from pipelines.io.errors import ConfigError, did_you_mean, listed, warn_of_unused
 from pipelines.io.system import command_line
 
 
@@ -73,11 +74,21 @@ def read_studies(sources: Sequence[StudySource]) -> list[Study]:
     except ConfigError as error:  # What was asked for may be in an invalid file.
         invalid = (message for files in all_files for message in files.invalid)
         raise ConfigError("\n".join([str(error), *invalid])) from None
+    _warn_of_unused_options(sources[0], all_readings)
     compared = [*map(_list_observations, all_readings)] if len(sources) > 1 else []
     return [
         _assemble(source, files._replace(readings=readings), compared, [*on_selection])
         for source, files, readings in zip(sources, all_files, all_readings, strict=True)
     ]
+
+
+def _warn_of_unused_options(source: StudySource, studies: Sequence[Readings]) -> None:
+    files = [reading for readings in studies for reading in readings.values()]
+    if not any(part.has_modifiers for file in files for part in file.observations):
+        warn_of_unused("since no file has modifiers", modifiers=source.selection.splits_modifiers)
+    if not source.dataset and not any(file.uses_frame_rate for file in files):
+        is_given = source.frame_rate != StudySource(source.path).frame_rate
+        warn_of_unused("since no export of Label Studio lacks a frame rate", frame_rate=is_given)
 
 
 def _read_source(source: StudySource) -> StudyFiles:
@@ -94,7 +105,7 @@ def _assemble(
     compared: Sequence[Observations],
     assumptions: list[Assumption],
 ) -> Study:
-    readings = files.readings
+    readings = add_decisions(files.readings)
     matcher = _make_matcher(source, readings)
     for steps in STUDY_STEPS:
         readings = steps.choose_videos(readings, matcher.list_files_with_video, assumptions)
@@ -103,6 +114,7 @@ def _assemble(
     if source.dataset:
         unread |= {file: UNNAMED for file in missing if missing[file] == {recording_name(file)}}
     assumptions += [*_report_files(readings, unread), *matches.assumptions]
+    assumptions += report_changed_recordings(matches.paths)
 
     observations: Observations = _place_in_recordings(readings, matches, not source.dataset)
     observations = _prefer_reviews(observations)

@@ -11,6 +11,7 @@ from pathlib import Path, PurePosixPath
 
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.observation import Annotations, Observation, Origin, Readings
+from pipelines.annotations.observed_file import list_hashed_recordings
 from pipelines.data.listing import nameable_files
 from pipelines.data.own.duplicates import backups
 from pipelines.io.errors import DatasetError
@@ -210,6 +211,7 @@ class VideoMatcher:
         all_names = frozenset[str]().union(*unmatched.values())
         taken = {(file, locate(path)) for (file, _), path in matches.paths.items()}
         mentions = sorted((file, name) for file in unmatched for name in unmatched[file])
+        list_hashed = cache(list_hashed_recordings)
         for file, name in mentions:
             from_file, from_here = file.parent / plain_path(name), Path(plain_path(name))
             if isfile(from_file):
@@ -217,8 +219,10 @@ class VideoMatcher:
                 continue
             if isfile(from_here):
                 matches.paths[file, name] = from_here
-                text = "its path is taken from the working folder, since the study lacks it"
-                matches.assumptions.append(Assumption("video", text, name))
+                # `motion find` writes such paths, and a checksum that reveals another file.
+                if name not in list_hashed(file):
+                    text = "its path is taken from the working folder, since the study lacks it"
+                    matches.assumptions.append(Assumption("video", text, name))
                 continue
             for index in self._index_folders([from_file.parent, from_here.parent], all_names):
                 fit = index.fit([from_here.name], file).get(from_here.name)

@@ -1,0 +1,86 @@
+"""What a reviewer did to the detections of a recording, and which later detections that rules out.
+
+A review's table has only the current events. Its sidecar lists those that were `proposed`, so the
+difference shows deletions, and also edits in a spreadsheet.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from pipelines.annotations.intervals import ALWAYS, Span, merged, seconds, shared, within, without
+from pipelines.annotations.observation import Decision, Review
+from pipelines.annotations.timed_events import Event
+
+
+class Corrections(NamedTuple):
+    proposed: set[Event]
+    events: set[Event]
+    review: Review
+
+    @property
+    def rejected(self) -> set[Event]:
+        """The detections that were deleted or changed."""
+        return self.proposed - self.events
+
+    @property
+    def confirmed(self) -> set[Event]:
+        """The events that a person has made, checked, or seen in reviewed time."""
+        seen = {event for event in self.events if _overlaps(event, self.review.intervals)}
+        return seen | {*self.review.checked} | (self.events - self.proposed)
+
+    def list_decisions(self) -> Iterator[tuple[Event, Decision]]:
+        """Yield each detection and each added event, with what the reviewer decided.
+
+        A detection was changed, not deleted, if a new event of its animal overlaps it.
+
+        >>> first, second = Event(1, 4, "groom"), Event(6, 8, "rear")
+        >>> edited = {first._replace(end=3), Event(9, 10, "rear")}
+        >>> [name for _, name in Corrections({first, second}, edited, Review()).list_decisions()]
+        ['changed', 'deleted', 'added']
+        """
+        new_events, confirmed = self.events - self.proposed, self.confirmed
+        new_time = _index_time(event._replace(label="") for event in new_events)
+        rejected_time = _index_time(event._replace(label="") for event in self.rejected)
+        for event in sorted(self.proposed):
+            if event in self.events:
+                yield event, "accepted" if event in confirmed else "unchecked"
+            elif _overlaps(event, new_time["", event.subject]):
+                yield event, "changed"
+            else:
+                yield event, "deleted"
+        for event in sorted(new_events):
+            if not _overlaps(event, rejected_time["", event.subject]):
+                yield event, "added"
+
+    def find_undecided(self, detections: Iterable[Event]) -> dict[Event, list[Event]]:
+        """Map the detections of a later search to their pieces that still need a review."""
+        confirmed = self.confirmed
+        confirmed_time, rejected_time = _index_time(confirmed), _index_time(self.rejected)
+        unreviewed, pieces = without([ALWAYS], self.review.intervals), {}
+        for event in detections:
+            key = event.label, event.subject
+            if event in self.events and event not in confirmed:
+                pieces[event] = [event]
+            elif _overlaps(event, confirmed_time[key]) or _is_mostly_in(event, rejected_time[key]):
+                pieces[event] = []
+            else:
+                pieces[event] = within([event], unreviewed)
+        return pieces
+
+
+def _index_time(events: Iterable[Event]) -> defaultdict[tuple[str, str], list[Span]]:
+    """Return the intervals of each label and subject."""
+    groups = defaultdict(list)
+    for event in events:
+        groups[event.label, event.subject].append(event)
+    return defaultdict(list, {key: merged(group) for key, group in groups.items()})
+
+
+def _overlaps(event: Event, spans: Sequence[Span]) -> bool:
+    return bool(within([event], spans, is_closed=True))
+
+
+def _is_mostly_in(event: Event, spans: Sequence[Span]) -> bool:
+    common_seconds = seconds(shared([event[:2]], spans))
+    return _overlaps(event, spans) and 2 * common_seconds >= event.end - event.start

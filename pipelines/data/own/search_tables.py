@@ -1,0 +1,170 @@
+"""The table of a search or review with its sidecar, and whether their inputs have changed."""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.annotations.assumptions import Assumption
+from pipelines.annotations.corrections import Corrections
+from pipelines.annotations.intervals import merged
+from pipelines.annotations.observation import Annotations, Readings, Review
+from pipelines.annotations.observed_file import (
+    Sidecar,
+    digest_recording,
+    observed_path,
+    read_sidecar,
+)
+from pipelines.annotations.review_table import REVIEWED, STATUS, search_path
+from pipelines.annotations.search_record import digest_events
+from pipelines.annotations.timed_events import NOTHING, Event
+from pipelines.data.own.event_labels import read_editable, read_rows
+from pipelines.io.atomic import digest_of
+from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed
+from pipelines.io.system import command_line
+from pipelines.video.video_names import matching_names
+
+
+class Row(NamedTuple):
+    event: Event
+    cells: Mapping[str, str]
+
+    @property
+    def status(self) -> str:
+        return self.cells.get(STATUS, "").casefold()
+
+
+def list_events(rows: Sequence[Row]) -> list[Event]:
+    return [row.event for row in rows if row.event.label != NOTHING]
+
+
+def require_sidecar(table: Path) -> Sidecar:
+    if sidecar := read_sidecar(table):
+        return sidecar
+    raise ConfigError(
+        f"{table}: expected {observed_path(table).name} beside it, which lists what was searched; "
+        "found no such file. Move and rename the two together"
+    )
+
+
+class SearchTable:
+    """The rows of a search or review, by the names that its sidecar gives the recordings."""
+
+    def __init__(self, path: Path, sidecar: Sidecar | None = None) -> None:
+        self.path, self.table = path, read_editable(path)
+        self.sidecar = sidecar or require_sidecar(path)
+        self.recordings = self.sidecar.recordings
+        names, searched = {row.values["video"] for row in self.table.rows}, {*self.recordings}
+        respelt = {new: old for old, new in matching_names(searched - names, names - searched)}
+        self.rows = defaultdict[str, list[Row]](list)
+        for entry, cells in read_rows(path, self.table):
+            self.rows[respelt.get(cells["video"], cells["video"])].append(Row(entry.event, cells))
+        labels = {row.event.label for rows in self.rows.values() for row in rows}
+        self.classes = {*self.sidecar.states, *self.sidecar.points, *labels}
+
+    @property
+    def identity(self) -> str:
+        return self.sidecar.search.identity if self.sidecar.search else ""
+
+    def digest_search(self, name: str) -> str:
+        """Hash what a search says about a recording, however a spreadsheet sorts or formats it."""
+        usual = "video", "probability", *Event._fields
+        rows = sorted(
+            (event, sorted(cell for cell in cells.items() if cell[1] and cell[0] not in usual))
+            for event, cells in self.rows[name]
+        )
+        recording = self.recordings[name]
+        content = self.identity, recording.seconds, recording.digest, recording.subjects, rows
+        return digest_of(ascii(content).encode())[:12]
+
+    def read_corrections(self, name: str) -> Corrections:
+        rows = self.rows[name]
+        marks = [row.event for row in rows if row.event.label == NOTHING and row.status == REVIEWED]
+        review = Review(merged(marks), list_events([row for row in rows if row.status]))
+        events, proposed = list_events(rows), self.recordings[name].proposed
+        return Corrections({*(events if proposed is None else proposed)}, {*events}, review)
+
+    def read_search(self) -> "SearchTable | None":
+        """Return the search of a review, unless it is gone or unreadable."""
+        path = search_path(self.path, self.sidecar)
+        with suppress(PipelineError):
+            if path != self.path and path.is_file():
+                return SearchTable(path)
+        return None
+
+    def recover_proposed(self, search: "SearchTable | None") -> None:
+        """Legacy (0.9): a review's sidecar has only the digests of the original detections."""
+        digests = {*self.sidecar.search.event_digests} if self.sidecar.search else set()
+        for name, recording in self.recordings.items():
+            if recording.proposed is not None:
+                continue
+            if digest_events(name, events := list_events(self.rows[name])) in digests:
+                recording.proposed = events
+            if search and name in search.recordings and search.identity == self.identity:
+                detections = list_events(search.rows[name])
+                is_original = not digests or digest_events(name, detections) in digests
+                if is_original and math.isclose(recording.seconds, search.recordings[name].seconds):
+                    recording.proposed = detections
+                    recording.search_digest = search.digest_search(name)
+
+    def list_outdated(self, search: "SearchTable") -> list[str]:
+        """Return the recordings that a review lacks, or whose search has changed."""
+        return [
+            name
+            for name in search.recordings
+            if name not in self.recordings
+            or self.recordings[name].search_digest != search.digest_search(name)
+        ]
+
+    def report_outdated(self, search: "SearchTable | None") -> list[str]:
+        if not search or not (names := self.list_outdated(search)):
+            return []
+        command = command_line(["motion", "label", search.path, "--table", self.path])
+        return [
+            f"{self.path}: {listed(names, 3)} changed in {search.path} since the review began. "
+            f"To take that over and keep your corrections: {command}"
+        ]
+
+
+def add_decisions(readings: Readings) -> Readings:
+    """Give each review its reviewer's decisions, and a warning if its search has changed."""
+    completed = {**readings}
+    for file, reading in readings.items():
+        if any(observation.review for observation in reading.observations):
+            with suppress(PipelineError):  # The copy for training has no sidecar.
+                completed[file] = _add_decisions(SearchTable(file), reading)
+    return completed
+
+
+def _add_decisions(review: SearchTable, reading: Annotations) -> Annotations:
+    search, observations = review.read_search(), []
+    review.recover_proposed(search)
+    for observation in reading.observations:
+        recording = review.recordings.get(observation.video)
+        if observation.review and recording and recording.proposed is not None:
+            decisions = [*review.read_corrections(observation.video).list_decisions()]
+            observation = observation._replace(
+                review=observation.review._replace(decisions=decisions)
+            )
+        observations.append(observation)
+    remarks = [*reading.remarks, *review.report_outdated(search)]
+    return reading._replace(observations=observations, remarks=remarks)
+
+
+def report_changed_recordings(paths: Mapping[tuple[Path, str], Path]) -> Iterator[Assumption]:
+    """Check the recordings that searches and reviews name; `paths` are by file and name."""
+    for file in sorted({file for file, _ in paths}):
+        try:
+            sidecar = read_sidecar(file)
+        except DatasetError:  # The file's reader reports that.
+            continue
+        text = (
+            f"the recording has changed since the search, so its events in {file} may not fit it. "
+            "Unless it was only converted, search it again"
+        )
+        for name, recording in sidecar.recordings.items() if sidecar else ():
+            path = paths.get((file, name))
+            if path and recording.digest and digest_recording(path) != recording.digest:
+                yield Assumption("video", text, name)

@@ -1,0 +1,244 @@
+"""Create or update a review: a person's corrections, and the search's detections elsewhere.
+
+It is a three-way merge, whether the search was edited, repeated, or made with another model.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from itertools import chain
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from pipelines.annotations.corrections import Corrections
+from pipelines.annotations.observed_file import Sidecar, observed_path
+from pipelines.annotations.review_table import REVIEWED, STATUS, review_path
+from pipelines.annotations.sheets import EventFile
+from pipelines.annotations.time_cells import decimal_mark
+from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
+from pipelines.annotations.variable_columns import read_variable_columns
+from pipelines.data.own.search_tables import Row, SearchTable, list_events
+from pipelines.io.atomic import check_unedited, write_bytes
+from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes
+from pipelines.io.errors import ConfigError, listed
+from pipelines.io.system import relative
+from pipelines.labelling.earlier_reviews import ReviewedRecording, find_earlier
+
+# A converted recording may be this much longer.
+TOLERANCE_SECONDS = 0.5
+
+
+def update_review(events: Path, path: Path, is_named: bool) -> list[str]:
+    """Bring the review at `path` up to date with a search; return messages on what changed.
+
+    A review that `is_named` by the user takes nothing from other reviews, and may change its model.
+    """
+    search, messages = SearchTable(events), list[str]()
+    if path.exists():
+        review = _read_review(search, path, is_named)
+    else:
+        is_default = path.resolve() == review_path(events).resolve()
+        review = SearchTable(path, Sidecar([], [], {}, is_named=not is_default))
+        review.table = Table([], [], search.table.form._replace(digest=""))
+    outdated = review.list_outdated(search)
+    added = [name for name in outdated if name not in review.recordings]
+    earlier = {} if is_named else find_earlier(search, added, messages)
+    names_by_message = defaultdict(list)
+    for name in outdated:
+        old = ReviewedRecording(review, name) if name in review.recordings else earlier.get(name)
+        if not old:
+            _copy_recording(search, review, name)
+        elif message := _merge_recording(search, review, name, old):
+            names_by_message[message].append(name)
+    # Recordings that were added to the search's table by hand.
+    unlisted = sorted(search.rows.keys() - search.recordings.keys() - review.rows.keys())
+    review.rows |= {name: search.rows[name] for name in unlisted}
+    _write(search, review, has_new_rows=bool(outdated or unlisted))
+    return messages + [f"{listed(names, 3)}: {text}" for text, names in names_by_message.items()]
+
+
+def _read_review(search: SearchTable, path: Path, is_named: bool) -> SearchTable:
+    if not EventFile(path).has_columns([STATUS]):
+        raise ConfigError(
+            f"{path}: expected the review of {search.path}, found another file; rename it"
+        )
+    review = SearchTable(path)
+    if lacking := sorted(review.recordings.keys() - search.recordings.keys()):
+        raise ConfigError(
+            f"{path} is the review of another search than {search.path}, which lacks "
+            f"{listed(lacking, 3)}. To continue it, give that file alone. To review the new "
+            "search, give `motion find` another name in -o, or give a new file in --table"
+        )
+    if not is_named and search.identity and review.identity not in ("", search.identity):
+        raise ConfigError(
+            f"{path} is the review of another search than {search.path}. To continue it as it is, "
+            "give that file. To take the new detections and keep your corrections, add it in "
+            "--table"
+        )
+    review.recover_proposed(review.read_search() or search)
+    return review
+
+
+def _copy_recording(search: SearchTable, review: SearchTable, name: str) -> None:
+    # The rows may be there already: added by hand, or before a crash.
+    review.rows[name] = review.rows[name] or search.rows[name]
+    _record_search(search, review, name, list_events(search.rows[name]))
+
+
+def _record_search(
+    search: SearchTable, review: SearchTable, name: str, proposed: list[Event]
+) -> None:
+    review.recordings[name] = replace(
+        search.recordings[name],
+        with_events=[],
+        proposed=proposed,
+        search_digest=search.digest_search(name),
+    )
+
+
+def _merge_recording(
+    search: SearchTable, review: SearchTable, name: str, old: ReviewedRecording
+) -> str:
+    """Update one recording of `review`, with the corrections of `old`; return a message."""
+    before, now = old.review.recordings[old.name], search.recordings[name]
+    old_rows, detections = old.review.rows[old.name], list_events(search.rows[name])
+    has_grown = now.seconds > before.seconds + TOLERANCE_SECONDS
+    has_shrunk = now.seconds < before.seconds - TOLERANCE_SECONDS
+    is_other_file = before.digest and now.digest and before.digest != now.digest
+    if has_shrunk or (is_other_file and not has_grown):
+        return _restart_recording(search, review, name, old)
+    corrections = old.review.read_corrections(old.name)
+    message = f"the corrections of {old.review.path} are kept; the rest is now from {search.path}"
+    if before.proposed is None and old.review is review and review.identity == search.identity:
+        # Legacy (0.9): it is unknown which of the two tables was edited, so the review counts.
+        proposed = {event for event in detections if event.start <= before.seconds}
+        corrections = corrections._replace(proposed=proposed)
+        message = f"where {search.path} differs, {review.path} is kept. Make your edits there"
+    if has_grown:
+        message += ". The recording is longer now: check that they still fit its beginning"
+
+    kept_events, pieces = corrections.confirmed, corrections.find_undecided(detections)
+    rows = [row for row in old_rows if row.event in kept_events or row.event.label == NOTHING]
+    new_classes, new_subjects = _list_new_names(search, name, old)
+    if corrections.review.intervals and (new_classes or new_subjects):
+        rows = _withdraw_marks(rows)
+        for event in detections:
+            if event.label in new_classes or event.subject in new_subjects:
+                pieces[event] = [event]
+        new_names = listed(sorted(new_classes | new_subjects))
+        message += f". Nobody has looked for {new_names} there, so mark the reviewed time again"
+    undecided = _list_undecided(search.rows[name], old_rows, pieces)
+    spelling = {"video": old_rows[0].cells["video"] if old.review is review and old_rows else name}
+    rows = [Row(event, {**cells, **spelling}) for event, cells in rows + undecided]
+    rows.sort(key=lambda row: row.event)
+    review.rows[name] = _keep_variables(rows, old_rows, search.rows[name])
+    _record_search(search, review, name, _list_proposed(corrections, undecided))
+    if old.review is not review:
+        _record_earlier(review, old.review)
+    return message
+
+
+def _restart_recording(
+    search: SearchTable, review: SearchTable, name: str, old: ReviewedRecording
+) -> str:
+    """Start a replaced recording from its new detections, unless that deletes corrections."""
+    problem = f"the recording has changed since its review in {old.review.path}"
+    if old.review is review and review.rows[name] and old.has_corrections:
+        return f"{problem}, which stays. To review the new detections, delete its rows there"
+    review.rows[name] = []
+    _copy_recording(search, review, name)
+    return f"{problem}, so it starts from the detections of {search.path}"
+
+
+def _list_new_names(
+    search: SearchTable, name: str, old: ReviewedRecording
+) -> tuple[set[str], set[str]]:
+    """Return the searched classes and animals that the earlier reviewer was not offered."""
+    classes = {*search.sidecar.states, *search.sidecar.points} - old.review.classes
+    subjects = {*search.recordings[name].subjects} - {*old.review.recordings[old.name].subjects}
+    return classes, subjects
+
+
+def _withdraw_marks(rows: Sequence[Row]) -> list[Row]:
+    """Drop the reviewed intervals, and let their events stay checked."""
+    return [
+        Row(row.event, {**row.cells, STATUS: row.status or "accepted"})
+        for row in rows
+        if row.event.label != NOTHING or row.status not in ("", REVIEWED)
+    ]
+
+
+def _list_undecided(
+    detected: Sequence[Row], old_rows: Sequence[Row], pieces: Mapping[Event, Sequence[Event]]
+) -> list[Row]:
+    rows, old_cells = [], {row.event: row.cells for row in old_rows}
+    for event, cells in detected:
+        filled = {column: text for column, text in cells.items() if text}
+        rows += [Row(part, {**old_cells.get(part, {}), **filled}) for part in pieces.get(event, ())]
+    return rows
+
+
+def _list_proposed(corrections: Corrections, undecided: Sequence[Row]) -> list[Event]:
+    accepted = corrections.confirmed & corrections.proposed
+    return sorted({*accepted, *corrections.rejected, *list_events(undecided)})
+
+
+def _keep_variables(rows: list[Row], *sources: Sequence[Row]) -> list[Row]:
+    """Repeat values such as a group, which a dropped row alone may have had. Later sources win."""
+    for source in sources:
+        columns = {*chain(*(row.cells for row in source))}
+        columns -= {"video", "probability", STATUS, *Event._fields}
+        table = Table([], [CsvRow(0, {**row.cells}) for row in source], Form())
+        for by_subject in read_variable_columns(Path(), table, sorted(columns))[0].values():
+            for subject, values in by_subject.items():
+                if not any(row.event.subject == subject for row in rows):
+                    cells = {"video": source[0].cells["video"], "label": NOTHING}
+                    cells |= {"start": "0", "subject": subject}
+                    rows.append(Row(Event(0, 0, NOTHING, subject), cells))
+                rows = [
+                    Row(row.event, {**row.cells, **values}) if row.event.subject == subject else row
+                    for row in rows
+                ]
+    return rows
+
+
+def _record_earlier(review: SearchTable, earlier: SearchTable) -> None:
+    for name in earlier.sidecar.earlier:
+        path = relative(earlier.path.parent / name, review.path.parent)
+        review.sidecar.earlier.setdefault(path, "")
+    review.sidecar.earlier[relative(earlier.path, review.path.parent)] = earlier.table.form.digest
+
+
+def _write(search: SearchTable, review: SearchTable, has_new_rows: bool) -> None:
+    path, sidecar_path = review.path, observed_path(review.path)
+    is_default = path.resolve() == review_path(search.path).resolve()
+    sidecar = replace(
+        search.sidecar,
+        recordings={name: review.recordings[name] for name in search.recordings},
+        # Unlike an edit in a spreadsheet, a review never renames a class or an animal.
+        with_events={"video": [], "label": []},
+        source="" if is_default else relative(search.path, path.parent),
+        is_named=review.sidecar.is_named,
+        earlier=review.sidecar.earlier,
+    ).encode()
+    # A new table needs its sidecar first. Otherwise that is last, so a crash repeats the merge.
+    if not path.exists():
+        write_bytes(sidecar_path, sidecar)
+    if has_new_rows:
+        check_unedited(path, review.table.form.digest)
+        write_bytes(path, _format_table(search, review))
+    if sidecar != sidecar_path.read_bytes():
+        write_bytes(sidecar_path, sidecar)
+
+
+def _format_table(search: SearchTable, review: SearchTable) -> bytes:
+    """Write all times alike, although the tables that they come from may differ."""
+    table = review.table if review.table.columns else search.table
+    marks = {decimal_mark(row.values[side]) for row in table.rows for side in ("start", "end")}
+    mark, rows = "," if "," in marks else ".", []
+    for event, cells in chain(*review.rows.values()):
+        start, end = (seconds_text(time).replace(".", mark) for time in event[:2])
+        rows.append({**cells, "start": start, "end": end} if cells["start"] else cells)
+    columns = [*table.columns, *search.table.columns, "probability", STATUS, *chain(*rows)]
+    form = table.form._replace(titles={**search.table.form.titles, **table.form.titles})
+    return csv_bytes([*dict.fromkeys(columns)], rows, form)

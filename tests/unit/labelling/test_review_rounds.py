@@ -1,0 +1,294 @@
+"""A review in a real study: several people and rounds, changed inputs, and blinding."""
+
+import json
+import re
+import shutil
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from pipelines import PipelineError, time_budget
+from pipelines.cli.main import build_parser, main
+from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.data.own.event_labels import Entry
+from pipelines.labelling.review import open_review
+from pipelines.settings.datasets import CsvOptions
+from tests.searches import searched, write_search
+from tests.unit.labelling.conftest import write_clip
+
+EVENTS, REVIEW, VIDEO = Path("events.csv"), Path("events_reviewed.csv"), "new/a.avi"
+DETECTED = (1, 4, "groom", 0.9), (6, 7, "rear", 0.4), (10, 12, "rear", 0.7), (14, 15, "rear", 0.7)
+CORRECTED = [(0, 8, "nothing"), (1, 3, "groom"), (4, 5, "rear"), (6, 7, "rear")]
+
+
+@pytest.fixture(autouse=True)
+def study(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_clip(Path("train/old.avi"), "right", 5)
+    Path("train/annotations.csv").write_text("video,start,end,label\nold,1,2,groom\nold,3,4,rear\n")
+    write_search(EVENTS, searched(VIDEO, *DETECTED))
+
+
+@pytest.fixture
+def motion(monkeypatch):
+    """Run a command; return the handlers that it would serve."""
+
+    def serve(handlers, *texts):
+        raise StopIteration(handlers)
+
+    def run(line):
+        try:
+            return main(build_parser().parse_args(line.split()))
+        except StopIteration as stop:
+            return stop.value
+
+    monkeypatch.setattr("pipelines.labelling.local_server.serve", serve)
+    return run
+
+
+def edit(path, removed=(), added=()):
+    item = open_review(Path(path)).items[0]
+    entries = [Entry(*row, cells={"review_status": status}) for *row, status in added]
+    item.table.edit(item.path, [Entry(*row) for row in removed], entries)
+
+
+def correct(path=EVENTS):
+    added = (0, 8, "nothing", "reviewed"), (1, 3, "groom", "corrected"), (4, 5, "rear", "added")
+    edit(path, [(1, 4, "groom"), (10, 12, "rear")], added)
+
+
+def saved(path=REVIEW):
+    return sorted(pd.read_csv(path)[["start", "end", "label"]].itertuples(index=False, name=None))
+
+
+def search_again(out="round2.csv", model="retrained"):
+    events = (1, 5, "groom"), (7, 9, "groom"), (10, 12.5, "rear"), (17, 18, "rear")
+    return write_search(out, searched(VIDEO, *((*event, 0.8) for event in events)), model=model)
+
+
+def trained_on():
+    recordings = annotated_recordings(CsvOptions(root="train"))
+    (recording,) = (part for part in recordings if part.path.endswith("a.avi"))
+    return recording.observed_spans("", 20), [event[:3] for event in recording.events]
+
+
+def count_decisions(path):
+    """Return the numbers detected, accepted, changed, deleted, unchecked and added."""
+    return [*map(int, re.findall(r"\d+", time_budget(path).attrs["methods"])[-6:])]
+
+
+def as_release_09():
+    for path in Path().glob("*.observed.json"):
+        sidecar = json.loads(path.read_text())
+        for recording in sidecar["recordings"].values():
+            for key in ("digest", "proposed", "search_digest"):
+                recording.pop(key, None)
+        path.write_text(json.dumps(sidecar))
+
+
+@pytest.mark.parametrize("table", ["ben.csv", "ben/ben.csv"])
+def test_a_second_person_has_their_own_review(motion, table):
+    correct()
+    first = REVIEW.read_bytes()
+
+    motion(f"label events.csv --table {table}")
+    assert saved(table) == saved(EVENTS)
+    edit(table, [(6, 7, "rear")], [(0, 9, "nothing", "reviewed")])
+    motion(f"label events.csv --table {table} --into train")
+    motion(f"label {search_again()} --table {table}")
+
+    assert REVIEW.read_bytes() == first
+    assert trained_on() == ([(0, 9)], [(1, 4, "groom")])
+    assert [row[:2] for row in saved(table)] == [(0, 9), (1, 4), (10, 12.5), (17, 18)]
+
+
+@pytest.mark.parametrize("table", ["events.csv", "train/annotations.csv", "train", "ben.xlsx"])
+def test_no_other_file_becomes_a_review(motion, table):
+    with pytest.raises(PipelineError):
+        motion(f"label events.csv --table {table}")
+
+
+def test_reviews_of_other_people_are_not_continued(motion):
+    motion("label events.csv --table ben_reviewed.csv")
+    correct("ben_reviewed.csv")
+    open_review(search_again())
+    correct()
+    for ending in ("csv", "csv.observed.json"):
+        shutil.copy(f"events.{ending}", f"copy.{ending}")
+    open_review(Path("copy.csv"))
+
+    assert saved("round2_reviewed.csv") == saved("round2.csv")
+    assert saved("copy_reviewed.csv") == saved(EVENTS)
+
+
+@pytest.mark.parametrize("is_legacy", [False, True])
+@pytest.mark.parametrize("name", ["round2", "week2/round2"])
+def test_a_later_round_keeps_corrections_and_replaces_them_in_training(motion, name, is_legacy):
+    correct()
+    motion("label events.csv --into train")
+    if is_legacy:
+        as_release_09()
+
+    open_review(search_again(f"{name}.csv"))
+    assert saved(f"{name}_reviewed.csv") == [*CORRECTED, (8, 9, "groom"), (17, 18, "rear")]
+    assert count_decisions(f"{name}_reviewed.csv") == [5, 1, 1, 1, 2, 1]
+    edit(f"{name}.csv", [(4, 5, "rear")], [(8, 11, "nothing", "reviewed")])
+    motion(f"label {name}.csv --into train")
+    events = [(1, 3, "groom"), (6, 7, "rear"), (8, 9, "groom")]
+    assert trained_on() == ([(0, 11)], events)
+
+    edit(EVENTS, added=[(8, 20, "nothing", "reviewed")])
+    motion("label events.csv --into train")
+    assert trained_on() == ([(0, 20)], [*events, (14, 15, "rear")])
+
+
+def test_an_edited_training_table_is_not_replaced(motion):
+    correct()
+    motion("label events.csv --into train")
+    table = Path("train/from_events_reviewed.csv")
+    table.write_text(edited := table.read_text().replace("groom", "rear"))
+    open_review(search_again())
+
+    with pytest.raises(PipelineError, match=table.name):
+        motion("label round2.csv --into train")
+    assert table.read_text() == edited
+
+
+def test_a_new_class_is_not_reviewed_in_the_earlier_time():
+    correct()
+    recording = searched(VIDEO, (2, 3, "jump", 0.9))
+    open_review(write_search("round2.csv", recording, model="retrained"))
+
+    budget = time_budget("round2_reviewed.csv").set_index("label")
+    assert budget["events"].to_dict() == {"groom": 1, "jump": 1, "rear": 2}
+    assert budget["reviewed"]["jump"] == 0
+
+
+def test_spreadsheet_edits_of_the_search_reach_the_review():
+    correct()
+    table = pd.read_csv(EVENTS).assign(end=[5, 7, 12, 16.5], group=["mouse1", "", "", ""])
+    table.to_csv(EVENTS, index=False, sep=";", decimal=",")
+    assert str(EVENTS) in str(time_budget(REVIEW).attrs["assumptions"])
+
+    open_review(EVENTS)
+
+    assert saved() == [*CORRECTED, (14, 16.5, "rear")]
+    assert {*pd.read_csv(REVIEW)["group"]} == {"mouse1"}
+    assert not time_budget(REVIEW).attrs["assumptions"]
+
+
+@pytest.mark.parametrize("is_legacy", [False, True])
+def test_a_recording_that_has_grown_gets_its_new_detections(is_legacy):
+    correct()
+    write_clip(Path(VIDEO), "down", 30)
+    assert VIDEO in str(time_budget(REVIEW).attrs["assumptions"])
+    write_search(EVENTS, searched(VIDEO, *DETECTED, (22, 28, "groom", 0.9), seconds=30))
+    if is_legacy:
+        as_release_09()
+
+    open_review(EVENTS)
+
+    assert saved() == [*CORRECTED, (14, 15, "rear"), (22, 28, "groom")]
+    assert not time_budget(REVIEW).attrs["assumptions"]
+
+
+def test_corrections_of_a_replaced_recording_are_neither_deleted_nor_carried_over(caplog):
+    correct()
+    before = saved()
+    write_clip(Path(VIDEO), "right", 20)
+
+    open_review(search_again(EVENTS, model=""))
+    assert saved() == before
+    assert VIDEO in caplog.text
+    open_review(search_again())
+    assert saved("round2_reviewed.csv") == saved("round2.csv")
+
+    pd.read_csv(REVIEW)[:0].to_csv(REVIEW, index=False)
+    open_review(EVENTS)
+    assert saved() == saved(EVENTS)
+
+
+@pytest.mark.parametrize("is_legacy", [False, True])
+def test_the_methods_count_what_the_reviewer_did(is_legacy, caplog):
+    correct()
+    before = REVIEW.read_bytes()
+    if is_legacy:
+        as_release_09()
+
+    open_review(REVIEW)
+    assert not caplog.text
+    assert count_decisions(REVIEW) == [4, 1, 1, 1, 1, 1]
+    open_review(EVENTS)
+    EVENTS.unlink()
+
+    assert REVIEW.read_bytes() == before
+    assert count_decisions(REVIEW) == [4, 1, 1, 1, 1, 1]
+    methods = time_budget(REVIEW, "budget.csv").attrs["methods"]
+    assert "40 %" in methods
+    assert methods in Path("budget.html").read_text()
+
+
+def test_a_search_in_a_subfolder_needs_no_assumption():
+    open_review(search_again("week2/events.csv"))
+
+    assert not time_budget("week2/events_reviewed.csv").attrs["assumptions"]
+
+
+@pytest.mark.parametrize("path", ["ketamine.csv", "ketamine"])
+def test_blinding_hides_names_and_order(motion, path, caplog):
+    caplog.set_level("INFO", "pipelines")  # restores the level afterwards
+    Path("ketamine").mkdir()
+    videos = [shutil.copy(VIDEO, f"ketamine/ketamine{number}.avi") for number in range(8)]
+    write_search("ketamine.csv", *map(searched, videos))
+
+    handlers = motion(f"label {path} --blind")
+    for index in range(8):
+        edit = {"removed": [], "added": [{"start": index, "end": 9, "label": "rear"}]}
+        handlers["POST edit/<int:index>"](index=index, sent=json.dumps(edit).encode())
+
+    table = pd.read_csv(
+        "ketamine/annotations.csv" if path == "ketamine" else "ketamine_reviewed.csv"
+    )
+    assert not table.sort_values("start")["video"].is_monotonic_increasing
+    listing = handlers["GET recordings"]()
+    assert b"ketamine" not in listing.data + handlers["GET "]().data
+    assert motion(f"label {path} --blind")["GET recordings"]().json[3]["entries"][0]["start"] == 3
+    for video in videos:
+        Path(video).write_text("damaged")
+    with pytest.raises(PipelineError) as error:
+        handlers["GET media/<int:index>"](index=0)
+    assert "ketamine" not in str(error.value)
+
+
+@pytest.mark.parametrize(
+    ("command", "option"),
+    [
+        ("label events.csv", "--new"),
+        ("label events.csv", "--as clips"),
+        ("label events.csv", "--tiers hand"),
+        ("label events.csv", "--videos train"),
+        ("label events.csv --into train", "--blind"),
+        ("label events.csv --into train", "--new"),
+        ("label events.csv --into train", "--as recordings"),
+        ("label events.csv --into train", "--unlabelled new"),
+        ("label train", "--videos new"),
+        ("label train --as recordings", "--unlabelled new"),
+        ("budget events.csv -o figure.svg", "--bin 5min"),
+        ("budget events.csv", "--modifiers"),
+        ("budget events.csv", "--frame-rate 30"),
+        ("budget events.csv --bin 5s", "--bin 10s"),
+    ],
+)
+def test_an_option_without_effect_is_named(motion, caplog, command, option):
+    correct()
+    motion(command)
+    assert option.split()[0] not in caplog.text
+    motion(f"{command} {option}")
+    assert option.split()[0] in caplog.text
+
+
+def test_a_repeated_list_option_has_all_its_values():
+    args = build_parser().parse_args(["budget", "a.csv", "--recordings", "a", "--recordings", "b"])
+
+    assert args.recordings == ["a", "b"]

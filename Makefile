@@ -29,15 +29,26 @@ help: ## list the targets
 
 setup: .venv/.complete ## create .venv with the pinned packages (download, then about two minutes)
 
-# An interrupted setup leaves .installing behind, so the next one starts from scratch.
+# A build that the user chose has a local version, such as 2.11.0+cu126 (docs/gpu.md). `uv pip sync`
+# would replace it, and delete libraries that the packages for CUDA 12 and 13 both own.
+OTHER_TORCH := $(wildcard .venv/lib/*/site-packages/torch-*+*.dist-info)
+
+# An interrupted setup leaves .installing behind, so the next one starts from scratch, unless that
+# would lose such a build.
 .venv/.complete: envs/requirements.txt pyproject.toml
 	@$(PYTHON) -c 'import sys; v = sys.version_info; ok = (3, 11) <= v[:2] <= (3, 14); ok or sys.exit(f"Python 3.11 to 3.14 is needed, {sys.executable} is {v[0]}.{v[1]}; choose another: make PYTHON=python3.12 $(MAKECMDGOALS)")'
-	@if [ -e .venv/.installing ] || ! [ -x $(BIN)/python ]; then $(PYTHON) -m venv --clear .venv; fi
+	@if [[ -e .venv/.installing && -z "$(OTHER_TORCH)" ]] || ! [ -x $(BIN)/python ]; then $(PYTHON) -m venv --clear .venv; fi
 	@rm -f $@ && touch .venv/.installing
 	@[ -x $(BIN)/pip ] || $(BIN)/python -m ensurepip --upgrade --default-pip
 	$(BIN)/python -m pip install --quiet "$$(grep '^uv==' envs/requirements.txt)"
 	@echo 'Installing into .venv: 8 GB and several minutes, half of them without output'
-	$(UV) pip sync --python $(BIN)/python --compile-bytecode envs/requirements.txt
+	@if [ -d "$(OTHER_TORCH)" ]; then \
+		echo 'Keeping $(basename $(notdir $(OTHER_TORCH))). For the pinned PyTorch, delete .venv.' && \
+		grep -Ev '^((torch|torchvision|triton)==|nvidia-|cuda-)' envs/requirements.txt | \
+		$(UV) pip install --python $(BIN)/python --compile-bytecode --no-deps -r -; \
+	else \
+		$(UV) pip sync --python $(BIN)/python --compile-bytecode envs/requirements.txt; \
+	fi
 	$(UV) pip install --python $(BIN)/python --no-deps --no-build-isolation --editable .
 	@mv .venv/.installing $@
 	@echo 'Installed. For the commands `motion` and `snakemake`: . .venv/bin/activate'

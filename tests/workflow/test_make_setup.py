@@ -1,0 +1,40 @@
+"""`make setup` after a change of the pins, with scripts in place of Python and uv."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from tests.workflow.workspace import REPOSITORY
+
+
+def update(folder, torch_version):
+    """Return the words that the installers got, as arguments or on stdin."""
+    (folder / f".venv/lib/python3.11/site-packages/torch-{torch_version}.dist-info").mkdir(
+        parents=True
+    )
+    (folder / ".venv/bin").mkdir()
+    for name in ("python", "pip", "uv"):
+        (folder / ".venv/bin" / name).write_text('#!/bin/sh\necho "$*" >> calls; cat >> calls\n')
+        (folder / ".venv/bin" / name).chmod(0o755)
+    for name in ("Makefile", "pyproject.toml"):
+        shutil.copy(REPOSITORY / name, folder)
+    shutil.copytree(REPOSITORY / "envs", folder / "envs")
+    (folder / ".venv/.installing").touch()  # An earlier update was interrupted.
+    command = ["make", "setup", "PYTHON=.venv/bin/python"]
+    subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, check=True)
+    return {word.partition("==")[0] for word in (folder / "calls").read_text().split()}
+
+
+pytestmark = pytest.mark.skipif(not shutil.which("make"), reason="needs make")
+
+
+def test_the_pinned_pytorch_is_updated(tmp_path):
+    assert {"--clear", "sync"} <= update(tmp_path, "2.11.0")
+
+
+def test_a_build_for_an_older_gpu_is_kept(tmp_path):
+    words = update(tmp_path, "2.11.0+cu126")
+
+    assert {"snakemake", "torchmetrics", "--no-deps"} <= words
+    assert not words & {"--clear", "sync", "torch", "torchvision", "triton", "nvidia-nccl-cu13"}

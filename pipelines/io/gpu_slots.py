@@ -5,6 +5,7 @@ Each slot is a lock file. The kernel releases the lock when the job ends, even a
 
 import logging
 import os
+import shutil
 import subprocess
 import tempfile
 import time
@@ -56,7 +57,20 @@ def visible_gpus() -> list[str]:
     devices = os.environ.get("CUDA_VISIBLE_DEVICES")
     if devices is not None:
         return [name.strip() for name in devices.split(",") if name.strip() not in ("", "-1")]
-    return [str(number) for number, _ in enumerate(DRIVER.glob("*"))]
+    num_gpus = len([*DRIVER.glob("*")])
+    # Windows and WSL 2 lack that folder.
+    if not num_gpus and (program := shutil.which("nvidia-smi")):
+        num_gpus = _count_listed_gpus(program)
+    return [str(index) for index in range(num_gpus)]
+
+
+@cache
+def _count_listed_gpus(nvidia_smi: str) -> int:
+    with suppress(OSError, subprocess.SubprocessError):
+        command = [nvidia_smi, "--query-gpu=name", "--format=csv,noheader"]
+        output = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=30)
+        return len(output.strip().splitlines())
+    return 0
 
 
 class Gpu(NamedTuple):

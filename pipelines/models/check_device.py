@@ -4,7 +4,8 @@ import torch
 from torch import nn
 
 from pipelines.io.command import Arguments, run
-from pipelines.io.errors import MissingGpuError
+from pipelines.io.errors import ConfigError, MissingGpuError
+from pipelines.io.gpu_slots import visible_gpus
 from pipelines.models.device import arithmetic, check_precision, device, why_unsupported
 from pipelines.settings.training import Precision
 
@@ -15,24 +16,42 @@ class CheckDevice(Arguments):
 
 
 def main(args: CheckDevice) -> None:
-    device("cuda")
+    if not torch.cuda.is_available():
+        device("cuda")  # Its error names the cause.
     if (num_gpus := torch.cuda.device_count()) < args.num_gpus:
         raise MissingGpuError(
             f"a training has {args.num_gpus} processes, and PyTorch finds GPUs for {num_gpus}; "
             "lower compute.num_processes"
         )
-    for index in range(num_gpus):
-        if reason := why_unsupported(index):
-            raise MissingGpuError(reason)
-        torch.cuda.set_device(index)
-        for precision in args.precisions:
-            check_precision(precision, torch.device("cuda", index))
-            _try_step(precision, torch.device("cuda", index))
+    names = visible_gpus() or map(str, range(num_gpus))
+    usable, errors = [], []
+    for index, name in zip(range(num_gpus), names, strict=False):
+        try:
+            _check_gpu(index, args.precisions)
+            usable.append(name)
+        except ConfigError as error:
+            errors.append(error)
+    if errors and usable:
+        raise ConfigError(
+            f"{errors[0]}. To use only the GPUs that work, set the environment variable "
+            f"CUDA_VISIBLE_DEVICES={','.join(usable)}"
+        )
+    if errors:
+        raise errors[0]
+
+
+def _check_gpu(index: int, precisions: tuple[Precision, ...]) -> None:
+    if reason := why_unsupported(index):
+        raise MissingGpuError(reason)
+    for precision in precisions:
+        _try_step(precision, torch.device("cuda", index))
 
 
 def _try_step(precision: Precision, gpu: torch.device) -> None:
     """Run cuDNN and cuBLAS, which are loaded only at their first use."""
     try:
+        torch.cuda.set_device(gpu.index)  # This already fails on a GPU that is full.
+        check_precision(precision, gpu)
         network = nn.Sequential(nn.Conv3d(3, 8, 3), nn.BatchNorm3d(8), nn.Linear(6, 2)).to(gpu)
         with arithmetic(precision, gpu):
             loss = network(torch.randn(2, 3, 8, 8, 8, device=gpu)).sum()

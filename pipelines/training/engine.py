@@ -385,7 +385,7 @@ def take_step(
     )
     has_overflowed = not all(map(math.isfinite, numbers))
     if not math.isfinite(values["loss"]) or (has_overflowed and run.scaler.get_scale() <= 1):
-        raise non_finite_error(values["loss"], task, videos, facts, folder)
+        raise non_finite_error(values["loss"], task, videos, facts, folder, recipe.precision)
     if recipe.clip_grad_norm is not None:
         nn.utils.clip_grad_norm_(task.parameters(), recipe.clip_grad_norm)
     run.scaler.step(optimizer)

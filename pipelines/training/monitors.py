@@ -123,7 +123,12 @@ class NonFiniteError(PipelineError):
 
 
 def non_finite_error(
-    loss: float, task: nn.Module, videos: Sequence[str], facts: Mapping[str, object], folder: Path
+    loss: float,
+    task: nn.Module,
+    videos: Sequence[str],
+    facts: Mapping[str, object],
+    folder: Path,
+    precision: str = "float32",
 ) -> NonFiniteError:
     """Write the report `FILE_NAME` and return the error for a non-finite loss or gradient.
 
@@ -143,10 +148,16 @@ def non_finite_error(
         write_bytes(path, json.dumps(content, indent=1).encode())
     # Barrier: rank 0 must finish writing before another rank's failure terminates it.
     gather_lists([])
+    advice = "Lower the learning rate or check these videos"
+    if precision == "float16":
+        advice = (
+            "Values above 65,504 overflow in float16, and a resumed run repeats this step. Set the "
+            "recipe's precision to bfloat16 or float32, or lower the learning rate"
+        )
     return NonFiniteError(
         f"{facts['label']}: {text} at step {facts['step']}, learning rate "
         f"{facts['learning_rate']:.2g}, videos {listed(all_videos, MAX_NAMED)}; the step was not "
-        f"taken. Lower the learning rate or check these videos; see {path} for details"
+        f"taken. {advice}; see {path} for details"
     )
 
 

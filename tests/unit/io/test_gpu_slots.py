@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from pipelines.io.gpu_slots import VARIABLE
+from pipelines.io.gpu_slots import VARIABLE, visible_gpus
 
 JOB = """
 import os, sys
@@ -76,3 +76,16 @@ def test_a_mig_instance_of_an_older_driver_gets_a_slot(start):
     name = "MIG-GPU-8932f937/1/0"
 
     assert gpu_of(start(CUDA_VISIBLE_DEVICES=name)) == name
+
+
+@pytest.mark.parametrize(
+    ("script", "gpus"), [("echo T4; echo T4", ["0", "1"]), ("echo No devices; exit 6", [])]
+)
+def test_nvidia_smi_counts_the_gpus_where_proc_lacks_them(monkeypatch, tmp_path, script, gpus):
+    (tmp_path / "nvidia-smi").write_text(f"#!/bin/sh\n{script}\n")
+    (tmp_path / "nvidia-smi").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
+    monkeypatch.setattr("pipelines.io.gpu_slots.DRIVER", tmp_path / "missing")
+
+    assert visible_gpus() == gpus

@@ -105,3 +105,10 @@ def test_a_gradient_without_value_is_on_record_by_name(diverging_task, tmp_path,
     assert "gradient of 0.weight is not finite" in str(error)
     expected = {"loss": "2.5", "parameters": [], "gradients": ["0.weight"], "videos": VIDEOS[:2]}
     assert record(tmp_path) == FACTS | expected
+
+
+@pytest.mark.parametrize("precision", ["float16", "float32"])
+def test_an_overflow_in_float16_suggests_another_precision(diverging_task, tmp_path, precision):
+    error = non_finite_error(math.inf, diverging_task, VIDEOS, FACTS, tmp_path, precision)
+
+    assert ("bfloat16" in str(error)) == (precision == "float16")

@@ -25,7 +25,7 @@ is_clone = (ROOT / "pipelines").is_dir()
 if is_clone:
     sys.path.insert(0, str(ROOT))
 
-from pipelines.costs import planned_work, table_jobs
+from pipelines.costs import loader_memory, planned_work, table_jobs
 from pipelines.costs.hardware import count_workers
 from pipelines.io.provenance import project_folder, results_version
 from pipelines.plan import classifiers, data, evaluation, events, figures, flow, inference
@@ -79,7 +79,7 @@ COMPUTE = plan.settings.compute
 NETWORK_THREADS = session.cores.threads()
 TRAINING_THREADS = session.cores.threads(COMPUTE["num_processes"])
 # As many for a job that computes on all its cores, such as K-means.
-CPU_THREADS = session.cores.threads(has_gpu=False)
+CPU_THREADS = session.cores.threads(gpus=lambda wildcards: 0)
 
 
 def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False):
@@ -89,8 +89,10 @@ def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False
     """
 
     def total_mb(wildcards, threads, attempt):
-        # A loader worker holds PyTorch and its share of the cached frames.
-        loader_mb = 1000 * count_workers(COMPUTE, threads, processes) if has_loader else 0
+        loader_mb = 0
+        if has_loader and (num_workers := count_workers(COMPUTE, threads, processes)):
+            batch_bytes = loader_memory.batch_bytes(plan, wildcards.get("stage"))
+            loader_mb = num_workers * loader_memory.worker_mb(batch_bytes)
         return processes * (mem_mb + loader_mb + vectors_mb(wildcards)) * attempt
 
     return total_mb

@@ -59,7 +59,7 @@ rule predict_videos:
         "benchmarks/inference/predict_videos/{target}-{dataset}-shard-{shard}.tsv"
     conda:
         ENVIRONMENT
-    threads: CPU_THREADS
+    threads: session.cores.threads(gpus=computed(inference.gpus_for_model))
     resources:
         **growing(mem_mb=8000, runtime=720, gpus=computed(inference.gpus_for_model)),
     shell:

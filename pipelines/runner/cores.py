@@ -5,19 +5,25 @@ once, so each core that became free would go to the next job of optical flow, un
 The resource `preprocessing` therefore limits those jobs to the cores that the GPUs don't need.
 """
 
+import logging
 import os
-from collections.abc import Callable, Mapping
+import sys
+from collections.abc import Callable, Iterable, Mapping
 
 from pipelines.costs.hardware import count_gpus
 from pipelines.costs.schedule import Demand, Resources
 from pipelines.io.threads import num_processors
 from pipelines.plan.job import Job, Snakemake, Wildcards
+from pipelines.runner.jobs import requests_gpu
 from pipelines.runner.slurm import Cluster
 from pipelines.settings.sections import Section
 
 PREPROCESSING = "preprocessing"
 # The loader workers that a process asks for. They keep an H200 busy with MotionFit's clips.
 MAX_WORKERS = 8
+JOB_CORES = "PIPELINE_JOB_CORES"  # Environment variable with a Slurm job's cores on each node.
+
+log = logging.getLogger(__name__)
 
 
 class Cores:
@@ -26,34 +32,77 @@ class Cores:
     def __init__(self, workflow: Snakemake, compute: Section, cluster: Cluster) -> None:
         self._workflow, self._compute, self._cluster = workflow, compute, cluster
         self._is_module = not workflow.modifier.is_main_snakefile()
-        self._is_local = self._is_reserving = False
+        self._is_local = self._is_reserving = self._has_limited_gpus = False
         self.num_gpus = 0  # On this machine, unless the jobs go to a cluster.
+        if workflow.remote_exec and "SLURM_CPUS_PER_TASK" in os.environ:
+            # For a job on several nodes, the plugin starts Snakemake again without this variable.
+            os.environ[JOB_CORES] = os.environ["SLURM_CPUS_PER_TASK"]
 
     @property
     def num_cores(self) -> int:
         return int(self._workflow.resource_settings.cores or num_processors())
 
-    def start(self) -> None:
-        """Limit the resources of a local run. Call this once the executor is known."""
+    def start(self, executor: Snakemake) -> None:
+        """Limit the resources of a local run, before its jobs are planned.
+
+        `executor` is the plugin. Snakemake has not stored it yet, so `workflow.local_exec` is still
+        true and `workflow.dryrun` false in every run.
+        """
         workflow = self._workflow
-        # A dry run replaces the executor, but a cluster's profile always limits the jobs.
-        is_dry_cluster = workflow.dryrun and workflow.resource_settings.nodes
-        self._is_local = workflow.local_exec and not is_dry_cluster
+        # A dry run replaces the executor. That of a cluster needs --jobs, and sets `use_threads`.
+        is_dry_cluster = (
+            executor.common_settings.dryrun_exec
+            and workflow.resource_settings.nodes
+            and workflow.execution_settings.use_threads
+        )
+        if is_dry_cluster and self.num_cores == 1:
+            # Without --cores, a dry run would show one thread for each job.
+            workflow.register_resource("_cores", sys.maxsize)
+        self._is_local = executor.common_settings.local_exec and not is_dry_cluster
         self.num_gpus = count_gpus(self._compute) if self._is_local else 0
         # An importing workflow's rules may use these names in another way.
         if self.num_gpus and not self._is_module:
             workflow.register_resource(PREPROCESSING, self.num_cores)
             if "gpu" not in workflow.global_resources:
                 workflow.register_resource("gpu", self._num_slots())
+                self._has_limited_gpus = True
+
+    def use_cpu(self) -> None:
+        """Let network jobs run side by side, since PyTorch can't use this machine's GPUs."""
+        # The scheduler refuses a job that exceeds the limit with which the run began.
+        if self._has_limited_gpus and self._compute["num_processes"] <= self._num_slots():
+            self._workflow.register_resource("gpu", self.num_cores)
+        self.num_gpus = 0
+
+    def warn_of_limit(self, jobs: Iterable[Snakemake]) -> None:
+        """Warn if --cores, as in the profiles for one machine, cuts a cluster's GPU jobs."""
+        limit = self._workflow.resource_settings.cores
+        if self._is_local or not limit or not any(requests_gpu(job.resources) for job in jobs):
+            return
+        needed = self._compute["num_processes"] * self._per_process(is_reserving=False)
+        if limit < needed:
+            log.warning(
+                "A training needs %d cores with its data loader, but --cores or the profile limits "
+                "each job to %d. Use --workflow-profile slurm without --cores, or raise --cores.",
+                needed,
+                limit,
+            )
 
     def is_for_cluster_gpus(self) -> bool:
         return not self._is_local and self._compute["device"] != "cpu"
 
-    def threads(self, num_processes: int = 1, has_gpu: bool = True) -> Callable[[Wildcards], int]:
+    def threads(
+        self, num_processes: int = 1, gpus: Callable[[Wildcards], int] = lambda wildcards: 1
+    ) -> Callable[[Wildcards], int]:
         """Return a rule's `threads`: those that compute, and one for each loader worker."""
-        return lambda wildcards: num_processes * self._per_process(self._is_reserving, has_gpu)
 
-    def _per_process(self, is_reserving: bool, has_gpu: bool = True) -> int:
+        def count(wildcards: Wildcards) -> int:
+            has_gpu = bool(gpus(wildcards))
+            return num_processes * self._per_process(self._is_reserving, has_gpu, num_processes)
+
+        return count
+
+    def _per_process(self, is_reserving: bool, has_gpu: bool = True, num_processes: int = 1) -> int:
         num_threads, num_workers = self._compute["num_threads"], self._compute["num_workers"]
         if num_workers is not None:
             return int(num_threads + num_workers)
@@ -64,7 +113,8 @@ class Cores:
             share = self.num_cores // (self._num_slots() * (2 if is_reserving else 1))
             available = max(share, min(num_threads + 1, self.num_cores // self._num_slots()))
         elif self._workflow.remote_exec:
-            available = int(os.environ.get("SLURM_CPUS_PER_TASK", self.num_cores))
+            # Inside a job, `srun` is refused if it asks for more than the job has.
+            available = int(os.environ.get(JOB_CORES, self.num_cores)) // num_processes
         else:
             available = self._cluster.cores_per_process(has_gpu)
         return int(max(num_threads, min(available, num_threads + MAX_WORKERS)))

@@ -23,7 +23,7 @@ Snakemake = Any
 
 
 def wrap_execute(workflow: Snakemake, wrapper: Callable[..., None]) -> None:
-    """Route `workflow.execute` through `wrapper(call, executor_name, executor_settings)`.
+    """Route `workflow.execute` through `wrapper(call, executor_plugin, executor_settings)`.
 
     Snakemake has no hook before planning, for a dry run, or for a run with nothing to do. We need
     one to lock the folder, migrate old results, explain misspelt targets and print the forecast.
@@ -33,7 +33,7 @@ def wrap_execute(workflow: Snakemake, wrapper: Callable[..., None]) -> None:
 
     def wrapped(*args: object, **kwargs: object) -> None:
         arguments = signature.bind(*args, **kwargs).arguments
-        executor = arguments["executor_plugin"].name, arguments["executor_settings"]
+        executor = arguments["executor_plugin"], arguments["executor_settings"]
         wrapper(partial(execute, *args, **kwargs), *executor)
 
     workflow.execute = wrapped

@@ -23,6 +23,7 @@ from snakemake.logging import logger
 from snakemake.settings.enums import RerunTrigger
 
 from pipelines.costs import device_memory, forecast
+from pipelines.costs.loader_memory import shared_memory_warning
 from pipelines.costs.schedule import Demand, Resources
 from pipelines.io import memory_budget, shared_imports
 from pipelines.io.atomic import check_closed, check_path_length, explained_full_disk
@@ -129,11 +130,13 @@ class SnakemakeRun:
         patches.ignore_changed_commands({*rules})
 
     @stopping()
-    def execute(self, execute: Callable[[], None], executor: str, settings: Snakemake) -> None:
+    def execute(
+        self, execute: Callable[[], None], executor: Snakemake, settings: Snakemake
+    ) -> None:
         """Lock the folder, migrate old results, and call Snakemake's `execute`."""
         workflow, plan = self._workflow, self._plan
         output = workflow.output_settings
-        self.cores.start()
+        self.cores.start(executor)
         plan.stages.is_frozen = RerunTrigger.PARAMS not in workflow.dag_settings.rerun_triggers
         self._rules.is_dry = plan.datasets.is_dry = output.dryrun
         if output.dryrun:
@@ -164,7 +167,7 @@ class SnakemakeRun:
                 self._try_code(jobs, budget_gb=None)
                 return
             stack.enter_context(self._configuration.snapshot(workflow))
-            if executor == "slurm":
+            if executor.name == "slurm":
                 self.cluster.connect(settings)
                 self._log.listeners.insert(0, TimeLimits(workflow))
                 self._log.listeners.append(queue := Queue(workflow, settings))
@@ -233,6 +236,7 @@ class SnakemakeRun:
         if IS_WINDOWS:
             check_outputs(waiting)
         self.cluster.check_gpus(waiting)
+        self.cores.warn_of_limit(waiting)
         if not self._workflow.touch:
             check_nodes(waiting, self._workflow.local_exec)
             self._check_networks()
@@ -259,10 +263,12 @@ class SnakemakeRun:
         device = choose_device(jobs, compute, self._environment, is_here)
         self._environment["PIPELINE_DEVICE"] = device
         if device == "cpu":
-            self.cores.num_gpus = 0
+            self.cores.use_cpu()
         budget_gb = device_memory.known_budget_gb(compute, self.cores.num_gpus > 0)
         if budget_gb:
             device_memory.check_fit(device_memory.memory_needs(plan, jobs), budget_gb)
+        if is_local and (warning := shared_memory_warning(plan, jobs)):
+            logger.warning(warning)
         self._try_code(jobs, budget_gb)
 
     def _try_code(self, jobs: dict[Job, Demand], budget_gb: float | None) -> None:

@@ -150,10 +150,14 @@ class Cluster:
         text = self.ask("squeue", "-h", "-t", "all", "-S", "i", "-o", "%T|%m|%D|%b|%k")
         return [line.split("|")[:4] for line in text.splitlines() if "rule_finetune" in line]
 
-    def jobs(self) -> list[tuple[str, str, str]]:
-        """(rule, partition, time limit) of all jobs of workflows so far."""
-        text = self.ask("squeue", "-h", "-t", "all", "-S", "i", "-o", "%k|%P|%l")
-        return re.findall(r"rule_(\w+?)_wildcards.*\|(.*)\|(.*)", text)
+    def jobs(self) -> list[dict[str, str]]:
+        """Slurm's records of all jobs of workflows so far, each with its `rule`."""
+        lines = self.ask("scontrol", "--oneliner", "show", "job").splitlines()
+        return [
+            dict(re.findall(r"(\S+?)=(\S*)", line), rule=rule[1])
+            for line in lines
+            if (rule := re.search(r"Comment=rule_(\w+?)_wildcards", line))
+        ]
 
     def kill_node(self, node: str) -> None:
         """SIGKILL a slurmd and all that runs below it, as a power cut would."""

@@ -7,6 +7,7 @@ import sys
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from tests.simulated_cuda.machines import with_gpus
 from tests.workflow.workspace import REPOSITORY, environment
@@ -30,13 +31,15 @@ def test_the_first_training_starts_before_most_flow(tmp_path, num_cores):
 @pytest.mark.parametrize(
     ("profile", "cores", "settings", "num_threads"),
     [
-        ("default", "16", "device=cpu", 1),
-        ("default", "16", "device=auto", 9),
-        ("1_gpu", "2", "device=cuda", 2),
-        ("1_gpu", "16", "num_workers=2", 3),
-        ("8_gpus", "48", "device=cuda", 48),
-        ("slurm", "64", "device=auto", 9),
-        ("slurm", "64", "device=cpu", 1),
+        ("default", "--cores 16", "device=cpu", 1),
+        ("default", "--cores 16", "device=auto", 9),
+        ("1_gpu", "--cores 2", "device=cuda", 2),
+        ("1_gpu", "--cores 16", "num_workers=2", 3),
+        ("8_gpus", "--cores 48", "device=cuda", 48),
+        ("default", "--cores 12 --jobs 4", "jobs_per_gpu=2", 6),
+        ("frozen", "--cores 16", "device=cuda", 9),
+        ("slurm", "", "num_processes=4", 36),
+        ("slurm", "", "device=cpu", 1),
     ],
 )
 def test_a_training_asks_for_the_cores_of_its_loader(
@@ -45,9 +48,15 @@ def test_a_training_asks_for_the_cores_of_its_loader(
     num_gpus = 8 if profile == "8_gpus" else 1
     work = replace(workspace(), variables=with_gpus(environment(REPOSITORY), num_gpus=num_gpus))
     options = ["--workflow-profile", str(REPOSITORY / "workflow/profiles" / profile)]
-    options += ["--config", f"set=compute.{settings}", "--cores", cores]
+    options += ["--config", f"set=compute.{settings}", *cores.split()]
 
     answer = work.snakemake(RANDOM, "-n", *options)
 
     job = re.search(r"^rule finetune:\n(    .*\n)*", answer.stdout, re.MULTILINE)[0]
     assert (re.findall(r"threads: (\d+)", job) or ["1"]) == [str(num_threads)]
+
+
+def test_every_profile_has_the_scheduler_that_handles_negative_priorities():
+    profiles = REPOSITORY.glob("workflow/profiles/*/config.yaml")
+
+    assert {yaml.safe_load(path.read_text()).get("scheduler") for path in profiles} == {"greedy"}

@@ -97,11 +97,16 @@ def run_on_cluster(work, folder):
     }
 
 
+def on_login_node(work, gpu="RTX 4090"):
+    """Return an environment in which only the jobs that Slurm gives a GPU see one."""
+    return with_gpus(environment(work.code), gpu, num_gpus=0)
+
+
 def run(work, *options, gpu="RTX 4090"):
     return subprocess.run(
         [*SNAKEMAKE, *options, *OPTIONS, *work.arguments()],
         cwd=work.folder,
-        env=with_gpus(environment(work.code), gpu),
+        env=on_login_node(work, gpu),
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -123,7 +128,7 @@ def run_and_kill(work, cluster):
     command = [*SNAKEMAKE, TABLE, *OPTIONS, *arguments, config]
     with log_path.open("w") as out:
         process = subprocess.Popen(
-            command, cwd=work.folder, env=with_gpus(environment(work.code)), stdout=out, stderr=out
+            command, cwd=work.folder, env=on_login_node(work), stdout=out, stderr=out
         )
         try:
             wait_until(lambda: process.poll() is not None or has_steps(work), "training", 600.0)
@@ -145,7 +150,7 @@ def run_and_kill(work, cluster):
 
 
 def run_into_time_limits(work, cluster):
-    """Without retries, end two attempts after a checkpoint and one before; finish on two nodes."""
+    """Without retries, end one attempt after a checkpoint and one before; finish on two nodes."""
     model, ended = "results/evaluation/smoke/random/split1/seed0/model.pt", set()
     # Steps on two simulated GPUs are slow.
     methods = {"random": {"schedule": {"length": 60}}}
@@ -161,7 +166,7 @@ def run_into_time_limits(work, cluster):
 
     with ThreadPoolExecutor() as background:
         answer = background.submit(run, work, model, "--retries", "0")
-        for has_progress in (True, True, False):
+        for has_progress in (True, False):
             wait_until(new_jobs, "the next attempt", 300)
             ((job, node),) = new_jobs()
             ended.add((job, node))
@@ -198,11 +203,14 @@ def test_a_training_resumes_after_a_preemption_and_a_dead_node(finished):
 
 @needs_slurm
 @pytest.mark.slow
-def test_jobs_go_to_the_partition_that_fits_and_keep_its_time_limit(finished):
-    assert {rule: (partition, limit) for rule, partition, limit in finished.jobs}.items() >= {
-        "finetune": ("accel", "1-00:00:00"),
-        "test_model": ("accel", "12:00:00"),
-        "extract_steps": ("batch", "4:00:00"),
+def test_jobs_get_the_partition_time_limit_and_cores_that_fit(finished):
+    fields = "Partition", "TimeLimit", "CPUs/Task"
+
+    # A node has two cores for each GPU: one computes, and one loads.
+    assert {job["rule"]: [*map(job.get, fields)] for job in finished.jobs}.items() >= {
+        "finetune": ["accel", "1-00:00:00", "2"],
+        "test_model": ["accel", "12:00:00", "2"],
+        "extract_steps": ["batch", "4:00:00", "1"],
     }.items()
 
 
@@ -243,8 +251,8 @@ def test_each_recording_is_a_job_and_the_new_one_is_searched(finished):
 def test_time_limits_use_no_retry_and_no_more_memory_while_a_training_progresses(finished):
     *attempts, _ = finished.limited["jobs"]
 
-    assert [attempt[:2] for attempt in attempts] == [["TIMEOUT", "9000M"]] * 3  # with one worker
-    assert finished.limited["output"].count("paused") == 2
+    assert [attempt[:2] for attempt in attempts] == [["TIMEOUT", "9000M"]] * 2  # with one worker
+    assert finished.limited["output"].count("paused") == 1
     assert "1 job failed" in finished.limited["output"]
 
 

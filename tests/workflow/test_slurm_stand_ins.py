@@ -1,17 +1,35 @@
 """The Slurm profile and its plugin, with scripts in place of Slurm's programs."""
 
+import json
 import os
 import re
+import shlex
+from dataclasses import replace
+from pathlib import Path
 
 import pytest
+import yaml
 
-from tests.workflow.workspace import REPOSITORY
+from tests.simulated_cuda.machines import with_gpus
+from tests.workflow.test_recordings import write_days
+from tests.workflow.workspace import REPOSITORY, environment, write_ucf101
 
 OPTIONS = (
     *("--workflow-profile", str(REPOSITORY / "workflow/profiles/slurm")),
     *("--slurm-init-seconds-before-status-checks", "1", "--seconds-between-status-checks", "1"),
 )
 DEMO = "results/data/demo_smoke/annotations.csv"
+EVENTS = "results/events/days/new.csv"
+MOTIONFIT = "results/evaluation/ucf101/motionfit/split1/seed0/test.parquet"
+GOLDEN = Path(__file__).parent / "golden_plans/sbatch.yaml"
+NO_RESOURCE = r" --requeue| -D \S+"
+# Lines of `sinfo`: partition, state, time limit, and the cores and GPUs of a node.
+SMALL_CLUSTER = "main*|up|30:00|8|(null)", "a|up|30:00|8|gpu:1", "b|up|30:00|8|gpu:1"
+LARGE_CLUSTER = (
+    "cpu*|up|8:00:00|64|(null)",
+    "gpu|up|2-00:00:00|64|gpu:4",
+    "few_cores|up|1-00:00:00|24|gpu:4",
+)
 ACCEPT = "echo $$ | tee -a ids"
 REFUSE = "echo 'sbatch: error: QOSMaxSubmitJobPerUserLimit' >&2; exit 1"
 
@@ -20,12 +38,12 @@ REFUSE = "echo 'sbatch: error: QOSMaxSubmitJobPerUserLimit' >&2; exit 1"
 def slurm(tmp_path, monkeypatch):
     """Function that installs the scripts. No job runs, and each has the given state."""
 
-    def install(sbatch=ACCEPT, state="PENDING"):
+    def install(sbatch=ACCEPT, state="PENDING", partitions=SMALL_CLUSTER):
         scripts = {
             "sbatch": f'echo "$*" >> submitted; {sbatch}',
             "squeue": f"sed 's/$/|{state}/' ids",
             "scontrol": "echo 'MinJobAge = 300 sec'",
-            "sinfo": "printf '%s|up|30:00|8|%s\\n' 'main*' '(null)' a gpu:1 b gpu:1",
+            "sinfo": f"printf '%s\\n' {shlex.join(partitions)}",
             **dict.fromkeys(["sacct", "sacctmgr", "sshare", "scancel"], "exit 0"),
         }
         for name, text in scripts.items():
@@ -98,3 +116,87 @@ def test_a_job_asks_for_a_gpu_only_if_it_uses_one(workspace):
     )
     assert raft - tvl1 == {"predict_videos", "extract_flow", "extract_edges"}
     assert rules_with_gpus(work, *files, edges, compute={"device": "cpu"}) == set()
+
+
+@pytest.fixture
+def submit(workspace, slurm):
+    """Function that returns the table of sbatch's options, and Snakemake's output."""
+
+    def run(files, compute, *options, login_cores=2, login_gpus=0):
+        slurm(partitions=LARGE_CLUSTER)
+        work = workspace(
+            datasets={"ucf101": {"num_shards": 1}},
+            targets={"ucf101": {"source": ["ucf101"], "splits": ["split1"]}},
+            compute={"slurm_gpu_partition": "gpu"} | compute,
+        )
+        write_ucf101(work.folder / "data/ucf101")
+        variables = with_gpus(environment(REPOSITORY), num_gpus=login_gpus)
+        work = replace(work, variables=variables | {"LOGIN_CORES": str(login_cores)})
+        # `motion make` names the default profile before the user's.
+        options += "--workflow-profile", str(REPOSITORY / "workflow/profiles/default"), *OPTIONS
+        options += (
+            *work.arguments(write_days(work.folder) if EVENTS in files else {}),
+            "--quiet=rules",
+        )
+        options += "--snakefile", str(Path(__file__).with_name("submit_at_once.smk"))
+        answer = work.execute(["snakemake", *files, *options, f"--local-cores={login_cores}"])
+        assert answer.returncode == 0, answer.stdout
+        # Only --jobs limits how many run side by side.
+        assert json.loads((work.folder / "limits.json").read_text()) == {"_nodes": 200}
+        rows = set()
+        for call in (work.folder / "submitted").read_text().splitlines():
+            rule, requests = re.search(
+                r"--comment rule_(\w+?)_wildcards\S* (.*) --wrap", call
+            ).groups()
+            rows.add(f"{rule:26}{re.sub(NO_RESOURCE, '', requests)}")
+        return sorted(rows), answer.stdout
+
+    return run
+
+
+def check_golden(name, rows):
+    """Compare with a section of the golden table, which `UPDATE_PLANS=1` writes again."""
+    table = yaml.safe_load(GOLDEN.read_text())
+    if "UPDATE_PLANS" in os.environ:
+        table[name] = rows
+        GOLDEN.write_text(yaml.safe_dump(table, sort_keys=False, width=200))
+    assert rows == table[name]
+
+
+@pytest.mark.slow
+def test_what_sbatch_receives_for_each_kind_of_job(submit):
+    tables = ["table5", "modist_table2", "mosi_table1", "idt_table1"]
+    files = [f"results/ucf101_{table}.csv" for table in tables]
+    files += [EVENTS, "results/demo.html", "results/predictions/smoke/demo_smoke.csv"]
+    files += ["results/evaluation/action_smoke/random/split1/seed0/detections.parquet"]
+    files += ["results/evaluation/ucf101/stc/split1/seed0/retrieval.parquet"]
+
+    check_golden("each kind of job", submit(files, {})[0])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("compute", "login_cores", "login_gpus"),
+    [
+        *(("device=auto", *login) for login in [(1, 0), (2, 1), (128, 8)]),
+        *(("device=cuda num_processes=4", *login) for login in [(2, 0), (128, 0), (2, 1)]),
+        ("device=cuda", 2, 0),
+        ("device=cpu", 128, 1),
+        ("num_workers=12 num_threads=2", 2, 1),
+        ("num_nodes=2 num_processes=4", 2, 1),
+        ("slurm_gpu_partition=few_cores num_processes=4", 128, 0),
+    ],
+)
+def test_requests_follow_compute_and_not_the_login_node(submit, compute, login_cores, login_gpus):
+    settings = yaml.safe_load(compute.replace(" ", "\n").replace("=", ": "))
+
+    rows, _ = submit([MOTIONFIT], settings, login_cores=login_cores, login_gpus=login_gpus)
+
+    check_golden(compute, rows)
+
+
+@pytest.mark.slow
+def test_a_limit_that_cuts_the_loaders_cores_gets_a_warning(submit):
+    _, output = submit([MOTIONFIT], {}, "--cores", "2")
+
+    assert "9 cores" in output

@@ -7,5 +7,6 @@ rerun-triggers: [mtime, input]
 rerun-incomplete: true
 keep-going: true
 nolock: true
+scheduler: greedy
 show-failed-logs: true
 max-checksum-file-size: 10MB

@@ -10,6 +10,7 @@ rerun-incomplete: true
 keep-going: true
 nolock: true
 rerun-triggers: [mtime, params, input, software-env]
+scheduler: greedy
 show-failed-logs: true
 max-checksum-file-size: 10MB
 latency-wait: 60

@@ -16,9 +16,10 @@ _NOTE = re.compile(r"note|comment|remark|modifier|unnamed")
 def read_variable_columns(
     path: Path, table: Table, unused_columns: Iterable[str]
 ) -> tuple[dict[str, Variables], list[str]]:
-    """Return the variables by video, and warnings.
+    """Return `{video: {subject: {variable: value}}}`, and warnings.
 
-    A variable has one value for each video and subject, which one row is enough to give:
+    A column is a variable if its non-empty cells agree within each video and subject. Here `dose`
+    is one, and `zone` is not:
 
     >>> from pipelines.io.csv_rows import CsvRow, Form
     >>> first = CsvRow(2, {"video": "a.mp4", "dose": "5", "zone": "wall"})

@@ -227,14 +227,17 @@ class Presets(KnownNames[Section]):
         self._build_cached = functools.lru_cache(MAX_CACHED_VARIANTS)(self._build)
 
     def add(self, name: str, preset: Section) -> None:
-        complete, key_path = checked(preset, f"presets.{name}"), f"presets.{name}.tables"
+        """Validate and store a preset. Its `tables` must name existing settings and protocols."""
+        complete = checked(preset, f"presets.{name}")
+        key_path = f"presets.{name}.tables"
         for path in complete["tables"]["fixed"]:
             _check_key(complete["evaluation"], path, f"{key_path}.fixed")
         for protocol, changes in complete["tables"]["protocols"].items():
             check_one_of(f"{key_path}.protocols", protocol, self._protocols)
             for path in changes:
                 _check_key(complete, path, f"{key_path}.protocols.{protocol}")
-        self[name], self._unvalidated[name] = complete, preset
+        self[name] = complete
+        self._unvalidated[name] = preset
 
     def _merged(self, name: str) -> Section:
         # Looking up an invalid or unknown preset raises its error.

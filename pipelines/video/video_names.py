@@ -227,12 +227,16 @@ class VideoNames:
 
 def are_in_sibling_folders(first: str, second: str) -> bool:
     """Recognise day1/top.mp4 and day2/top.mp4, but not one video's paths on two computers."""
-    one, other = _folder_of(first), _folder_of(second)
-    if len(one.parts) != len(other.parts) or _UPLOADED.match(PurePosixPath(first).name):
+    folder, other_folder = _folder_of(first), _folder_of(second)
+    if folder == other_folder or len(folder.parts) != len(other_folder.parts):
         return False
-    return one != other and (
-        _is_relative(one) or (one.parent == other.parent and len(one.name) > 1)
-    )
+    if _UPLOADED.match(PurePosixPath(first).name):
+        return False
+    if _is_relative(folder):
+        return True
+    # C:/top.mp4 and D:/top.mp4 have become /mnt/c/top.mp4 and /mnt/d/top.mp4.
+    is_drive = len(folder.name) <= 1
+    return folder.parent == other_folder.parent and not is_drive
 
 
 def _are_nested(first: str, second: str, video: Path) -> bool:

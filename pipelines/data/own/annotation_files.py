@@ -94,10 +94,13 @@ def _read_predictions(
 def _read_in_folder(file: EventFile, folder: Path) -> Annotations | Unread | None:
     """Return a file's annotations, or why they are not read; None if it is unlikely to have any."""
     path = file.path
+    # SimBA's own predictions are read only if the user has named their folder.
     if path.parent.name == simba_project.PREDICTED and path.parent != folder:
         return None
     if not (file_format := format_of(file)):
         return why_not_read(path)
     reading = read_file(file, file_format)
-    is_predicted = PREDICTIONS.search(path.stem) and recording_name(path) in reading.videos
-    return PREDICTED if is_predicted else reading
+    # DeepEthogram writes day1_predictions.csv for day1.mp4, in the format of a person's labels.
+    if PREDICTIONS.search(path.stem) and recording_name(path) in reading.videos:
+        return PREDICTED
+    return reading

@@ -5,7 +5,8 @@ import subprocess
 from pathlib import Path
 
 # CITATION.cff repeats it. No job depends on it: see `provenance.results_version`.
-__version__ = "0.8.0"
+# Between releases, it is the development version of the next one.
+__version__ = "0.10.0.dev0"
 
 # Relative to the folder that contains the package. A clone has a placeholder in this file, which
 # setup.py and `git archive` replace with the commit.

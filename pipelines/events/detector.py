@@ -260,7 +260,8 @@ class EventDetector:
             arrays["scenes"] = self.scenes
         parts = {"names.": self.rescorer.arrays()} if self.rescorer else {}
         if self.tracks:
-            parts["tracks."] = self.tracks._asdict()
+            fields = self.tracks._asdict().items()
+            parts["tracks."] = {name: array for name, array in fields if array is not None}
         if self.temporal_network:
             parts["network."] = dict(self.temporal_network.arrays())
         if self.video_network:

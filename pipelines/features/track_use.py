@@ -27,6 +27,9 @@ if TYPE_CHECKING:
 LOW_VISIBILITY = 0.7
 # Tolerance for a distance between keypoints, as a fraction of the mean of all such distances.
 MAX_DISTORTION = 0.5
+# Limits of `Survey.sides`. An axis differs if the keypoints that were on one side in 85 % of each
+# training recording are there in under 65 % of a new one. Along a horizontal axis, 50 % are.
+MIN_TRAINING_SIDE, MIN_NEW_SIDE = 0.7, 0.3
 
 
 class TrainingTracks(NamedTuple):
@@ -36,6 +39,8 @@ class TrainingTracks(NamedTuple):
     shortest: FloatArray  # (P, P), see `Survey.proportions`
     longest: FloatArray
     is_in_pixels: FloatArray  # (recordings,), 1 or 0
+    # (recordings, P, 3), see `Survey.sides`. None in 2D; legacy (0.9): not stored.
+    sides: FloatArray | None = None
 
 
 def training_tracks(
@@ -47,11 +52,15 @@ def training_tracks(
     choice = choose_keypoints(root, recordings)
     visibility = [[one.get(name, 1.0) for name in names] for one in choice.visibility.values()]
     proportions = [survey.proportions(names) for survey in choice.surveys.values()]
+    sides = None
+    if steps.keypoints.num_axes == 3:
+        sides = np.stack([survey.sides(names) for survey in choice.surveys.values()])
     return TrainingTracks(
         np.min(visibility, axis=0).astype(np.float32),
         np.fmin.reduce(proportions),
         np.fmax.reduce(proportions),
         np.array([not one.header.alignment.unit for one in choice.surveys.values()], np.float32),
+        sides,
     )
 
 
@@ -182,6 +191,17 @@ def _stuck(names: Sequence[str]) -> str:
     return f"{listed(names)} stays in place while the animal moves, but counts as part of it"
 
 
+def _turned_axes(sides: FloatArray, training_sides: FloatArray) -> list[str]:
+    usual_signs = np.sign(training_sides[0])
+    is_steady = (training_sides * usual_signs >= MIN_TRAINING_SIDE).all(axis=0)
+    axes = []
+    for axis, name in enumerate("xyz"[: sides.shape[1]]):
+        agreement = (sides[:, axis] * usual_signs[:, axis])[is_steady[:, axis]]
+        if len(agreement) and agreement.mean() < MIN_NEW_SIDE:
+            axes.append(name)
+    return axes
+
+
 def _differences(survey: Survey, steps: StepSettings, training: TrainingTracks) -> Iterator[str]:
     names = steps.keypoints.names
     proportions = survey.proportions(names)
@@ -194,6 +214,11 @@ def _differences(survey: Survey, steps: StepSettings, training: TrainingTracks) 
         yield (
             f"the distances of {listed(worst, 5)} to other keypoints are unlike those in training. "
             "Check that they are the same body parts, seen from the same side"
+        )
+    if training.sides is not None and (axes := _turned_axes(survey.sides(names), training.sides)):
+        yield (
+            f"along {listed(axes)}, the animal is oriented unlike those in training, so events may "
+            "be missed. Check that the axes point the same way, above all the vertical one"
         )
     # The unit matters for crops, and for single points, which have no body length.
     unit, is_scale_free = survey.header.alignment.unit, len(names) > 1 and not steps.uses_video

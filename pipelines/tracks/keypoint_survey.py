@@ -91,6 +91,17 @@ class Survey(NamedTuple):
             distances = median_distances(self.of(names))
             return np.asarray(distances / np.nanmean(distances[np.triu_indices(len(names), 1)]))
 
+    def sides(self, names: Sequence[str]) -> FloatArray:
+        """Return on which side of the centroid each keypoint is along each axis, (P, D).
+
+        It is the mean sign of the offset: -1 for a foot along an axis that points up, and about 0
+        along a horizontal axis if the animal turns.
+        """
+        points = self.of(names)
+        with allowing_all_nan():
+            offsets = points - np.nanmean(points, axis=2, keepdims=True)
+            return np.asarray(np.nanmean(np.sign(offsets), axis=(0, 1)), np.float32)
+
 
 def _range(points: FloatArray) -> FloatArray:
     """Return the extent of points (A, N, ..., D) over time, without the tracker's outliers."""

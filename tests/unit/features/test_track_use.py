@@ -148,6 +148,43 @@ def test_an_animal_without_a_keypoint_does_not_stop_the_other(tmp_path):
     assert ([*review.unusable], review.has_usable) == (["b"], True)
 
 
+def write_3d_poses(path, seed, axes):
+    """Write an animal that turns about the z axis, in coordinates along other `axes`."""
+    rows = ["frame,keypoint,x,y,z"]
+    for frame, heading in enumerate(np.random.default_rng(seed).uniform(0, 2 * np.pi, 200)):
+        for name, length, height in [
+            ("nose", 8, 2),
+            ("neck", 6, 3),
+            ("back", 3, 3),
+            ("foot", 1, 0),
+        ]:
+            point = [frame + length * np.cos(heading), length * np.sin(heading), height]
+            rows.append(",".join(map(str, [frame, name, *(axes @ point).round(2)])))
+    path.write_text("\n".join(rows))
+
+
+@pytest.mark.parametrize(
+    ("axes", "is_reported"),
+    [
+        (np.eye(3), False),
+        (np.diag([-1, -1, 1]), False),
+        (np.diag([1, -1, -1]), True),
+        (np.eye(3)[[1, 2, 0]], True),
+    ],
+)
+def test_another_vertical_axis_is_reported(tmp_path, axes, is_reported):
+    (tmp_path / "track_settings.csv").write_text("video,fps\n,10\n")
+    (tmp_path / "annotations.csv").write_text("video,start,end,label\nm0,1,3,rear\nm1,1,3,rear\n")
+    for seed in range(2):
+        write_3d_poses(tmp_path / f"m{seed}.csv", seed, np.eye(3))
+    recordings = annotated_recordings(CsvOptions(root=str(tmp_path)))
+    steps = choose_step_settings(tmp_path, recordings)
+    training = training_tracks(tmp_path, recordings, steps)
+    write_3d_poses(new := tmp_path / "new.csv", 9, axes)
+
+    assert bool(review_tracks(new, new, steps, training, is_each=True).remarks) == is_reported
+
+
 def test_tracks_in_another_unit_are_reported(tmp_path):
     steps, _, training = chosen(tmp_path, {}, {})
     (tmp_path / "track_settings.csv").write_text("video,unit\n,mm\n")

@@ -23,17 +23,17 @@ from pipelines.api.arguments import (
     make_criterion,
     output_path,
 )
-from pipelines.api.event_frames import make_source
+from pipelines.api.event_frames import make_source, make_variable_file
 from pipelines.data.own.study_videos import match_given_videos
 from pipelines.io.atomic import sibling
 from pipelines.io.errors import ConfigError, check_one_of, listed, not_among, option
 from pipelines.io.written_files import check_replaceable, write_files
-from pipelines.observations.budget_table import StudyBudget
+from pipelines.observations.budget_table import StudyBudget, summarise_validation
 from pipelines.observations.criterion import apply_criterion, choose_criterion
 from pipelines.observations.reading import BudgetInput, budget_classes, read_observations
 from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.time_budget import COLUMNS, Budget, budget_bytes
-from pipelines.observations.variables import VariableTable, collect_variables
+from pipelines.observations.variables import VariableTable, collect_variables, find_variable
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 from pipelines.web_pages import svg
 
@@ -55,7 +55,7 @@ def time_budget(
     zeros: str = "companions",
     min_gap: float = 0.0,
     min_bout: float = 0.0,
-    variables: str | Path | None = None,
+    variables: pd.DataFrame | str | Path | None = None,
     by: str = "",
     recordings: Names = (),
 ) -> pd.DataFrame:
@@ -76,8 +76,8 @@ def time_budget(
             them: the "companions" of those with events, "all" subjects of the file, or "none".
         min_gap: Join the events of a behaviour across gaps below this many seconds.
         min_bout: Then drop bouts below this many seconds.
-        variables: A table with the column `video`, `subject` or both. Its other columns, such as
-            `treatment`, are added to the result.
+        variables: A CSV file or DataFrame with the column `video`, `subject` or both. Its other
+            columns, such as `treatment`, are added to the result.
         by: The variable to plot the animals by, in the report or in place of the SVG's ethogram.
         recordings: Names of the recordings to include. Defaults to all.
 
@@ -105,7 +105,8 @@ def time_budget(
     )
     study = read_observations(source, zeros)
     warn_of_skipped(study.skipped)
-    budget = _assemble(study, list_names(recordings), criterion, variables, out)
+    budget = _assemble(study, list_names(recordings), criterion, make_variable_file(variables), out)
+    by = find_variable(budget.variables, by) or by
     if by and by not in budget.variables:
         raise ConfigError(
             f"{option('by')}: expected a variable of the study, found {by}; it has "
@@ -113,15 +114,16 @@ def time_budget(
             f"give a table in {option('variables')}"
         )
     caveats = budget.list_caveats()
-    notes = [*filter(None, [caveats.review, *caveats.warnings, *caveats.validation])]
+    notes = [*filter(None, [caveats.review, *caveats.warnings])]
     if description := budget.criterion.describe():
         notes.insert(0, f"Bout criterion: {description}.")
-    for note in notes:
+    for note in [*notes, *summarise_validation(caveats)]:
         log.log(
             logging.WARNING if caveats.warnings or caveats.validities else logging.INFO, "%s", note
         )
     if methods := describe_methods(budget.recordings, budget.criterion):
         log.info("Methods: %s", methods)
+    notes += caveats.validation
     rows, columns = budget.tabulate(bin_seconds)
     if out and out.suffix == ".csv":
         from pipelines.web_pages.build_new_recordings_page import budget_report  # slow to load
@@ -146,7 +148,7 @@ def _assemble(
     study: BudgetInput,
     names: Sequence[str],
     criterion: BoutCriterion,
-    variables: str | Path | None,
+    variables: EventFile | None,
     out: Path | None,
 ) -> StudyBudget:
     by_video = {observations[0].video: observations for observations in study.recordings}
@@ -156,9 +158,13 @@ def _assemble(
         [apply_criterion(observation, criterion) for observation in by_video[video]]
         for video in _select_recordings([*by_video], names, out)
     ]
-    table = VariableTable(Path(variables), [*by_video]) if variables else None
+    table = VariableTable(variables, [*by_video]) if variables else None
     return StudyBudget(
-        recordings, budget_classes(observations), criterion, collect_variables(recordings, table)
+        recordings,
+        budget_classes(observations),
+        criterion,
+        collect_variables(recordings, table),
+        table.warn_of_unobserved(study.recordings) if table else (),
     )
 
 
@@ -189,7 +195,7 @@ def _draw(out: Path, budget: StudyBudget, by: str) -> None:
     from pipelines.observations.labelled_video import check_labelled_video, write_labelled_video
     from pipelines.web_pages.build_new_recordings_page import list_timelines
     from pipelines.web_pages.ethogram import draw_ethograms
-    from pipelines.web_pages.total_plots import plot_by_variable
+    from pipelines.web_pages.variable_plots import plot_by_variable
 
     if out.suffix == ".mp4":
         check_labelled_video(out, [observations[0].video for observations in budget.recordings])
@@ -199,7 +205,7 @@ def _draw(out: Path, budget: StudyBudget, by: str) -> None:
     if by:
         figure = plot_by_variable(budget, by)
     else:
-        figure = draw_ethograms(list_timelines(budget), budget.classes)
+        figure = draw_ethograms(list_timelines(budget), budget.colours)
     write_files({out: figure.encode()})
 
 

@@ -21,7 +21,7 @@ from pipelines.api.arguments import (
     output_path,
 )
 from pipelines.api.budgets import budget_beside, check_budget_files
-from pipelines.api.event_frames import events_frame
+from pipelines.api.event_frames import events_frame, make_variable_file
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import ENDINGS, check_free, event_files, event_paths, origins_of
@@ -60,7 +60,7 @@ def find_events(
     verbose: bool = False,
     min_gap: float = 0.0,
     min_bout: float = 0.0,
-    variables: str | Path | None = None,
+    variables: pd.DataFrame | str | Path | None = None,
 ) -> pd.DataFrame:
     """Detect events in recordings, as `motion find` does.
 
@@ -91,7 +91,8 @@ def find_events(
     check_number("sensitivity", sensitivity)
     check_number("bin_seconds", bin_seconds, MIN_BIN_SECONDS)
     criterion, out = make_criterion(min_gap, min_bout), output_path(out, [*ENDINGS, ".mp4"])
-    if variables and (not out or out.suffix == ".mp4"):
+    variable_file = make_variable_file(variables)
+    if variable_file and (not out or out.suffix == ".mp4"):
         raise ConfigError(
             f"{option('variables')} is for the time budget; give an event file in {option('out')}"
         )
@@ -102,7 +103,7 @@ def find_events(
     uses_video = all(detector.step_settings.uses_video for detector in detectors)
     recordings = _without_links(listed_videos(videos, "instead" if uses_video else "also"))
     search = describe_search(model, recordings, sensitivity, criterion)
-    variable_table = VariableTable(Path(variables), recordings) if variables else None
+    variable_table = VariableTable(variable_file, recordings) if variable_file else None
     paths = event_paths(out, recordings) if out else {}
     if out:
         _check_outputs(out, paths, search.identity)
@@ -206,12 +207,13 @@ def _write(
         return [out]
     table, budget = budget_beside(out), detections.to_budget()
     variables = collect_variables(budget.recordings, variable_table)
-    for sentence in budget.list_caveats().validation:
+    warnings = variable_table.warn_of_unobserved(budget.recordings) if variable_table else []
+    for sentence in [*warnings, *budget.list_caveats().validation]:
         log.warning("%s", sentence)
     files = event_files(out, detections, paths) | {
         table: budget_bytes(*budget._replace(variables=variables).tabulate(bin_seconds)),
         table.with_suffix(".html"): detections_report(
-            table.stem, detections, variables, out
+            table.stem, detections, variables, out, warnings
         ).encode(),
     }
     # A file may have been corrected during the search, and a skipped recording may be in it.

@@ -65,6 +65,25 @@ def make_source(argument: str, events: object, frame_rate: float) -> StudySource
     return StudySource(name, annotations=annotations._replace(remarks=remarks))
 
 
+def make_variable_file(variables: pd.DataFrame | str | Path | None) -> EventFile | None:
+    if isinstance(variables, pd.DataFrame):
+        titles, columns = _columns(variables)
+        rows = [[*map(_variable_text, values)] for values in zip(*columns, strict=True)]
+        return EventFile(Path("the DataFrame of variables"), rows=[titles, *rows])
+    if not isinstance(variables, str | os.PathLike | None):
+        raise ConfigError(
+            f"variables: expected a DataFrame or a file, found {type(variables).__name__}"
+        )
+    return EventFile(Path(variables)) if variables else None
+
+
+def _variable_text(value: object) -> str:
+    """Format a cell without rounding it: a dose may be 1e-09."""
+    if isinstance(value, float | np.floating) and not np.isnan(value):
+        return str(value).removesuffix(".0")
+    return _text(value)
+
+
 def _read_frame(name: Path, frame: pd.DataFrame, frame_rate: float) -> Annotations:
     titles, columns = _columns(frame)
     roles, texts, remarks = event_columns(titles), [], []

@@ -1,6 +1,7 @@
 """The colours of behaviours, which are the same in the editor, reports, figures and videos."""
 
 from collections.abc import Iterable
+from itertools import cycle
 
 # Okabe and Ito's palette, then four of Paul Tol's "muted" one. Colour-blind readers can tell the
 # colours of each palette apart.
@@ -10,10 +11,17 @@ PALETTE = (
 )
 
 
-def assign_colours(classes: Iterable[str]) -> dict[str, str]:
+def assign_colours(classes: Iterable[str], model_classes: Iterable[str] = ()) -> dict[str, str]:
     """Give each class a colour, in alphabetical order. The colours repeat, so show names too.
+
+    A model's classes come first, so that they keep their colours when a reviewer adds a class.
 
     >>> assign_colours(["walking", "grooming", "walking"])
     {'grooming': '#0072b2', 'walking': '#e69f00'}
+    >>> assign_colours(["digging", "grooming"], model_classes=["grooming"])
+    {'digging': '#e69f00', 'grooming': '#0072b2'}
     """
-    return {name: PALETTE[index % len(PALETTE)] for index, name in enumerate(sorted({*classes}))}
+    names = sorted({*classes})
+    order = dict.fromkeys([*sorted(model_classes), *names])
+    colours = dict(zip(order, cycle(PALETTE)))
+    return {name: colours[name] for name in names}

@@ -29,6 +29,7 @@ MAX_HEADER = 10_000
 _DECIMAL = re.compile(rf"(^|[{SEPARATORS}])\"?-?\d+\.\d+\"?([{SEPARATORS}]|$)")
 # Spreadsheets treat cells that start like this as formulas. A leading apostrophe escapes them.
 _FORMULA = re.compile(r"'*[=+\-@\t\r]")
+_SIGNED_NUMBER = re.compile(r"[+-]([0-9]+([.,][0-9]+)?|\.[0-9]+)([eE][+-]?[0-9]+)?")
 # Whitespace and invisible characters: NUL, byte-order and direction marks, zero-width spaces.
 _INVISIBLE = "".join(filter(str.isspace, map(chr, range(0x3001)))) + (
     "\0\ufeff\u200b\u200e\u200f\u2060"
@@ -151,10 +152,10 @@ def as_cell(text: str) -> str:
 
     >>> as_cell("=1+1"), as_cell("wave")
     ("'=1+1", 'wave')
-    >>> as_cell("-0.091")
-    '-0.091'
+    >>> as_cell("-1"), as_cell("+2.5e-3"), as_cell("-1+2")
+    ('-1', '+2.5e-3', "'-1+2")
     """
-    is_number = re.fullmatch(r"-[0-9]+\.[0-9]+", text)
+    is_number = _SIGNED_NUMBER.fullmatch(text)
     return f"'{text}" if _FORMULA.match(text) and not is_number else text
 
 

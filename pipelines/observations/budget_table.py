@@ -1,5 +1,6 @@
 """The table of a study's time budget: its statistics, then review, criterion and variables."""
 
+from collections import Counter
 from collections.abc import Sequence
 from itertools import chain
 from types import MappingProxyType
@@ -7,11 +8,14 @@ from typing import NamedTuple
 
 from pipelines.annotations.bouts import NO_CRITERION, BoutCriterion
 from pipelines.annotations.observation import Observation
-from pipelines.observations.caveats import Caveats, list_caveats, reviewed_time
+from pipelines.io.colours import assign_colours
+from pipelines.observations.caveats import Caveats, is_detected, list_caveats, reviewed_time
 from pipelines.observations.time_budget import COLUMNS, budget_rows, time_budget
+from pipelines.observations.totals import MEASURES
 from pipelines.observations.variables import ByVariable
 
 REVIEWED = "reviewed"
+MAX_VALIDATION_LINES = 3  # in the terminal
 
 
 class StudyBudget(NamedTuple):
@@ -19,9 +23,17 @@ class StudyBudget(NamedTuple):
     classes: Sequence[str]
     criterion: BoutCriterion = NO_CRITERION
     variables: ByVariable = MappingProxyType({})
+    warnings: Sequence[str] = ()  # about the variables
+
+    @property
+    def colours(self) -> dict[str, str]:
+        detected = filter(is_detected, chain(*self.recordings))
+        model_classes = {label for part in detected for label in part.scheme.behaviours}
+        return assign_colours(self.classes, model_classes)
 
     def list_caveats(self) -> Caveats:
-        return list_caveats(self.recordings, self.criterion)
+        caveats = list_caveats(self.recordings, self.criterion)
+        return caveats._replace(warnings=[*caveats.warnings, *self.warnings])
 
     def tabulate(self, bin_seconds: float) -> tuple[list[tuple[object, ...]], list[str]]:
         """Return the rows and the names of their columns."""
@@ -48,3 +60,20 @@ class StudyBudget(NamedTuple):
             for row in time_budget(reviewed, self.classes, bin_seconds):
                 seconds[observations[0].video, row.subject, row.label, row.bin] = row.observed
         return seconds
+
+
+def summarise_validation(caveats: Caveats) -> Sequence[str]:
+    """Shorten the sentences on a model's totals to the counts of verdicts and the largest bias."""
+    rows = caveats.validities
+    if len(caveats.validation) <= MAX_VALIDATION_LINES or not rows:
+        return caveats.validation
+    counts = Counter(row.verdict for row in rows).most_common()
+    verdicts = ", ".join(f"{count} {verdict}" for verdict, count in counts)
+    summary = f"Totals of unreviewed detections: {verdicts}."
+    worst = max(rows, key=lambda row: abs(row.bias_percent or 0))
+    if worst.bias_percent:
+        summary += (
+            f" The largest bias in cross-validation was {worst.bias_percent:+.0f} % "
+            f"({worst.label} {MEASURES[worst.measure]})."
+        )
+    return [f"{summary} The budget's report has each verdict."]

@@ -3,7 +3,6 @@
 import logging
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from fractions import Fraction
 from functools import lru_cache
 from itertools import chain
@@ -19,22 +18,24 @@ from pipelines.annotations.timed_events import NOTHING, Event, with_length
 from pipelines.io.atomic import atomic_path, check_closed
 from pipelines.io.errors import ConfigError, DatasetError, MachineError, listed
 from pipelines.io.progress import Progress
+from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.video_panel import Panel
 from pipelines.tracks.aligned_tracks import AlignedTracks, read_aligned_tracks
 from pipelines.tracks.track_files import find_track_files
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import FrameArray, TimedFrame, VideoReader
+from pipelines.video.media import LABELLED_SIGNATURE, is_labelled_video
 from pipelines.video.tracker_names import is_track_file
 from pipelines.video.video_files import is_overlay
 
 log = logging.getLogger(__name__)
 
 ENDING = ".mp4"
-# The comment in a labelled video's metadata. Only such a file is ever replaced.
-SIGNATURE = "labelled by motion-pipelines"
 ENCODER_OPTIONS = {"preset": "veryfast", "crf": "20"}
 MIN_WIDTH_PX = 320  # A narrower video gets black margins, so that the text fits.
 TIME_BASE = Fraction(1, 90_000)
+# Tables round times to milliseconds, so frame 14 at 30 fps starts at 0.467 s, not at 0.4667.
+ROUNDING_SECONDS = 0.00051
 BT601 = 6  # AVCOL_SPC_SMPTE170M, which OpenCV converts to.
 
 
@@ -51,20 +52,11 @@ def check_labelled_video(out: Path, recordings: Sequence[str]) -> None:
     if "libx264" not in av.codecs_available:
         raise MachineError(f"{out} needs the encoder libx264; install PyAV with pip, which has it")
     check_closed(out)
-    if out.exists() and (out.samefile(video) or not _is_labelled(out)):
+    if out.exists() and (out.samefile(video) or not is_labelled_video(out)):
         raise ConfigError(
             f"{out} is a recording or another file, and would be overwritten. Choose another "
             f"output name (-o), such as {video.stem}_labelled{ENDING}"
         )
-
-
-def _is_labelled(path: Path) -> bool:
-    with (
-        suppress(av.FFmpegError, OSError),
-        av.open(str(path.absolute()), "r", "mp4", metadata_errors="ignore") as container,
-    ):
-        return container.metadata.get("comment") == SIGNATURE
-    return False
 
 
 def write_labelled_video(
@@ -87,15 +79,15 @@ def write_labelled_video(
         first = next(frames)
         height, width = first.pixels.shape[:2]
         size = height + height % 2, max(MIN_WIDTH_PX, width + width % 2)
-        panel = Panel(shown, classes, observed, seconds, size)
+        panel = Panel(shown, StudyBudget([observations], classes).colours, observed, seconds, size)
         drawn = _draw_frames(chain([first], frames), size, panel, shown, tracks)
         _encode(partial, drawn, reader.fps, progress)
         check_labelled_video(out, [str(video)])  # A recording may have got that name meanwhile.
     is_beside = out.absolute().parent.samefile(video.absolute().parent)
-    if is_beside and not is_overlay(str(out), {video.stem.lower(): 1}):
+    if not is_overlay(str(out), {video.stem.lower(): 1} if is_beside else {}):
         log.warning(
-            f"Other commands would take {out} for a recording. Move it to another folder, or "
-            f"rename it to {video.stem}_labelled{ENDING}"
+            f"Other commands would take {out} for a recording. Keep it outside the folders that "
+            f"they read, or rename it to {video.stem}_labelled{ENDING}"
         )
 
 
@@ -123,8 +115,8 @@ def _draw_frames(
     draw_tag = lru_cache(maxsize=256)(panel.draw_tag)
     for seconds, pixels in frames:
         # An event between two frames is shown in the second.
-        current = tuple(event for event in current if event.end > seconds)
-        while upcoming and upcoming[0].start <= seconds:
+        current = tuple(event for event in current if event.end > seconds + ROUNDING_SECONDS)
+        while upcoming and upcoming[0].start <= seconds + ROUNDING_SECONDS:
             current += (upcoming.popleft(),)
         height, width = pixels.shape[:2]
         image = canvas[:height, (size[1] - width) // 2 :][:, :width]
@@ -134,7 +126,7 @@ def _draw_frames(
             for subject, corner in zip(tracks.subjects, corners, strict=True):
                 if not np.isnan(corner).any():
                     _paste_above(image, draw_tag(subject, current), *corner.astype(int).tolist())
-        panel.draw(canvas[size[0] :], seconds, current)
+        panel.draw(canvas[size[0] :], seconds + ROUNDING_SECONDS, current)
         yield TimedFrame(seconds, canvas)
 
 
@@ -149,7 +141,7 @@ def _paste_above(image: FrameArray, tag: FrameArray, x: int, y: int) -> None:
 def _encode(path: Path, frames: Iterable[TimedFrame], fps: float, progress: Progress) -> None:
     """Write H.264 that browsers and slides play, with each frame at its own time."""
     with av.open(str(path.absolute()), "w", "mp4", {"movflags": "+faststart"}) as container:
-        container.metadata["comment"] = SIGNATURE
+        container.metadata["comment"] = LABELLED_SIGNATURE
         stream = container.add_stream("libx264", Fraction(fps).limit_denominator(1001))
         encoder, pts = stream.codec_context, -1
         encoder.options, encoder.colorspace = dict(ENCODER_OPTIONS), BT601

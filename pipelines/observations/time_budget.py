@@ -13,7 +13,8 @@ from pipelines.annotations.intervals import Span, merged, shared, within, withou
 from pipelines.annotations.intervals import seconds as length_of
 from pipelines.annotations.observation import Observation, observed_time
 from pipelines.annotations.timed_events import Event, seconds_text
-from pipelines.io.csv_rows import csv_bytes
+from pipelines.io.csv_rows import as_cell, csv_bytes
+from pipelines.io.errors import listed
 from pipelines.observations.chapters import on_cut_bouts, whole_bouts
 
 log = logging.getLogger(__name__)
@@ -90,6 +91,13 @@ def budget_bytes(rows: Sequence[tuple[object, ...]], columns: Sequence[str] = CO
             return seconds_text(value)
         return "" if value is None else str(value)
 
+    names = {cell for row in rows for cell in row if isinstance(cell, str)}
+    if escaped := sorted(name for name in names if as_cell(name) != name):
+        log.warning(
+            f"The budget's CSV file has an apostrophe before {listed(escaped, 5)}, since a "
+            "spreadsheet would run such text as a formula. Remove it when you read the file in R "
+            "or pandas"
+        )
     return csv_bytes(columns, (dict(zip(columns, map(text, row), strict=True)) for row in rows))
 
 

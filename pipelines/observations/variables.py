@@ -3,20 +3,26 @@
 import logging
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from pathlib import Path
+from itertools import product
+from os.path import isfile
+from pathlib import Path, PurePosixPath
 
 from pipelines.annotations.annotation_table import class_key, one_spelling
 from pipelines.annotations.columns import column_names, title
 from pipelines.annotations.observation import Observation
+from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import name_animal
 from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.data.own.study_videos import match_given_videos
-from pipelines.io.csv_rows import CsvRow, Table, beginning_of, has_columns, read_table
+from pipelines.io.csv_rows import CsvRow, Table, has_columns
 from pipelines.io.errors import ConfigError, DatasetError, listed, option
+from pipelines.observations.reading import ADD_EMPTY
 from pipelines.observations.time_budget import subjects_of
+from pipelines.video.video_files import plain_path
 
-# Name of the variable -> (video, subject) -> value.
+# Name of the variable -> (video, subject) -> value. Values are in the order of the user's table.
 ByVariable = Mapping[str, Mapping[tuple[str, str], str]]
+MAX_NAMED = 50
 _KEYS = ("video", "subject")
 
 log = logging.getLogger(__name__)
@@ -39,23 +45,51 @@ def _name_keys(header: Sequence[str]) -> list[str]:
 class VariableTable:
     """A user's table with a row for each recording, each animal, or each animal in a recording."""
 
-    def __init__(self, path: Path, videos: Sequence[str]) -> None:
-        if not path.is_file():
-            raise ConfigError(f"{option('variables')}: expected a table, found no file {path}")
-        keys = [key for key in _KEYS if has_columns(beginning_of(path), [key], _name_keys)]
-        self._path, self._table = path, read_table(path, keys or ["video"], _name_keys)
+    def __init__(self, file: EventFile, videos: Sequence[str]) -> None:
+        self._path, self._table = file.path, _read_table(file)
         names = sorted({row.values.get("video", "") for row in self._table.rows} - {""})
-        matches = match_given_videos(names, videos, path)
+        matches = _match_recordings(names, videos, file.path)
         if names and not matches:
             raise DatasetError(
-                f"{path}: expected recordings such as {listed(videos, 2)}, found "
-                f"{listed(names, 3)}. Use the names of their files"
+                f"{file.path}: expected recordings such as {listed(videos, 2)}, found "
+                f"{listed(names, 3)}. Use their paths, or only the names of their files"
             )
+        self._matches = matches
         self._rows = defaultdict[str | None, list[CsvRow]](list)  # by video; "" for all
         for row in self._table.rows:
             name = row.values.get("video", "")
             if name or row.values.get("subject"):
                 self._rows[matches.get(name) if name else ""].append(row)
+
+    def list_levels(self) -> dict[str, list[str]]:
+        """Return each variable's distinct values, from the first row to the last."""
+        levels = defaultdict[str, list[str]](list)
+        for _, cells in self._table.rows:
+            for name, text in _list_values(self._table, cells, is_subject_key=False):
+                levels[name].append(text)
+        return {name: [*dict.fromkeys(texts)] for name, texts in levels.items()}
+
+    def warn_of_unobserved(self, recordings: Sequence[Sequence[Observation]]) -> list[str]:
+        """Name the rows that get no budget, as when a drug abolishes the only behaviour."""
+        keys = set[tuple[str | None, str]]()  # video and subject, with "" for any
+        without_subjects = set[str | None]()
+        for observations in recordings:
+            video, subjects = observations[0].video, subjects_of(observations)
+            keys.update(product([video, ""], [*map(class_key, subjects), ""]))
+            if not any(subjects):
+                without_subjects.add(video)
+        names = []
+        for _, cells in self._table.rows:
+            name, subject = cells.get("video", ""), cells.get("subject", "")
+            match = self._matches.get(name) if name else ""
+            if (match, class_key(subject)) not in keys and match not in without_subjects:
+                names.append(name_animal(name, subject) if name else subject)
+        if not names:
+            return []
+        return [
+            f"{self._path} lists animals or recordings that have no budget, and so are in no mean: "
+            f"{listed(names, MAX_NAMED)}. For one that was observed without any event, {ADD_EMPTY}"
+        ]
 
     def look_up(self, video: str, subject: str) -> dict[str, str]:
         """Return an animal's values. If its events name no subject, that column is a variable."""
@@ -77,6 +111,52 @@ class VariableTable:
         return values
 
 
+def _read_table(file: EventFile) -> Table:
+    if file.rows:
+        keys = [key for key in _KEYS if file.has_columns([key], _name_keys)]
+    elif file.path.is_file():
+        keys = [key for key in _KEYS if has_columns(file.beginning, [key], _name_keys)]
+    else:
+        raise ConfigError(f"{option('variables')}: expected a table, found no file {file.path}")
+    table = file.table(tuple(keys), _name_keys)
+    if not keys:
+        raise DatasetError(
+            f"{file.path}: expected a column video, subject or both, found "
+            f"{listed(table.columns) or 'none'}. Rename the column of the recordings to video, or "
+            "that of the animals to subject"
+        )
+    return table
+
+
+def _match_recordings(names: Sequence[str], videos: Sequence[str], table: Path) -> dict[str, str]:
+    """Map a table's names to recordings, but not to their namesakes in other folders.
+
+    The row of week1/m2.mp4 is not that of week2/m2.mp4 if both files exist, or if other rows name
+    the folder week2. Otherwise the folder may have been renamed.
+    """
+    folder_of = {name: PurePosixPath(plain_path(name)).parent for name in names}
+    named_folders = {folder for folder in folder_of.values() if folder.parts}
+    matches, moved = {}, []
+    for name, video in match_given_videos(names, videos, table).items():
+        path, folder = Path(video).absolute(), folder_of[name]
+        candidates = [base / folder / path.name for base in (table.parent, Path())]
+        namesakes = {candidate.resolve() for candidate in filter(isfile, candidates)}
+        if _is_in_folder(path, folder) or path.resolve() in namesakes:
+            matches[name] = video
+        elif not namesakes and not any(_is_in_folder(path, other) for other in named_folders):
+            matches[name] = video
+            moved.append(f"{name} as {video}")
+    if moved:
+        log.warning(f"{table}: matched by name, although the folder differs: {listed(moved, 3)}")
+    return matches
+
+
+def _is_in_folder(video: Path, folder: PurePosixPath) -> bool:
+    """Return whether the path of a video's folder ends with `folder`, which may be empty."""
+    ending = f"/{folder.as_posix().lstrip('/')}".casefold()
+    return not folder.parts or video.parent.as_posix().casefold().endswith(ending)
+
+
 def _list_values(
     table: Table, cells: Mapping[str, str], is_subject_key: bool
 ) -> list[tuple[str, str]]:
@@ -91,7 +171,12 @@ def _list_values(
 def collect_variables(
     recordings: Sequence[Sequence[Observation]], table: VariableTable | None = None
 ) -> ByVariable:
-    """Combine the variables of the annotations with those of a table, which take precedence."""
+    """Combine the variables of the annotations with those of a table, which take precedence.
+
+    Treatment and treatment are one variable, spelled as in the table or else as first found.
+    """
+    levels = table.list_levels() if table else {}
+    spellings = {name.casefold(): name for name in levels}
     variables = defaultdict[str, dict[tuple[str, str], str]](dict)
     animals, unlisted = [], []
     for observations in recordings:
@@ -101,7 +186,9 @@ def collect_variables(
             of_table = table.look_up(video, subject) if table else {}
             if table and not of_table:
                 unlisted.append(name_animal(video, subject))
-            for name, value in (_read_annotated(observations, subject) | of_table).items():
+            for name, value in (
+                _read_annotated(observations, subject, spellings) | of_table
+            ).items():
                 variables[name][video, subject] = value
     if unlisted:
         log.warning(f"The table in {option('variables')} has no row for {listed(unlisted, 5)}")
@@ -112,17 +199,38 @@ def collect_variables(
         for value, usual in one_spelling(values.values()).items():
             if value != usual:  # They are not merged: the genotypes Aa and aa differ.
                 log.warning(f"{name}: {value} and {usual} count as different values")
-    return dict(variables)
+    return {
+        name: _sort_by_level(values, levels.get(name, [])) for name, values in variables.items()
+    }
 
 
-def _read_annotated(observations: Sequence[Observation], subject: str) -> dict[str, str]:
-    """Return a subject's variables. Trials in one video share a row, which lists their values."""
+def _sort_by_level(
+    values: Mapping[tuple[str, str], str], levels: Sequence[str]
+) -> dict[tuple[str, str], str]:
+    ranks = {level: rank for rank, level in enumerate(levels)}
+    return dict(sorted(values.items(), key=lambda item: ranks.get(item[1], len(ranks))))
+
+
+def find_variable(variables: ByVariable, name: str) -> str | None:
+    """Return a variable's name as the study spells it."""
+    if name in variables:
+        return name
+    return next((spelled for spelled in variables if spelled.casefold() == name.casefold()), None)
+
+
+def _read_annotated(
+    observations: Sequence[Observation], subject: str, spellings: dict[str, str]
+) -> dict[str, str]:
+    """Return a subject's variables. Trials in one video share a row, which lists their values.
+
+    `spellings` maps case-folded names to those in the result, and gains the new ones.
+    """
     values = defaultdict[str, set[str]](set)
     focal = [part for part in observations if subject in part.coded_subjects]
     for observation in focal if subject and focal else observations:
         if observation.group:
-            values["group"].add(observation.group)
+            values[spellings.setdefault("group", "group")].add(observation.group)
         by_subject = observation.variables
         for name, value in {**by_subject.get("", {}), **by_subject.get(subject, {})}.items():
-            values[name].add(value)
+            values[spellings.setdefault(name.casefold(), name)].add(value)
     return {name: " | ".join(sorted(texts)) for name, texts in values.items()}

@@ -2,16 +2,16 @@
 
 import logging
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from datetime import timedelta
 
 import numpy as np
 from PIL import Image, ImageDraw, ImageFont
 
+from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.timed_events import Event
-from pipelines.io.colours import assign_colours
 from pipelines.io.errors import listed
 from pipelines.video.picture import FrameArray
 
@@ -34,13 +34,13 @@ class Panel:
     def __init__(
         self,
         events: Sequence[Event],
-        classes: Sequence[str],
+        colours: Mapping[str, str],
         observed: Sequence[Span],
         seconds: float,
         size: tuple[int, int],
     ) -> None:
         """Draw the timeline for a video of this height and width."""
-        self._colours, self._observed, self._seconds = assign_colours(classes), observed, seconds
+        self._colours, self._observed, self._seconds = colours, observed, seconds
         self._width, lanes = size[1], _assign_lanes(events)
         self._line_px = line_px = 2 * max(7, min(size) // 60)
         self.font = _choose_font({*map(_title, events)}, round(0.8 * line_px))
@@ -88,7 +88,9 @@ class Panel:
 
     def draw_tag(self, subject: str, current: Sequence[Event]) -> FrameArray:
         """Return an animal's name and behaviours, to be shown beside it."""
-        labels = dict.fromkeys(event.label for event in current if event.subject == subject)
+        labels = dict.fromkeys(
+            event.label for event in current if class_key(event.subject) == class_key(subject)
+        )
         text = " ".join(f"{subject}{': ' * bool(labels)}{', '.join(labels)}".split())
         width = round(self.font.getlength(text)) + 3 * self._gap_px
         image = Image.new("RGB", (width, self._line_px), PAPER)

@@ -27,6 +27,9 @@ from pipelines.video.frame_folders import JoinedFrames
 MAX_FRAME_PIXELS = 2**26  # twice 8K
 MAX_OPENING_BYTES = 2**30
 
+# The comment in the metadata of a labelled video, as `motion budget` writes it.
+LABELLED_SIGNATURE = "labelled by motion-pipelines"
+
 _JPEG = b"\xff\xd8"
 _MILLISECOND = Fraction(1, 1000)
 
@@ -37,6 +40,14 @@ def has_video_stream(path: Path) -> bool:
         with closing(MediaFile(path)) as file, file.open() as container:
             is_image = container.format.name.endswith("_pipe")
             return not is_image and any(stream.codec_context for stream in video_streams(container))
+    except PipelineError:
+        return False
+
+
+def is_labelled_video(path: Path) -> bool:
+    try:
+        with closing(MediaFile(path)) as file, file.open() as container:
+            return container.metadata.get("comment") == LABELLED_SIGNATURE
     except PipelineError:
         return False
 

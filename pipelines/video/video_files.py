@@ -183,7 +183,7 @@ def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEn
 
 
 def is_overlay(path: str, beside: Mapping[str, int], elsewhere: Collection[str] = ()) -> bool:
-    """Return whether a video is a tracker's overlay rendered from another video.
+    """Return whether a video is a labelled video, or a tracker's overlay of another video.
 
     `beside` counts the videos in its folder by lowercase stem; `elsewhere` has stems from other
     folders.
@@ -195,13 +195,19 @@ def is_overlay(path: str, beside: Mapping[str, int], elsewhere: Collection[str] 
     if match := _DEEPLABCUT_OVERLAY.fullmatch(stem):
         return any(name in beside or name in elsewhere for name in (match[1], f"{match[1]}_"))
     if match := _NAMED_OVERLAY.fullmatch(stem):
-        return match[1] in beside
+        return match[1] in beside or (stem.endswith("_labelled") and _is_labelled_video(path))
     # Ultralytics keeps the name, and writes AVI except on macOS.
     is_in_run = "runs/" in base and Path(path).parent.match(ULTRALYTICS_RUNS)
     if is_in_run or (extension == ".avi" and beside.get(stem, 0) > 1):
         labels = Path(path).with_name(ULTRALYTICS_FOLDER)
         return any(labels.glob(f"{glob.escape(Path(path).stem)}_*.txt"))
     return False
+
+
+def _is_labelled_video(path: str) -> bool:
+    from pipelines.video.media import is_labelled_video  # slow to import, and rarely needed
+
+    return os.path.isfile(path) and is_labelled_video(Path(path))
 
 
 def _is_preview(stem: str, beside: Collection[str]) -> bool:

@@ -1,10 +1,13 @@
 """Command: write a report of events in recordings, as `motion find` and `motion budget` do."""
 
+from collections import defaultdict
 from collections.abc import Sequence
-from itertools import chain
+from functools import partial
+from itertools import chain, product
 from pathlib import Path
 
 from pipelines.annotations.assumptions import Assumption, describe_assumptions
+from pipelines.annotations.intervals import without
 from pipelines.annotations.observation import Observation, observed_time
 from pipelines.annotations.skipped import Skipped, skipped_notes
 from pipelines.annotations.timed_events import Event
@@ -17,21 +20,22 @@ from pipelines.io.command import Output, run
 from pipelines.io.system import command_line
 from pipelines.io.threads import in_order, num_processors
 from pipelines.observations.budget_table import StudyBudget
-from pipelines.observations.caveats import needs_review
 from pipelines.observations.review_methods import describe_methods
+from pipelines.observations.caveats import needs_review, reviewed_time
 from pipelines.observations.time_budget import subjects_of, time_budget
 from pipelines.observations.variables import ByVariable
 from pipelines.web_pages.clips import rendered
-from pipelines.web_pages.ethogram import Timeline
+from pipelines.web_pages.ethogram import Lane, Timeline
+from pipelines.web_pages.recording_names import SharedPaths
 from pipelines.web_pages.recording_timelines import film, shared_parts
-from pipelines.web_pages.total_plots import MAX_LEVELS, plot_by_variable
+from pipelines.web_pages.variable_plots import MAX_LEVELS, plot_each_behaviour
 
 # Only this many recordings get an ethogram; all get a time budget.
 MAX_RECORDINGS = 40
 MAX_PREVIEWS = 18
 MAX_PLOTS = 4
 
-RESULTS_VERSION = 2
+RESULTS_VERSION = 3
 
 
 class BuildNewRecordingsPage(SearchedRecordings, kw_only=True):
@@ -45,13 +49,18 @@ def main(args: BuildNewRecordingsPage) -> None:
 
 
 def detections_report(
-    name: str, detections: Detections, variables: ByVariable | None = None, out: Path | None = None
+    name: str,
+    detections: Detections,
+    variables: ByVariable | None = None,
+    out: Path | None = None,
+    warnings: Sequence[str] = (),
 ) -> str:
     """Return the report of a model's detections, which are in the file `out`."""
     searched = detections.recordings
+    paths = SharedPaths([*(recording.video for recording in searched), *detections.skipped])
     events = [(one.video, event) for one in searched for event in one.events]
     least_confident = sorted(events, key=lambda pair: pair[1].probability)[:MAX_PREVIEWS]
-    budget = detections.to_budget()._replace(variables=variables or {})
+    budget = detections.to_budget()._replace(variables=variables or {}, warnings=warnings)
     timelines = [
         _timeline(observations, recording.events, budget.classes)
         for observations, recording in zip(budget.recordings, searched, strict=True)
@@ -61,10 +70,11 @@ def detections_report(
         name,
         budget,
         timelines,
+        paths,
         detections.notes(),
-        track_use=detections.track_use(len(searched)),
-        films=[*in_order(_preview, least_confident, num_processors())],
-        review_command=command_line(["motion", "label", str(out)]) if is_table else "",
+        track_use=[*map(paths.rewrite, detections.track_use(len(searched)))],
+        films=[*in_order(partial(_preview, paths), least_confident, num_processors())],
+        review_command=command_line(["motion", "label", paths.name(str(out))]) if is_table else "",
     )
 
 
@@ -77,14 +87,18 @@ def budget_report(
     by: str = "",
 ) -> str:
     """Return the report of the events in `source`. `by` selects the variable to plot."""
+    timelines = list_timelines(budget)
+    paths = SharedPaths([source, *skipped, *(timeline.name for timeline in timelines)])
+    sentences = describe_assumptions(assumptions, max_shown=len(assumptions))
     return _report(
         name,
         budget,
-        list_timelines(budget),
+        timelines,
+        paths,
         skipped_notes(skipped),
         by,
-        source=source,
-        assumptions=describe_assumptions(assumptions, max_shown=len(assumptions)),
+        source=paths.name(source),
+        assumptions=[*map(paths.rewrite, sentences)],
     )
 
 
@@ -99,6 +113,7 @@ def _report(
     name: str,
     budget: StudyBudget,
     timelines: Sequence[Timeline],
+    paths: SharedPaths,
     notes: Sequence[str],
     by: str = "",
     **more: object,
@@ -110,23 +125,26 @@ def _report(
     )
     verdicts = {(row.label, row.measure): row.verdict for row in caveats.validities}
     plotted = [by] if by else _list_factors(budget.variables)[:MAX_PLOTS]
+    shown = [
+        timeline._replace(name=paths.name(timeline.name)) for timeline in timelines[:MAX_RECORDINGS]
+    ]
     content = {
-        **shared_parts(timelines[:MAX_RECORDINGS], classes),
+        **shared_parts(shown, budget.colours, classes),
         **{"source": "", "films": [], "track_use": [], "assumptions": [], **more},
         "name": name,
         "classes": classes,
-        "notes": [*dict.fromkeys([*notes, *caveats.warnings])],
+        "notes": [*dict.fromkeys(map(paths.rewrite, [*notes, *caveats.warnings]))],
         "caveats": caveats,
         "methods": describe_methods(recordings, budget.criterion),
         "criterion": budget.criterion.describe(),
-        "plots": {variable: plot_by_variable(budget, variable) for variable in plotted},
+        "plots": {variable: plot_each_behaviour(budget, variable) for variable in plotted},
         "num_events": sum(len(part.events) for part in observations) - num_continued,
         "num_recordings": len(recordings),
-        "num_shown": min(len(timelines), MAX_RECORDINGS),
+        "num_shown": len(shown),
         "minutes": sum(timeline.seconds for timeline in timelines) / 60,
         "budgets": [
             (
-                parts[0].video,
+                paths.name(parts[0].video),
                 [*time_budget(parts, classes)],
                 verdicts if any(map(needs_review, parts)) else {},
             )
@@ -150,10 +168,10 @@ def _list_factors(variables: ByVariable) -> list[str]:
     ]
 
 
-def _preview(detection: tuple[str, DetectedEvent]) -> dict[str, str]:
+def _preview(paths: SharedPaths, detection: tuple[str, DetectedEvent]) -> dict[str, str]:
     video, event = detection
     caption = f"{event.label}, confidence {stated_percent(event.probability)} %"
-    return film(Path(video), video, event, caption)
+    return film(Path(video), paths.name(video), event, caption)
 
 
 def _timeline(
@@ -161,22 +179,18 @@ def _timeline(
     events: Sequence[Event | DetectedEvent],
     classes: Sequence[str],
 ) -> Timeline:
-    one = observations[0]
-    lanes = [
-        (
-            ": ".join(filter(None, [subject, label])),
-            [event for event in events if (event.subject, event.label) == (subject, label)],
-        )
-        for subject in subjects_of(observations)
-        for label in classes
-    ]
-    return Timeline(
-        one.video,
-        Path(one.video),
-        one.seconds,
-        [lane for lane in lanes if lane[1]],
-        observed_time(observations, None, None),
-    )
+    """Give each animal's behaviour a lane if it has a row in the budget, even without events."""
+    by_lane = defaultdict(list)
+    for event in events:
+        by_lane[event.subject, event.label].append(event)
+    lanes, reviewed = [], reviewed_time(observations)
+    for subject, label in product(subjects_of(observations), classes):
+        if observed := observed_time(observations, subject, label):
+            name = ": ".join(filter(None, [subject, label]))
+            unreviewed = without(observed, reviewed) if any(map(needs_review, observations)) else []
+            lanes.append(Lane(name, by_lane[subject, label], observed, unreviewed))
+    video = observations[0].video
+    return Timeline(video, Path(video), observations[0].seconds, lanes)
 
 
 if __name__ == "__main__":

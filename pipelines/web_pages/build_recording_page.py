@@ -25,12 +25,13 @@ from pipelines.events.learn_events import (
     tallies_of,
 )
 from pipelines.io.atomic import write_text
+from pipelines.io.colours import assign_colours
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.scores import score_text
 from pipelines.observations import metrics
 from pipelines.observations.totals import pair_totals
 from pipelines.web_pages.clips import rendered
-from pipelines.web_pages.ethogram import Timeline
+from pipelines.web_pages.ethogram import Lane, Timeline
 from pipelines.web_pages.previous_detector import compare_with_previous
 from pipelines.web_pages.recording_timelines import film, shared_parts, when
 from pipelines.web_pages.totals_section import render_totals
@@ -86,7 +87,9 @@ def main(args: BuildRecordingPage) -> None:
             pair_totals(read_validation(args.tested).pairs), "detected minus annotated"
         ),
         "budgets": budgets(tested, classes),
-        **shared_parts([timeline(args.root, one) for one in shown], classes),
+        **shared_parts(
+            [timeline(args.root, one) for one in shown], assign_colours(classes), classes
+        ),
         "track_use": track_use.lines,
         "tracks": track_stills(args.root, [one.path for one in shown], track_use.landmarks),
         "mistakes": mistakes(args.root, tested),
@@ -193,11 +196,11 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
 
 def timeline(root: Path, one: Tested) -> Timeline:
     lanes = [
-        (": ".join(filter(None, [subject, kind])), events)
+        Lane(": ".join(filter(None, [subject, kind])), events, one.evaluated)
         for subject, true, detected in one.by_subject()
         for kind, events in (("annotated", true), ("detected", detected))
     ]
-    return Timeline(one.path, root / one.path, one.seconds, lanes, one.evaluated)
+    return Timeline(one.path, root / one.path, one.seconds, lanes)
 
 
 def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:

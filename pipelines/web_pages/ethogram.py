@@ -1,28 +1,33 @@
 """The layout of an ethogram, and its SVG figure."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.timed_events import Event
 from pipelines.events.detector import DetectedEvent
-from pipelines.io.colours import assign_colours
-from pipelines.web_pages.svg import WIDTH_PX, Figure
+from pipelines.web_pages.recording_names import shorten_names
+from pipelines.web_pages.svg import LINE_PX, WIDTH_PX, Figure, text_width_px, wrap
 
 MAX_TICKS = 7
 TICK_SECONDS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 43200)
-NAMES_PX, LANE_PX, AROUND_LANES_PX = 150, 20, 76
-TRACK_PX = WIDTH_PX - NAMES_PX - 30
-LEGEND_COLUMNS = 6
+MAX_NAMES_PX, LANE_PX, AROUND_LANES_PX, MARGIN_PX = 280, 20, 56, 30
+OBSERVED_COLOUR, UNREVIEWED_COLOUR = "#e6e9ed", "#fbe3c4"
+
+
+class Lane(NamedTuple):
+    name: str
+    events: Sequence[Event | DetectedEvent]
+    observed: Sequence[Span]
+    unreviewed: Sequence[Span] = ()  # the observed time that only a model saw
 
 
 class Timeline(NamedTuple):
     name: str
     video: Path
     seconds: float
-    lanes: Sequence[tuple[str, Sequence[Event | DetectedEvent]]]
-    observed: Sequence[Span]
+    lanes: Sequence[Lane]
 
 
 def time_ticks(seconds: float) -> dict[int, str]:
@@ -53,36 +58,61 @@ def longest_first(events: Sequence[Event | DetectedEvent]) -> list[Event | Detec
     return sorted(events, key=lambda event: event.start - event.end)
 
 
-def draw_ethograms(timelines: Sequence[Timeline], classes: Sequence[str]) -> str:
-    """Return the ethograms as SVG, below a legend. Unobserved time is white."""
-    colours = assign_colours(classes)
-    top = LANE_PX * (1 + (len(colours) - 1) // LEGEND_COLUMNS) + 8
-    heights = [AROUND_LANES_PX + LANE_PX * len(timeline.lanes) for timeline in timelines]
-    figure, column_px = Figure(top + sum(heights)), TRACK_PX / LEGEND_COLUMNS
-    for index, (label, colour) in enumerate(colours.items()):
-        row, column = divmod(index, LEGEND_COLUMNS)
-        x, y = NAMES_PX + column * column_px, 8 + row * LANE_PX
-        figure.add("rect", x=x, y=y, width=12, height=12, fill=colour)
-        figure.text(x + 17, y + 11, label, "start", column_px - 20)
-    for timeline, height in zip(timelines, heights, strict=True):
-        figure.text(NAMES_PX, top + 20, timeline.name, "start", TRACK_PX)
-        y, px_per_second = top + 28, TRACK_PX / timeline.seconds
-        for name, events in timeline.lanes:
-            figure.text(NAMES_PX - 8, y + 13, name, "end", NAMES_PX - 12)
-            bars = [(*span, "#eef0f3") for span in timeline.observed]
-            bars += [
-                (event.start, event.end, colours[event.label]) for event in longest_first(events)
-            ]
-            for start, end, colour in bars:
-                x, width = NAMES_PX + start * px_per_second, max(1, (end - start) * px_per_second)
-                figure.add("rect", x=x, y=y, width=width, height=LANE_PX - 3, fill=colour)
-            y += LANE_PX
-        figure.line(NAMES_PX, y, NAMES_PX + TRACK_PX, y)
-        for time, text in time_ticks(timeline.seconds).items():
-            x = NAMES_PX + time * px_per_second
+def draw_ethograms(timelines: Sequence[Timeline], colours: Mapping[str, str]) -> str:
+    """Return the ethograms as SVG, on one time scale and below a legend."""
+    lanes = [lane for timeline in timelines for lane in timeline.lanes]
+    lines = {lane.name: wrap(lane.name, MAX_NAMES_PX) for lane in lanes}
+    left = MARGIN_PX + min(MAX_NAMES_PX, max(map(text_width_px, lines), default=0))
+    track_px = WIDTH_PX - left - MARGIN_PX
+    seconds = max((timeline.seconds for timeline in timelines), default=1)
+    px_per_second = track_px / seconds
+    lane_px = {name: LANE_PX + LINE_PX * (len(lines[name]) - 1) for name in lines}
+
+    legend = [*colours.items(), ("observed", OBSERVED_COLOUR)]
+    if any(lane.unreviewed for lane in lanes):
+        legend[-1:] = [("reviewed", OBSERVED_COLOUR), ("not reviewed", UNREVIEWED_COLOUR)]
+    corners = _lay_out_legend([name for name, _ in legend], left)
+    y = corners[-1][1] + LANE_PX
+    lanes_px = sum(lane_px[lane.name] for lane in lanes)
+    figure = Figure(y + AROUND_LANES_PX * len(timelines) + lanes_px + LANE_PX)
+    for (name, colour), (x, top) in zip(legend, corners, strict=True):
+        figure.add("rect", x=x, y=top, width=12, height=12, fill=colour)
+        figure.text(x + 17, top + 11, name, "start", track_px)
+
+    def draw_bar(start: float, end: float, top: float, height: float, colour: str) -> None:
+        x, width = left + start * px_per_second, max(1, (end - start) * px_per_second)
+        figure.add("rect", x=x, y=top, width=width, height=height, fill=colour)
+
+    titles = shorten_names(timeline.name for timeline in timelines)
+    for timeline in timelines:
+        figure.text(left, y + 20, titles[timeline.name], "start", track_px)
+        y += AROUND_LANES_PX / 2
+        for lane in timeline.lanes:
+            figure.paragraph(left - 8, y + 13, lines[lane.name], "end")
+            for start, end in lane.observed:
+                draw_bar(start, end, y, LANE_PX - 2, OBSERVED_COLOUR)
+            for start, end in lane.unreviewed:
+                draw_bar(start, end, y, LANE_PX - 2, UNREVIEWED_COLOUR)
+            for event in longest_first(lane.events):
+                draw_bar(event.start, event.end, y + 3, LANE_PX - 8, colours[event.label])
+            y += lane_px[lane.name]
+        figure.line(left, y, left + track_px, y)
+        for time, text in time_ticks(seconds).items():
+            x = left + time * px_per_second
             figure.line(x, y, x, y + 4)
             figure.text(x, y + 18, text)
-        unit = "min:s" if timeline.seconds < 3600 else "h:min:s"
-        figure.text(NAMES_PX + TRACK_PX / 2, y + 36, f"time ({unit})")
-        top += height
+        y += AROUND_LANES_PX / 2
+    figure.text(left + track_px / 2, y + 10, f"time ({'min:s' if seconds < 3600 else 'h:min:s'})")
     return figure.render()
+
+
+def _lay_out_legend(names: Sequence[str], left: float) -> list[tuple[float, float]]:
+    """Return the top left corner of each entry, in as many lines as they need."""
+    corners, x, y = [], left, 8.0
+    for name in names:
+        width = text_width_px(name) + 36
+        if x > left and x + width > WIDTH_PX:
+            x, y = left, y + LANE_PX
+        corners.append((x, y))
+        x += width
+    return corners

@@ -12,7 +12,6 @@ from pipelines.annotations.intervals import Span, without
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.calibration import stated_percent
 from pipelines.events.detector import DetectedEvent
-from pipelines.io.colours import assign_colours
 from pipelines.io.threads import in_order, num_processors
 from pipelines.video.decoding import TimedFrame
 from pipelines.video.film_strip import (
@@ -24,7 +23,14 @@ from pipelines.video.film_strip import (
 )
 from pipelines.video.tracker_names import is_track_file
 from pipelines.web_pages.clips import encoded, rendered
-from pipelines.web_pages.ethogram import Timeline, clock, draw_ethograms, longest_first, time_ticks
+from pipelines.web_pages.ethogram import (
+    UNREVIEWED_COLOUR,
+    Timeline,
+    clock,
+    draw_ethograms,
+    longest_first,
+    time_ticks,
+)
 
 STILL_SIZE = (135, 240)  # height, width in px
 PREVIEW_SIZE = (144, 192)
@@ -32,14 +38,20 @@ PREVIEW_SIZE = (144, 192)
 MIN_PREVIEW_SECONDS = 1.0
 
 
-def shared_parts(timelines: Sequence[Timeline], classes: Sequence[str]) -> Mapping[str, Markup]:
+def shared_parts(
+    timelines: Sequence[Timeline], colours: Mapping[str, str], classes: Sequence[str]
+) -> Mapping[str, Markup]:
     """Render the shared CSS and the ethograms, with user text escaped."""
-    colours = assign_colours(classes)
+    longest = max((timeline.seconds for timeline in timelines), default=1)
     content = {
         "classes": classes,
         "colours": [colours[name] for name in classes],
+        "unreviewed_colour": UNREVIEWED_COLOUR,
+        "has_unreviewed": any(lane.unreviewed for timeline in timelines for lane in timeline.lanes),
+        "longest": longest,
+        "ticks": time_ticks(longest),
         "recordings": [_ethogram(timeline, classes) for timeline in timelines],
-        "svg": draw_ethograms(timelines, classes),
+        "svg": draw_ethograms(timelines, colours),
     }
     templates = {"style": "recording_pages.css", "ethograms": "recording_timelines.html"}
     return {name: Markup(rendered(template, content)) for name, template in templates.items()}
@@ -50,11 +62,16 @@ def _ethogram(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:
         "name": timeline.name,
         "seconds": timeline.seconds,
         "lanes": [
-            (name, [_bar(event, timeline.seconds, classes) for event in longest_first(events)])
-            for name, events in timeline.lanes
+            {
+                "name": lane.name,
+                "bars": [
+                    _bar(event, timeline.seconds, classes) for event in longest_first(lane.events)
+                ],
+                "gaps": without([(0.0, timeline.seconds)], lane.observed),
+                "unreviewed": lane.unreviewed,
+            }
+            for lane in timeline.lanes
         ],
-        "ticks": time_ticks(timeline.seconds),
-        "gaps": without([(0.0, timeline.seconds)], timeline.observed),
         **_stills(timeline),
     }
 

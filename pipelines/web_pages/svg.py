@@ -1,11 +1,13 @@
 """Draw SVG figures with editable text. The small installation has no plotting library."""
 
 import math
+import textwrap
 from collections.abc import Sequence
 from xml.etree import ElementTree
 
 WIDTH_PX = 960
-FONT_PX = 13
+FONT_PX, LINE_PX = 13, 16
+CHARACTER_PX = 0.55 * FONT_PX
 SIGNATURE = "Drawn by motion-pipelines"
 INK, GREY = "#1b1e23", "#8a919c"
 
@@ -48,14 +50,27 @@ class Figure:
         angle: int = 0,
     ) -> None:
         """Write a line of text, in a smaller font if it would be wider than `room_px`."""
-        size = min(FONT_PX, room_px / (0.55 * max(1, len(text))))
+        size = min(FONT_PX, FONT_PX * room_px / text_width_px(text))
         element = self.add("text", x=x, y=y, text_anchor=anchor, font_size=size, fill=INK)
         element.text = text
         if angle:
             element.set("transform", f"rotate({angle} {x:.1f} {y:.1f})")
 
+    def paragraph(self, x: float, y: float, lines: Sequence[str], anchor: str = "middle") -> None:
+        for index, line in enumerate(lines):
+            self.text(x, y + index * LINE_PX, line, anchor)
+
     def render(self) -> str:
         return ElementTree.tostring(self._root, "unicode") + "\n"
+
+
+def text_width_px(text: str) -> float:
+    """Estimate the width of a line; the viewer chooses the font."""
+    return CHARACTER_PX * max(1, len(text))
+
+
+def wrap(text: str, room_px: float) -> list[str]:
+    return textwrap.wrap(text, max(1, int(room_px / CHARACTER_PX))) or [""]
 
 
 def choose_ticks(values: Sequence[float]) -> list[float]:

@@ -50,6 +50,21 @@ def test_each_frame_keeps_its_picture_and_shows_its_behaviours():
         assert pixels[10:40, 140:180].mean() == pytest.approx(50 * seconds, abs=3)
 
 
+def test_times_in_milliseconds_are_shown_in_their_frames():
+    write_film(Path("fast.mp4"), greys(21), "mpeg4", 30)
+    events = [Event(round(n / 30, 3), round((n + 3) / 30, 3), "groom") for n in (0, 7, 14)]
+
+    frames = labelled(events, "fast.mp4").values()
+
+    shown = [bool(classes_in(pixels[HEIGHT : HEIGHT + HEADER_PX])) for pixels in frames]
+    assert shown == [number % 7 < 3 for number in range(21)]
+
+
+def test_a_recording_that_is_only_named_like_a_labelled_video_counts():
+    write_film(Path("dye_labelled.mp4"), greys(5))
+    assert "dye_labelled.mp4" in [video.path for video in find_video_files(Path())]
+
+
 def test_frames_of_an_odd_size_keep_their_uneven_times():
     milliseconds = [0, 100, 150, 1200, 1300, 3500]
     write_film(Path("phone.mkv"), greys(6, (47, 333)), "ffv1", 10, "bgr0", milliseconds)
@@ -66,7 +81,7 @@ def test_an_animals_behaviour_is_shown_beside_it():
     rows = [f"{n},{name},{x},60,{x + 30},90" for n in range(40) for name, x in animals]
     Path("cage.csv").write_text("\n".join(["frame,subject,left,top,right,bottom", *rows]))
 
-    picture = labelled([Event(1, 2, "groom", "a"), Event(1, 2, "rear", "b")], "cage.mp4")[1.5][:120]
+    picture = labelled([Event(1, 2, "groom", "a"), Event(1, 2, "rear", "B")], "cage.mp4")[1.5][:120]
 
     assert [classes_in(half) for half in np.hsplit(picture, 2)] == [["groom"], ["rear"]]
 
@@ -85,11 +100,13 @@ def test_only_a_labelled_video_is_replaced(name):
 
 
 def test_a_labelled_video_is_not_taken_for_a_recording_without_a_warning(caplog):
+    Path("talk").mkdir()
     labelled()
+    labelled(out="talk" / OUT)
     assert [video.path for video in find_video_files(Path())] == ["day9.mp4"]
     assert not caplog.text
 
-    labelled(out=Path("talk.mp4"))
+    labelled(out=Path("talk/talk.mp4"))
 
     assert "talk.mp4" in caplog.text
 

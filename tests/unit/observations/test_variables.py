@@ -10,6 +10,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from pipelines import PipelineError, time_budget
+from pipelines.annotations.sheets import EventFile
 from pipelines.observations.variables import VariableTable
 from tests.searches import searched, write_search
 
@@ -56,6 +57,57 @@ def test_a_missing_row_is_named_and_no_column_is_replaced(caplog):
     assert "new/b.avi, hen" in caplog.text
 
 
+def test_a_table_without_a_key_is_offered_both():
+    with pytest.raises(PipelineError, match=r"video.*subject.*chick_id"):
+        budget("chick_id,diet\nc1,grain\n")
+
+
+def test_a_row_of_another_folder_is_used_only_if_the_recording_may_have_moved(caplog):
+    assert "".join(budget("video,dose\na,1\nold/b.avi,2\n")["dose"]) == "1122"
+    assert "old/b.avi" in caplog.text
+    assert "".join(budget("video,dose\nnew/a,1\nold/b.avi,2\n")["dose"].dropna()) == "11"
+
+    searched("old/b.avi")
+
+    assert "".join(budget("video,dose\na,1\nold/b,2\n")["dose"].dropna()) == "11"
+
+
+@pytest.mark.parametrize("row", ["chick,,3", ",chick,3", "a,chick,3"])
+def test_a_row_without_a_budget_is_named_unless_it_was_deselected(caplog, row):
+    budget(f"video,subject,dose\na,,1\nnew/b.avi,,2\n{row}\n", "out.csv", recordings="a")
+
+    for text in (caplog.text, Path("out.html").read_text(encoding="utf-8")):
+        assert "chick" in text
+        assert "b.avi" not in text
+
+
+def test_the_variables_may_be_a_dataframe():
+    mice = pd.DataFrame({"subject": ["hen", "cock"], "dose": [1e-9, 2], "sex": ["f", None]})
+
+    for frame in (mice, mice.set_index("subject")):
+        result = time_budget("events.csv", variables=frame)
+        assert result["dose"].tolist() == ["1e-09", "2"] * 2
+        assert result["sex"].isna().tolist() == [False, True] * 2
+    with pytest.raises(PipelineError, match="variables"):
+        time_budget("events.csv", variables={"hen": 1})
+
+
+def test_numbers_stay_numbers_and_escaped_text_is_named(caplog):
+    budget("video,day,genotype\na,-1,-/-\nb,+7,=1+1\n", "out.csv")
+
+    values = pd.read_csv("out.csv")[["day", "genotype"]].drop_duplicates()
+    assert values.to_numpy().tolist() == [[-1, "'-/-"], [7, "'=1+1"]]
+    assert "-/-" in caplog.text
+
+
+def test_a_variables_name_is_case_insensitive():
+    pd.read_csv("events.csv").assign(Treatment=[*"xxyy"]).to_csv("events.csv", index=False)
+
+    result = budget("video,treatment\na,z\n", "figure.svg", by="TREATMENT")
+
+    assert result.iloc[:, 14:].to_dict("list") == {"treatment": [*"zzyy"]}
+
+
 def test_values_that_differ_in_case_stay_apart_with_a_warning(caplog):
     assert {*budget("video,genotype\na,Aa\nb,aa\n")["genotype"]} == {"Aa", "aa"}
     assert "Aa and aa" in caplog.text
@@ -74,7 +126,7 @@ def test_values_survive_any_separator_and_encoding(values, separator, encoding):
     frame = pd.DataFrame({"Dose (mg)": values, "video": ["a", "b"]})
     frame.to_csv("table.csv", sep=separator, encoding=encoding, index=False)
 
-    table = VariableTable(Path("table.csv"), videos)
+    table = VariableTable(EventFile(Path("table.csv")), videos)
 
     assert [table.look_up(video, "")["Dose (mg)"] for video in videos] == values
 
@@ -96,7 +148,7 @@ def test_figures_are_svg_with_text_and_replace_no_other_file():
     table = "video,dose\na,<b>\nb,R&D\n"
     for options, texts in (
         ({"by": "dose"}, {"<b>", "R&D"}),
-        ({"recordings": "b"}, {"new/b.avi", "hen: rear"}),
+        ({"recordings": "b"}, {"b.avi", "hen: rear"}),
     ):
         budget(table, "figure.svg", **options)
         assert texts <= {*ElementTree.parse("figure.svg").getroot().itertext()}

@@ -1,0 +1,51 @@
+"""Names of recordings in reports and figures. These get shared, and a path may name its user."""
+
+import os
+import re
+from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path, PureWindowsPath
+
+
+def shorten_names(videos: Iterable[str]) -> dict[str, str]:
+    """Name each recording by its file, and by as many folders as tell it from its namesakes.
+
+    >>> [*shorten_names(["C:/anna/week1/m1.mp4", "C:/anna/week2/m1.mp4", "new/m2.mp4"]).values()]
+    ['week1/m1.mp4', 'week2/m1.mp4', 'm2.mp4']
+    """
+    parts = {video: video.replace("\\", "/").split("/") for video in videos}
+    endings = {
+        video: ["/".join(names[start:]) for start in reversed(range(len(names)))]
+        for video, names in parts.items()
+    }
+    counts = Counter(ending for of_video in endings.values() for ending in of_video)
+    return {
+        video: next((ending for ending in of_video if counts[ending] == 1), video)
+        for video, of_video in endings.items()
+    }
+
+
+class SharedPaths:
+    """Rewrites absolute paths: from the working folder on, or else as `shorten_names` does."""
+
+    def __init__(self, paths: Iterable[str]) -> None:
+        folder = Path.cwd()
+        self._prefixes = (f"{folder.as_posix()}/", f"{folder}{os.sep}") if folder.name else ()
+        self._outside = {
+            path: name
+            for path, name in shorten_names(paths).items()
+            if PureWindowsPath(path).root and not path.startswith(self._prefixes)
+        }
+
+    def name(self, path: str) -> str:
+        return self._outside.get(path) or self._strip_folder(path)
+
+    def rewrite(self, sentence: str) -> str:
+        for path, name in self._outside.items():
+            sentence = sentence.replace(path, name)
+        return self._strip_folder(sentence)
+
+    def _strip_folder(self, text: str) -> str:
+        for prefix in self._prefixes:
+            text = re.sub(rf"(?<![\w.]){re.escape(prefix)}", "", text)
+        return text

@@ -38,11 +38,13 @@ def write_papers_datasets(root: Path) -> None:
     _touch(root / "weights/resnet50.pth")
 
 
-def papers_plan(folder: Path) -> Plan:
+def papers_plan(folder: Path, **config) -> Plan:
     """The plan of the shipped configuration in a folder whose `data` has these datasets."""
     write_papers_datasets(folder / "data")
     few = {name: {"num_shards": 1} for name in ("ucf101", "hmdb51", "kinetics400", "ssv2", "ava")}
-    return Plan(read_settings({"datasets": few}, ROOT / "workflow"), ROOT / "workflow/tables")
+    return Plan(
+        read_settings({"datasets": few} | config, ROOT / "workflow"), ROOT / "workflow/tables"
+    )
 
 
 def _hmdb51() -> dict[str, str]:

@@ -47,7 +47,7 @@ mosi_finetuning: &mosi_finetuning
     finetuning: &mosi_training
       trainable: all
       colour: {brightness: 0.5, contrast: 0.5, saturation: 0.5, hue: 0.25, probability: 1.0, grey_probability: 0.3, grey_first: true}
-    # The crop spans the shorter side: the released numbers need TEST_SCALE 112 (TAdaConv, issue 18).
+    # At full size, the setup mosi_finetuning adds the official code's training crops and test scale.
     test: {<<: *ten_clips, window: short_side}
 mosi_finetuning_code: # every 4th frame, configs/projects/mosi
   evaluation: {<<: *mosi, clips: {num_frames: 16, stride: 4}}
@@ -69,8 +69,8 @@ mosi_frozen_4:
 mosi_frozen_5: # all of a ResNet's stages
   evaluation: {<<: *mosi, finetuning: {<<: *mosi_training, trainable: linear_probe}}
 # MoDist section 4.2, Table 2: 32 frames, every 8th; 10 clips x 3 crops, the "standard" test of SlowFast.
-# There training crops are 224 px of frames whose shorter side is 256 to 320, and test crops are 256 px. In a linear
-# probe the backbone's batch norm statistics are still updated, since SlowFast leaves FROZEN_BN off.
+# There training crops are 224 px of frames whose shorter side is 256 to 320, and test crops are 256 px. On UCF101
+# and HMDB51, the setup modist_training has the authors' crops instead. Their probe freezes batch norm, [S].
 modist_full:
   evaluation: &modist_full
     clips: &modist_32x8 {num_frames: 32, stride: 8, crop_scales: [0.875, 0.8235, 0.7778, 0.7368, 0.7]}
@@ -79,7 +79,7 @@ modist_full:
 modist_linear:
   evaluation:
     clips: *modist_32x8
-    finetuning: &modist_linear {trainable: linear_probe, frozen_statistics: updated}
+    finetuning: &modist_linear {trainable: linear_probe, frozen_statistics: kept}
     test: *ten_times_three
 modist_linear_8x8: # Table 3: 8 frames, every 8th
   evaluation:

@@ -20,7 +20,7 @@ from torch.utils.data import Dataset
 
 from pipelines.clips.clip_dataset import Item, SampleKey, check_stored
 from pipelines.clips.sampling import COUNTED_FPS
-from pipelines.clips.transforms import Crop, rgb_clips, training_crop
+from pipelines.clips.transforms import Crop, Window, rgb_clips, training_crop
 from pipelines.io.arrays import DoubleArray, IntArray
 from pipelines.io.errors import DatasetError
 from pipelines.settings.clips import ClipConfig
@@ -123,11 +123,11 @@ def centred_indices(
     return np.clip(indices, 0, video_frames - 1)
 
 
-def cropped_boxes(boxes: DoubleArray, crop: Crop, size: tuple[int, int]) -> DoubleArray:
+def cropped_boxes(boxes: DoubleArray, crop: Crop | Window, size: tuple[int, int]) -> DoubleArray:
     """Convert boxes (M, 4) to fractions of a crop, clipped; boxes outside it become empty."""
     scale = np.array([size[1], size[0], size[1], size[0]], dtype=np.float64)
     corner = np.array([crop.left, crop.top, crop.left, crop.top], dtype=np.float64)
-    cropped = np.clip((boxes * scale - corner) / crop.side, 0, 1)
+    cropped = np.clip((boxes * scale - corner) / np.tile([crop.width, crop.height], 2), 0, 1)
     if crop.is_flipped:
         cropped = np.stack(
             [1 - cropped[:, 2], cropped[:, 1], 1 - cropped[:, 0], cropped[:, 3]], axis=1

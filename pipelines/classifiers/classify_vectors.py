@@ -58,6 +58,7 @@ def main(args: ClassifyVectors) -> None:
         args.validation.fraction if args.role == "validation" else 0.0,
         args.seed,
         args.labels,
+        args.validation.by_group,
     )
     kind = "vectors" if args.svm.vectors == "sketched" else "fisher_vectors"
     vectors = {

@@ -102,7 +102,13 @@ def classify(
         volumes = {key: volume for key, volume in volumes.items() if key in looks}
     held_out = args.validation.fraction if args.role == "validation" else 0.0
     videos = read_labelled_videos(
-        args.manifest, args.split, volumes, held_out, args.seed, args.labels
+        args.manifest,
+        args.split,
+        volumes,
+        held_out,
+        args.seed,
+        args.labels,
+        args.validation.by_group,
     )
     labelled = {*videos.train, *videos.validation, *videos.test}
     pool_ids, digests = set[str](), set[str]()

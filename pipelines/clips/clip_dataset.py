@@ -31,6 +31,7 @@ from torch.utils.data import DataLoader, Dataset, default_collate, default_conve
 from pipelines.clips.sampling import ClipFrames, clip_frames, random_starts, uniform_starts
 from pipelines.clips.transforms import (
     Crop,
+    Window,
     centre_crop,
     flow_clips,
     flow_input,
@@ -122,7 +123,7 @@ class ClipReader:
         """Return the centre crop, used when there is no random cropping."""
         size, config = self.size(video_id), self.config
         # Networks trained with multi-scale crops are evaluated on the full shorter side.
-        return centre_crop(size, min(size) if config.crop_scales else config.crop_px)
+        return centre_crop(size, min(size) if config.has_resized_crops else config.crop_px)
 
     def clip_frames(self, video_id: str, rng: np.random.Generator | None = None) -> ClipFrames:
         """Return the frame offsets of one clip; `rng` is only used for random sampling."""
@@ -137,7 +138,7 @@ class ClipReader:
         self,
         video_id: str,
         starts: IntArray,
-        crops: Sequence[Crop],
+        crops: Sequence[Crop | Window],
         rng: np.random.Generator | None = None,
         raw: bool = False,
     ) -> Item:
@@ -169,13 +170,13 @@ class ClipReader:
         return item if raw else normalise_clips(item, config)
 
     def _motion_maps(
-        self, store: EdgeStore, video_id: str, indices: IntArray, crop: Crop
+        self, store: EdgeStore, video_id: str, indices: IntArray, crop: Crop | Window
     ) -> FloatArray:
         """Return one clip's maps (C, T, S, S), which may be stored at another size than frames."""
         maps = store.read(video_id, np.maximum(indices, store.first_frame)).swapaxes(0, 1)
         scale = np.divide(maps.shape[2:], self.size(video_id))
         top, left = np.floor(scale * (crop.top, crop.left)).astype(int)
-        height, width = np.ceil(scale * crop.side).astype(int)
+        height, width = np.ceil(scale * (crop.height, crop.width)).astype(int)
         windows, size = (
             maps[..., top : top + height, left : left + width],
             (self.config.crop_px,) * 2,
@@ -260,7 +261,9 @@ class ViewDataset(Dataset[Item]):
             # Use one crop size for all videos, even if their frame sizes differ.
             side = min(self._reader.size(videos[0]))
             self._reader.config = msgspec.structs.replace(config, crop_px=side)
-        default_views = ViewsConfig(window="short_side") if config.crop_scales else ViewsConfig()
+        default_views = (
+            ViewsConfig(window="short_side") if config.has_resized_crops else ViewsConfig()
+        )
         self._views = views or msgspec.structs.replace(default_views, num_clips=num_clips)
         self._videos, self._seed, self._raw = list(videos), seed, raw
 
@@ -295,6 +298,8 @@ def view_starts(
 def view_crops(views: ViewsConfig, size: tuple[int, int], crop_px: int) -> list[Crop]:
     """Return the test crops for frames of `size` (height, width) px."""
     side = crop_px if views.window == "crop" else min(size)
+    if views.window == "short_side":
+        side = max(1, int(side * views.scale))
     return spread_crops(size, side, views.num_crops)
 
 

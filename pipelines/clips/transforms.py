@@ -9,6 +9,7 @@
 """
 
 import functools
+import math
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
@@ -26,6 +27,8 @@ from pipelines.settings.clips import ClipConfig
 Frames = NDArray[np.uint8] | Sequence[NDArray[np.uint8]]
 # Added to the divisor when standardising flow, so that noise in static clips is not amplified.
 FLOW_NOISE_PX = 0.01
+# Crop attempts before falling back to a centre crop, as in torchvision.
+MAX_TRIES = 10
 
 
 class Crop(NamedTuple):
@@ -36,15 +39,37 @@ class Crop(NamedTuple):
     side: int
     is_flipped: bool
 
+    @property
+    def height(self) -> int:
+        return self.side
 
-def training_crop(rng: np.random.Generator, size: tuple[int, int], config: ClipConfig) -> Crop:
-    """Sample a `random_crop`, with a side chosen uniformly from `crop_scales` if they are set.
+    @property
+    def width(self) -> int:
+        return self.side
+
+
+class Window(NamedTuple):
+    """Rectangular crop in px, with a horizontal flip flag."""
+
+    top: int
+    left: int
+    height: int
+    width: int
+    is_flipped: bool
+
+
+def training_crop(
+    rng: np.random.Generator, size: tuple[int, int], config: ClipConfig
+) -> Crop | Window:
+    """Sample the `resized_crop`, or else a square whose side is one of `crop_scales`, if any.
 
     Scales are fractions of the shorter side. Video LA (section 4.2) follows Hara et al. with scales
     from 1 to 0.5 in factors of 0.8409: MultiScaleRandomCrop in pvtokmakov/video_cluster at e8b6b4c,
     LocalAggregation/src/datasets/spatial_transforms.py. That code rounds a continuous position,
     while this samples an integer one.
     """
+    if ranges := config.resized_crop:
+        return random_window(rng, size, ranges.area, ranges.ratio, config.horizontal_flip)
     side = config.crop_px
     if config.crop_scales:
         side = int(min(size) * config.crop_scales[int(rng.integers(len(config.crop_scales)))])
@@ -62,6 +87,41 @@ def random_crop(
     # Three scalar calls of `rng.integers` are twice as fast as one vectorised call.
     top, left, coin = (int(rng.integers(count)) for count in (rows + 1, columns + 1, 2))
     return Crop(top, left, side, is_flipping and coin == 1)
+
+
+def random_window(
+    rng: np.random.Generator,
+    size: tuple[int, int],
+    area: tuple[float, float],
+    ratio: tuple[float, float],
+    is_flipping: bool,
+) -> Window:
+    """Sample a random resized crop, flipped with probability 0.5 if `is_flipping`.
+
+    The relative area is uniform in `area`, and width / height log-uniform in `ratio`. After
+    `MAX_TRIES` failures, the largest centre crop with a valid ratio is used. The same random
+    numbers are always consumed.
+    """
+    area_uniforms, ratio_uniforms = rng.random((2, MAX_TRIES))
+    down, right, coin = rng.random(3).tolist()
+    low, high = math.log(ratio[0]), math.log(ratio[1])
+    ratios = np.exp(low + (high - low) * ratio_uniforms)
+    is_flipped = is_flipping and coin < 0.5
+    for uniform, aspect in zip(area_uniforms.tolist(), ratios.tolist(), strict=True):
+        covered = (area[0] + (area[1] - area[0]) * uniform) * size[0] * size[1]
+        height, width = round(math.sqrt(covered / aspect)), round(math.sqrt(covered * aspect))
+        if 1 <= height <= size[0] and 1 <= width <= size[1]:
+            top, left = int(down * (size[0] - height + 1)), int(right * (size[1] - width + 1))
+            return Window(top, left, height, width, is_flipped)
+    return _centre_window(size, ratio)._replace(is_flipped=is_flipped)
+
+
+def _centre_window(size: tuple[int, int], ratio: tuple[float, float]) -> Window:
+    """Return the largest centred window with an allowed aspect ratio."""
+    shape = min(max(size[1] / size[0], ratio[0]), ratio[1])
+    height = min(size[0], max(1, round(size[1] / shape)))
+    width = min(size[1], max(1, round(size[0] * shape)))
+    return Window((size[0] - height) // 2, (size[1] - width) // 2, height, width, False)
 
 
 def centre_crop(size: tuple[int, int], side: int) -> Crop:
@@ -85,21 +145,27 @@ def spread_crops(size: tuple[int, int], side: int, count: int) -> list[Crop]:
     return [middle._replace(left=start) for start in starts]
 
 
-def resized_window(frames: Frames, crop: Crop, side: int) -> NDArray[np.uint8]:
+def _slices(crop: Crop | Window) -> tuple[slice, slice]:
+    return slice(crop.top, crop.top + crop.height), slice(crop.left, crop.left + crop.width)
+
+
+def resized_window(frames: Frames, crop: Crop | Window, side: int) -> NDArray[np.uint8]:
     """Crop and resize frames to ``(T, side, side, 3)``, without flipping.
 
     Resizing is bilinear with antialiasing, as in PIL.
     """
-    rows, columns = (slice(start, start + crop.side) for start in (crop.top, crop.left))
+    rows, columns = _slices(crop)
     window = np.array([frame[rows, columns] for frame in frames])
-    if crop.side == side:
+    if crop.height == crop.width == side:
         return window
     pixels = torch.from_numpy(window).permute(0, 3, 1, 2)
     scaled = functional.interpolate(pixels, size=(side, side), mode="bilinear", antialias=True)
     return scaled.permute(0, 2, 3, 1).numpy()
 
 
-def rgb_clips(clips: Sequence[Frames], crops: Sequence[Crop], side: int) -> NDArray[np.uint8]:
+def rgb_clips(
+    clips: Sequence[Frames], crops: Sequence[Crop | Window], side: int
+) -> NDArray[np.uint8]:
     """Crop, flip and resize RGB clips to raw clips of `side` px."""
     raw = np.empty((len(clips), 3, len(clips[0]), side, side), np.uint8)
     for planes, clip, crop in zip(raw, clips, crops, strict=True):
@@ -129,11 +195,11 @@ def _rgb_constants(mean: Sequence[float], std: Sequence[float], device: torch.de
     return torch.stack([1 / (255 * deviations), means / deviations]).float().to(device)
 
 
-def flow_clips(clips: Iterable[NDArray[Any]], crops: Sequence[Crop]) -> NDArray[Any]:
+def flow_clips(clips: Iterable[NDArray[Any]], crops: Sequence[Crop | Window]) -> NDArray[Any]:
     """Crop and flip flow clips to raw clips. Flipping also negates the horizontal component."""
     windows = [
-        clip[:, :, top : top + side, left : left + side].transpose(1, 0, 2, 3)
-        for clip, (top, left, side, _) in zip(clips, crops, strict=True)
+        clip[:, :, *_slices(crop)].transpose(1, 0, 2, 3)
+        for clip, crop in zip(clips, crops, strict=True)
     ]
     raw = np.array(windows)
     for clip, crop in zip(raw, crops, strict=True):

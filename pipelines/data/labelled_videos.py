@@ -113,8 +113,9 @@ def read_labelled_videos(
     fraction: float,
     seed: int,
     labels: LabelsConfig = ALL_LABELS,
+    by_group: bool = True,
 ) -> LabelledVideos:
-    """Read a split, select its labels, and hold out a fraction of their groups for validation.
+    """Read a split, select its labels, and hold out a fraction of them for validation.
 
     The selection depends neither on `fraction` nor on `usable`, so all methods get the same labels.
     """
@@ -132,7 +133,7 @@ def read_labelled_videos(
         raise DatasetError(f"{manifest}: split {split} has no usable training video")
     classes = tuple(sorted({str(video.label) for video in [*train, *test]}))
     position = {name: index for index, name in enumerate(classes)}
-    remaining, held_out = hold_out(labelled, 0.0 if labels.test_clips else fraction, seed)
+    remaining, held_out = hold_out(labelled, 0.0 if labels.test_clips else fraction, seed, by_group)
     return LabelledVideos(
         classes=classes,
         train=_ids(remaining),

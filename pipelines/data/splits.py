@@ -56,21 +56,22 @@ def percent_of(video_id: str) -> float:
 
 
 def hold_out(
-    videos: Sequence[AnyVideo], fraction: float, seed: int
+    videos: Sequence[AnyVideo], fraction: float, seed: int, by_group: bool = True
 ) -> tuple[list[AnyVideo], list[AnyVideo]]:
     """Split videos into training and validation sets, stratified by class and keeping groups.
 
-    A video without a group is its own group. Groups are added greedily in random order, first while
-    they bring the class counts closer to `fraction`, then while they bring the total closer. No
-    class loses its last training video, so the validation set is empty if every choice would cause
-    that. The result depends on the seed and the set of videos, not their order. A missing label
-    counts as a class.
+    A video is its own group if it has none, or if `by_group` is false.
+
+    Groups are added greedily in random order, first while they bring the class counts closer to
+    `fraction`, then while they bring the total closer. No class loses its last training video, so
+    the validation set is empty if every choice would cause that. The result depends on the seed and
+    the set of videos, not their order. A missing label counts as a class.
 
     MotionFit (section 4.2) holds out about 10 % of the training videos.
     """
     if fraction == 0:
         return list(videos), []
-    units = _shuffled_units(videos, seed)
+    units = _shuffled_units(videos, seed, by_group)
     totals = Counter(video.label for video in videos)
     selected = _choose_units([counts for counts, _ in units], totals, fraction)
     validation = {video_id for index in selected for video_id in units[index][1]}
@@ -118,11 +119,14 @@ def draw_folds(
     return fold_of
 
 
-def _shuffled_units(videos: Sequence[Video], seed: int) -> list[tuple[ClassCounts, list[str]]]:
+def _shuffled_units(
+    videos: Sequence[Video], seed: int, by_group: bool = True
+) -> list[tuple[ClassCounts, list[str]]]:
     """Return (class counts, ids) for each group, in random order."""
     members: dict[tuple[bool, str], list[Video]] = defaultdict(list)
     for video in videos:
-        members[(video.group is None, video.group or video.video_id)].append(video)
+        group = video.group if by_group else None
+        members[(group is None, group or video.video_id)].append(video)
     keys = sorted(members)
     order = np.random.default_rng(seed).permutation(len(keys))
     units = [members[keys[index]] for index in order]

@@ -38,6 +38,7 @@ def main(args: TestModel) -> None:
         args.validation.fraction,
         args.seed,
         args.labels,
+        args.validation.by_group,
     )
     video_ids = scored_videos(videos, args.role, args.manifest, args.split)
     model, meta = load_classifier(args.model, "finetune")

@@ -151,6 +151,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         config["validation"]["fraction"] if networks else 0.0,
         int(trained["seed"]),
         msgspec.convert(config["labels"], LabelsConfig),
+        config.get("validation", {}).get("by_group", True),
     ).train
     return TrainedRun(
         folder=folder,

@@ -37,6 +37,8 @@ BACKBONES: dict[str, Callable[[int], Backbone]] = {
     "r3d-34": partial(r3d_18, depths=(3, 4, 6, 3)),
     "slow-r18": slow_r18,
     "slow-r50": slow_r50,
+    "modist-r18": partial(slow_r18, stem_stride=2),
+    "modist-r50": partial(slow_r50, stem_stride=2),
     "motion-r50": motion_r50,
     "motion-r50-stacked": partial(motion_r50, stack_frames=True),
     "s3d": s3d,

@@ -97,6 +97,9 @@ COUNTERPARTS: dict[str, dict[str, Counterpart]] = {
     },
     "mmaction2": {
         "slow-r50": Counterpart(_SLOW_ONLY | {"conv1_kernel": (5, 7, 7)}, _MMACTION2_RESNET),
+        "modist-r50": Counterpart(
+            _SLOW_ONLY | {"conv1_kernel": (5, 7, 7), "conv1_stride_t": 2}, _MMACTION2_RESNET
+        ),
         "motion-r50": Counterpart(
             _SLOW_ONLY | {"base_channels": 8, "inflate": (0, 0, 0, 0)}, _MMACTION2_RESNET
         ),

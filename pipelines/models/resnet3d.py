@@ -129,11 +129,11 @@ def r3d_18(in_channels: int, depths: Stages = (2, 2, 2, 2)) -> Backbone:
     )
 
 
-def slow_r50(in_channels: int) -> Backbone:
+def slow_r50(in_channels: int, stem_stride: int = 1) -> Backbone:
     """Build SlowOnly R3D-50, MoDist's visual pathway, with a 5 x 7 x 7 stem; D = 2048.
 
-    31,672,128 parameters with 3 input channels. There is no temporal stride, as in SlowFast's slow
-    pathway; our copy of MoDist's Table 1 is truncated and does not confirm this.
+    31,672,128 parameters with 3 input channels. The stem's temporal stride is 1 in SlowFast's slow
+    pathway, and 2 in MoDist's code (amazon-science/self-supervised-maclr, configs/UCF101).
     """
     return _resnet(
         in_channels,
@@ -141,11 +141,12 @@ def slow_r50(in_channels: int) -> Backbone:
         depths=(3, 4, 6, 3),
         widths=WIDTHS,
         stem_kernel=(5, 7, 7),
+        stem_stride=stem_stride,
         temporal_kernels=(1, 1, 3, 3),
     )
 
 
-def slow_r18(in_channels: int) -> Backbone:
+def slow_r18(in_channels: int, stem_stride: int = 1) -> Backbone:
     """Build the SlowOnly R3D-18 of MoDist's ablations, with a 5 x 7 x 7 stem; D = 512.
 
     20,061,504 parameters with 3 input channels. The paper does not specify the blocks. As in
@@ -158,6 +159,7 @@ def slow_r18(in_channels: int) -> Backbone:
         depths=(2, 2, 2, 2),
         widths=WIDTHS,
         stem_kernel=(5, 7, 7),
+        stem_stride=stem_stride,
         temporal_kernels=(1, 1, 3, 3),
     )
 
@@ -187,6 +189,7 @@ def _resnet(
     temporal_kernels: Stages,
     temporal_strides: Stages = (1, 1, 1, 1),
     stem_kernel: Triple = (1, 7, 7),
+    stem_stride: int = 1,
     pool_kernel: Triple = (1, 3, 3),
     eps: float = 1e-5,
     rule: Rule = he_fan_out,
@@ -194,13 +197,13 @@ def _resnet(
 ) -> Backbone:
     """Build a stem and four stages with spatial strides 1, 2, 2, 2.
 
-    The stem has width `widths[0]` and stride (1, 2, 2). Its max pooling has stride 2 along each
-    axis whose kernel size is 3.
+    The stem has width `widths[0]` and stride (`stem_stride`, 2, 2). Its max pooling has stride 2
+    along each axis whose kernel size is 3.
     """
     channels, num_stacked = widths[0], STACKED_FRAMES if stack_frames else 1
     stem = nn.Sequential(
         *([StackFrames()] if stack_frames else []),
-        convolution(in_channels * num_stacked, channels, stem_kernel, (1, 2, 2)),
+        convolution(in_channels * num_stacked, channels, stem_kernel, (stem_stride, 2, 2)),
         nn.BatchNorm3d(channels, eps=eps),
         nn.ReLU(inplace=True),
         nn.MaxPool3d(

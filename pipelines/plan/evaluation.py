@@ -3,6 +3,7 @@
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.plan import training
 from pipelines.plan.flow import clip_stores
+from pipelines.plan.networks import network_stage
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained
 from pipelines.plan.stage import Stage, addressed, label_version
@@ -80,7 +81,8 @@ def finetune(plan: Plan, target: str, method: str, split: str, seed: int) -> Sta
     settings = plan.training(preset, f"evaluation.methods.{method}", "appearance", CLIPS)
     settings |= plan.sections(preset, "evaluation.labels") | {"split": split, "seed": seed}
     made_from |= label_version(plan.labels(preset), settings["validation"]["fraction"])
-    return Stage(settings, init_from=initial_model(plan, target, method, split, seed), **made_from)
+    stage = Stage(settings, init_from=initial_model(plan, target, method, split, seed), **made_from)
+    return network_stage(plan, preset, stage)
 
 
 @addressed(FOLDER)
@@ -91,11 +93,12 @@ def test_model(plan: Plan, target: str, method: str, split: str, seed: int, role
     section = f"training.{method}" if method in TEACHERS else "evaluation"
     if role == "validation" and plan.labels(plan.preset(target), section).is_limited:
         settings |= plan.sections(plan.preset(target), f"{section}.labels")
-    return Stage(
+    stage = Stage(
         settings | {"split": split, "role": role, "seed": seed},
         model=tested_model(plan, target, method, split, seed),
         **_stores(plan, target, "flow" if method == "motion_teacher" else "rgb", clips=clips),
     )
+    return network_stage(plan, plan.preset(target), stage)
 
 
 def _from_initial(plan: Plan, target: str, method: str, split: str, seed: int, *more: str) -> Stage:
@@ -103,7 +106,8 @@ def _from_initial(plan: Plan, target: str, method: str, split: str, seed: int, *
     settings = plan.sections(plan.preset(target), CLIPS, *more) | {"split": split, "seed": seed}
     settings["backbone"] = plan.setting(plan.preset(target), "backbones.appearance")
     init_from = initial_model(plan, target, method, split, seed)
-    return Stage(settings, init_from=init_from, **_stores(plan, target, "rgb"))
+    stage = Stage(settings, init_from=init_from, **_stores(plan, target, "rgb"))
+    return network_stage(plan, plan.preset(target), stage)
 
 
 @addressed(FOLDER)
@@ -138,4 +142,5 @@ def detect_actions(plan: Plan, target: str, method: str, split: str, seed: int) 
     settings |= plan.setting(preset, "evaluation.detection")
     del settings["recipe"]
     boxes = "" if settings["boxes"] == "annotated" else settings["boxes"]
-    return Stage(settings, detector=detector, detected_boxes=boxes, **_stores(plan, target, "rgb"))
+    stage = Stage(settings, detector=detector, detected_boxes=boxes, **_stores(plan, target, "rgb"))
+    return network_stage(plan, preset, stage)

@@ -106,8 +106,11 @@ def _check_crop(plan: Plan, preset: str, path: str) -> None:
             f"{clips['crop_px']}"
         )
     is_tested_on_crop = plan.setting(preset, "evaluation.test.window") == "crop"
-    if path == "evaluation.clips" and clips["crop_scales"] and is_tested_on_crop:
-        least_px = min(clips["crop_scales"]) * side_px
+    scales = clips["crop_scales"]
+    if clips["resized_crop"]:
+        scales = [area**0.5 for area in clips["resized_crop"]["area"]]
+    if path == "evaluation.clips" and scales and is_tested_on_crop:
+        least_px = min(scales) * side_px
         if clips["crop_px"] < least_px:
             raise ConfigError(
                 f"{place}.evaluation.test.window: expected short_side, found crop: a centre crop "
@@ -137,6 +140,11 @@ def _check_flow_clips(place: str, clips: Section) -> None:
             f"{place}.crop_scales: found {clips['crop_scales']}, expected [] for flow clips, "
             "since resizing changes flow values; set [], or remove the rows that read flow: "
             "those with a flow teacher, and recipes with flow in `reads`"
+        )
+    if clips["resized_crop"]:
+        raise ConfigError(
+            f"{place}.resized_crop: found {clips['resized_crop']}, expected null for flow clips, "
+            "since resizing changes flow values; set null, or remove the rows that read flow"
         )
     if clips["frame_size"]:
         raise ConfigError(

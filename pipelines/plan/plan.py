@@ -1,5 +1,6 @@
 """The plan: the configuration, its datasets and its stages."""
 
+import logging
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -16,6 +17,8 @@ from pipelines.settings.load import Settings
 from pipelines.settings.sections import Section, as_given, at_path, canonical
 from pipelines.settings.training import LabelsConfig, ScheduleConfig
 from pipelines.tables.definition import yaml_files
+
+log = logging.getLogger(__name__)
 
 
 class Workflow(Protocol):
@@ -49,6 +52,7 @@ class Plan:
         self.datasets = Datasets(settings, is_main_process)
         self.stages = Stages()
         self.missing_rows: dict[str, dict[str, None]] = {}  # Unmeasurable, by "table: reason".
+        self._warned_schedules: set[ScheduleConfig] = set()
 
     @property
     def is_dry(self) -> bool:
@@ -99,7 +103,17 @@ class Plan:
     def check_schedule(self, preset: str, recipe: str) -> None:
         path = f"{recipe}.schedule"
         place = f"presets.{preset}.{path}"
-        converted(self.setting(preset, path), ScheduleConfig, place).check(place)
+        schedule = converted(self.setting(preset, path), ScheduleConfig, place)
+        schedule.check(place)
+        late_drops = [drop for drop in schedule.drops if drop >= schedule.length]
+        is_new = self.datasets.is_main_process and schedule not in self._warned_schedules
+        if schedule.decay == "step" and late_drops and is_new:
+            self._warned_schedules.add(schedule)
+            log.warning(
+                f"presets.{self.settings.presets.root_of(preset)}.{path} ends after "
+                f"{schedule.length} {schedule.unit}, so the learning rate never drops at "
+                f"{late_drops}. Set `drops` together with `length`."
+            )
 
     def changed_target(
         self,

@@ -8,6 +8,7 @@ from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.models.encoder_files import check_name, local_digests
 from pipelines.plan.flow import clip_stores
+from pipelines.plan.networks import R50_BY_LAYOUT, network_stage
 from pipelines.plan.plan import Plan, file_digest
 from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.trajectories import cluster_vectors, vectors_of
@@ -44,8 +45,10 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
         # Only the user's code knows what these mean, even if one is called `frame_size` or `root`.
         settings["recipe"]["options"] = values["options"]
         made_from["content"] = digest_of(canonical(values["options"]).encode())
-        return Stage(settings, command="pretrain_own", **made_from)
-    return Stage(settings, command=f"pretrain_{values['objective']}", **made_from)
+        stage = Stage(settings, command="pretrain_own", **made_from)
+        return network_stage(plan, preset, stage)
+    stage = Stage(settings, command=f"pretrain_{values['objective']}", **made_from)
+    return network_stage(plan, preset, stage)
 
 
 def _check_room_to_move(place: str, recipe: Section) -> None:
@@ -99,6 +102,8 @@ def import_weights(plan: Plan, preset: str, weights: str) -> Stage:
         raise ConfigError(f"{place}: no weights {weights!r}; choices: {choices}")
     path, layout = os.path.expanduser(entries[weights]["path"]), entries[weights]["layout"]  # noqa: PTH111
     settings = {"backbone": plan.setting(preset, "backbones.appearance"), "layout": layout}
+    if layout in R50_BY_LAYOUT and settings["backbone"] in R50_BY_LAYOUT.values():
+        settings["backbone"] = R50_BY_LAYOUT[layout]
     if is_reference(settings["backbone"]):
         settings |= plan.sections(preset, "clips")
     if layout == "transformers":

@@ -86,6 +86,10 @@ def teacher_labels(dataset: str, runs: Iterable[RunConfig]) -> Iterator[str]:
     labels = {run.teacher_labels for run in runs if run.teacher_labels != f"{dataset}.{run.split}"}
     if names := sorted(labels - {""}):
         yield f"teacher labels {', '.join(names)} for all splits"
+    for name in names:
+        if name.startswith(f"{dataset}."):
+            split = name.removeprefix(f"{dataset}.")
+            yield f"they include test videos of the other splits, so only {split} is a clean score"
 
 
 def label_budget(plan: Plan, target: str, method: str) -> Iterator[str]:

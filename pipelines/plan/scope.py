@@ -41,6 +41,9 @@ def table_scope(
     differences = [*_preset_differences(plan, preset)]
     if {*splits} != {*all_splits}:
         differences.append(f"{', '.join(splits)} instead of {', '.join(all_splits)}")
+    remarks = [*dict.fromkeys(filter(None, _edits(plan, preset).values()))]
+    if plan.settings.legacy_recipes and built_in_preset(plan, preset) in PAPER_PRESETS:
+        remarks.append("the recipes of version 0.9 (legacy_recipes)")
     return Scope(
         splits=tuple(splits),
         complete=Coverage(*map(max, complete, (max(classes), sum(train), sum(test)))),
@@ -48,13 +51,13 @@ def table_scope(
         manifest=f"results/data/{dataset}/manifest.parquet",
         differences=tuple(differences),
         source_differences=tuple(_source_differences(plan, target)) if uses_source else (),
-        remarks=tuple(dict.fromkeys(filter(None, _edits(plan, preset).values()))),
+        remarks=tuple(remarks),
     )
 
 
 @cache
-def _shipped() -> Settings:
-    return read_settings({}, project_folder() / "workflow")
+def _shipped(legacy_recipes: bool) -> Settings:
+    return read_settings({"legacy_recipes": legacy_recipes}, project_folder() / "workflow")
 
 
 @cache
@@ -82,7 +85,8 @@ def _edits(plan: Plan, preset: str) -> dict[str, str]:
     name = built_in_preset(plan, preset)
     if name not in PAPER_PRESETS:
         return {}
-    original, edited = _shipped().presets[name], plan.settings.presets[preset]
+    original = _shipped(plan.settings.legacy_recipes).presets[name]
+    edited = plan.settings.presets[preset]
     changed = _changed_paths(original, edited)
     return {path: _hardware_remark(original, edited, path) for path in changed}
 

@@ -21,7 +21,7 @@ from pipelines.io.atomic import digest_of, write_text
 from pipelines.io.code_files import is_reference, read_code
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import results_version
-from pipelines.settings.sections import Section, canonical
+from pipelines.settings.sections import Section, canonical, merged, nested
 from pipelines.settings.training import LabelsConfig
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
@@ -30,6 +30,8 @@ SETTINGS, CODE_FOLDER = "settings.json", "code"
 # Settings of results with a fixed path, such as tables.
 SETTINGS_FOLDER = Path("results/settings")
 LAST_ADDRESSES = SETTINGS_FOLDER / "addresses.json"
+# Legacy (0.2): former folder names by content hash.
+FORMER_NAMES = SETTINGS_FOLDER / "legacy_names.json"
 # Folders such as results/frames that hold one subfolder per content hash; `addressed` adds them.
 FOLDERS: set[str] = set()
 
@@ -40,6 +42,7 @@ _LABEL_SECTIONS = ("labels", "recipe.labels", "runs.settings.labels")
 # Tables, reports and figures need no entry, since an upgrade may rebuild them.
 NEW_SETTINGS: Mapping[str, object] = {
     **{f"{clips}.colour_jitter": None for clips in _CLIP_SECTIONS},
+    **{f"{clips}.resized_crop": None for clips in _CLIP_SECTIONS},
     **{f"{clips}.sampling": "stride" for clips in _CLIP_SECTIONS},
     **{f"{clips}.standardise_flow": False for clips in _CLIP_SECTIONS},
     "demo.typical_looks": 0.0,
@@ -57,9 +60,15 @@ NEW_SETTINGS: Mapping[str, object] = {
     "looks_precision": "float32",
     "motion_height": LEGACY_MOTION_HEIGHT,
     "moving_part": False,
+    "recipe.optimizer.nesterov": False,
+    "recipe.precise_bn_batches": 0,
+    "recipe.validation.by_group": True,
     "recipe.zero_init_residual": False,
     "runs.settings.motion_height": LEGACY_MOTION_HEIGHT,
+    "runs.settings.validation.by_group": True,
+    "test.scale": 1.0,
     "timed_pairs": False,
+    "validation.by_group": True,
 }
 # Settings that are left out of the content hash.
 UNHASHED = {"entry.prefer"}  # The files that it selects are hashed instead.
@@ -90,6 +99,7 @@ class Stage:
     def __init__(self, settings: Section, command: str = "", **made_from: Any) -> None:  # noqa: ANN401
         self.settings, self.command, self.made_from = settings, command, made_from
         self.code: Section = {}  # The user's code that its jobs may run, see `Stages.add_code`.
+        self.unread: Section = {}  # Fixed values for settings that its jobs never read, by path.
 
     @classmethod
     def read(cls, path: Path) -> "Stage":
@@ -246,6 +256,9 @@ def addressed(
                 stage = describe(plan, *names)
                 stage.name_command(describe.__name__)
                 stages.add_code(stage)
+                # Legacy (0.9): results that were hashed with unread settings keep their folder.
+                if stage.unread and not Path(folder, stage.address()).is_dir():
+                    stage.settings = merged(stage.settings, nested(stage.unread))
                 digest = stage.address()
                 stage.folder = f"{folder}/{digest}"
                 if stages.is_frozen and Path(folder, stages.last.get(call, "?")).is_dir():

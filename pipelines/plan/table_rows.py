@@ -11,6 +11,7 @@ from pipelines.models import encoder_files
 from pipelines.plan import row_remarks
 from pipelines.plan.classifiers import needs_download
 from pipelines.plan.datasets import blaming
+from pipelines.plan.networks import backbone_from
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import runs, unavailable
 from pipelines.plan.scope import PAPER_SOURCE, has_papers_settings
@@ -37,7 +38,9 @@ ENCODER = "encoder"
 def definition(plan: Plan, table: str, target: str = "") -> TableDefinition:
     """Return a table's definition, without the setups that the preset of `target` skips."""
     skipped = plan.setting(plan.preset(target), "tables.skipped_setups") if target else None
-    return read_definition(plan.all_tables[table], skipped, plan.tables_folder)
+    return read_definition(
+        plan.all_tables[table], skipped, plan.tables_folder, plan.settings.legacy_recipes
+    )
 
 
 def base_preset(plan: Plan, target: str, table: str) -> str:
@@ -85,11 +88,12 @@ def row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Secti
         remarks += row_remarks.unapplied_changes(plan.settings.presets[base], about, row)
         remarks += row_remarks.scaled_value(preset, about, row)
         remarks += row_remarks.unscaled_stride(plan.settings.presets[base], preset, row)
+    initial_model = planned[0].initial if planned else ""
     curves = [run.initial if "pretext_top1" in row.measures else "" for run in planned]
     return {
         "name": about.key(row),
         "method": row.method,
-        "backbone": preset["backbones"][network],
+        "backbone": backbone_from(plan, preset["backbones"][network], initial_model),
         "num_frames": clips["num_frames"],
         "resolution": clips["crop_px"],
         "source": "+".join(values["source"]) if is_learnt else "",

@@ -4,6 +4,7 @@ A teacher is named by its labels, its modality and its seed: ``demo.split1.flow.
 """
 
 from pipelines.plan.flow import clip_stores, extract_flow
+from pipelines.plan.networks import network_stage
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained
 from pipelines.plan.stage import Stage, addressed, label_version
@@ -28,7 +29,8 @@ def train_teacher(plan: Plan, preset: str, labels: str, modality: str, seed: int
     held_fraction = plan.setting(preset, "validation.fraction")
     made_from |= label_version(plan.labels(preset, recipe), held_fraction)
     run = {"split": split, "modality": modality, "seed": seed}
-    return Stage(plan.training(preset, recipe, network) | run, split=split, **made_from)
+    stage = Stage(plan.training(preset, recipe, network) | run, split=split, **made_from)
+    return network_stage(plan, preset, stage)
 
 
 def teacher_model(plan: Plan, preset: str, teacher: str) -> str:
@@ -40,11 +42,12 @@ def teacher_model(plan: Plan, preset: str, teacher: str) -> str:
 def extract_features(plan: Plan, preset: str, teacher: str) -> Stage:
     _, modality, _ = parse_teacher(teacher)
     store = (extract_flow if modality == "flow" else decode_frames)(plan, preset)
-    return Stage(
+    stage = Stage(
         plan.sections(preset, "clips", "clustering.features") | {"modality": modality},
         network=train_teacher(plan, preset, *parse_teacher(teacher)),
         frames_or_flow=plan.stages[store].folder.removeprefix("results/"),
     )
+    return network_stage(plan, preset, stage)
 
 
 @addressed("results/clustering/clusters")
@@ -69,17 +72,19 @@ def self_train(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
     if settings["recipe"]["class_weight"] == 1:
         # The clip order loss is off, so its settings must not be hashed.
         del settings["recipe"]["class_weight"], settings["recipe"]["clip_gap"]
-    return Stage(settings | {"seed": seed}, **made_from)
+    stage = Stage(settings | {"seed": seed}, **made_from)
+    return network_stage(plan, preset, stage)
 
 
 @addressed("results/training/distillation")
 def distill_motion(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
     settings = plan.training(preset, "training.distillation", "appearance")
-    return Stage(
+    stage = Stage(
         settings | {"seed": parse_teacher(teacher)[2]},
         network=train_teacher(plan, preset, *parse_teacher(teacher)),
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb", "flow"], "clips"),
     )
+    return network_stage(plan, preset, stage)
 
 
 @addressed("results/training/supervised")
@@ -92,7 +97,8 @@ def train_supervised(plan: Plan, preset: str, source: str, seed: int) -> Stage:
         settings["synthetic"] = {
             name: plan.settings.datasets[name]["demo_videos"] for name in synthetic
         }
-    return Stage(settings, **clip_stores(plan, preset, datasets, ["rgb"], clips))
+    stage = Stage(settings, **clip_stores(plan, preset, datasets, ["rgb"], clips))
+    return network_stage(plan, preset, stage)
 
 
 def uses_true_motions(plan: Plan, preset: str, dataset: str) -> bool:

@@ -6,6 +6,7 @@ from it. Checkpoint keys outside the backbone are skipped, logged and listed in 
 
 import hashlib
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,7 +22,13 @@ from pipelines.models.heads import build_classifier
 from pipelines.models.own_backbone import OwnBackbone
 from pipelines.models.published_encoder import encoder_backbone, load_encoder
 from pipelines.models.transformers import MVIT_DEPTHS
-from pipelines.models.weights import ModelMeta, read_checkpoint, save_model, unprefixed_keys
+from pipelines.models.weights import (
+    ModelMeta,
+    load_stored_model,
+    read_checkpoint,
+    save_model,
+    unprefixed_keys,
+)
 
 # A key map translates module names of a published checkpoint to ours; tensor names (`weight`,
 # `running_mean`, ...) are the same everywhere. Missing or unexpected backbone keys are an error.
@@ -35,6 +42,7 @@ from pipelines.models.weights import ModelMeta, read_checkpoint, save_model, unp
 #   {"model_state_dict": ...}; prefix `module.` if trained on several GPUs.
 # - slowfast: facebookresearch/SlowFast, projects/contrastive_ssl: MoCo, BYOL, SimCLR and SwAV on
 #   Slow-R50, {"model_state": ...}, prefix `backbone.`.
+# - modist: amazon-science/self-supervised-maclr, as SlowFast's with the prefix `encoder_q.`.
 # - severe: R(2+1)D-18 as read by fmthoker/SEVERE-BENCHMARK: GDT, SeLaVi, RSPNet, Pretext-Contrast,
 #   MoCo, VideoMoCo, CtP and Tubelet-Contrast. (TCLR and AVID-CMA use other architectures.)
 # - imagenet: 2D ResNets of torchvision.models, inflated: kernels are repeated over time and divided
@@ -59,6 +67,8 @@ class KeyMap:
     wrappers: tuple[str, ...] = ("module.",)
     # Function that reshapes a checkpoint tensor to match the backbone's, as in kernel inflation.
     fit: Callable[[torch.Tensor, torch.Tensor], torch.Tensor] = lambda published, _: published
+    # Parts of the keys of another network inside the backbone's modules, which are skipped.
+    foreign: tuple[str, ...] = ()
 
     @property
     def roots(self) -> frozenset[str]:
@@ -129,7 +139,7 @@ def _mapped(
     skipped, problems = [], []
     for key, published in state.items():
         bare = bare_keys.get(key, "")
-        if bare.split(".")[0] not in key_map.roots:
+        if bare.split(".")[0] not in key_map.roots or any(part in bare for part in key_map.foreign):
             skipped.append(key)
             continue
         target = key_map.target(bare)
@@ -313,6 +323,12 @@ KEY_MAPS: dict[str, dict[str, KeyMap]] = {
         # Our stem kernel spans five frames and SlowFast's one, so pad it with zeros in time.
         "slowfast": KeyMap(_slowfast(), ("module.", "backbone."), fit=_centred),
     },
+    "modist-r18": {"imagenet": _IMAGENET},
+    "modist-r50": {
+        "imagenet": _IMAGENET,
+        # In their two-stream network, pathway 1 is the motion pathway.
+        "modist": KeyMap(_slowfast(), ("module.", "encoder_q."), foreign=(".pathway1_",)),
+    },
     "s3d": {"torchvision": _S3D},
     "s3d-slow": {"torchvision": _S3D},
     "mvit-v2-s": {"torchvision": KeyMap(_mvit())},
@@ -344,6 +360,7 @@ def main(args: ImportWeights) -> None:
 def load_file(backbone: Backbone, name: str, layout: str, path: Path) -> dict[str, str]:
     """Load a checkpoint into a backbone; return its checksum and the skipped keys."""
     state = read_checkpoint(path)
+    _check_stride(name, layout, path, state)
     try:
         skipped = load_weights(backbone, name, state, layout)
     except ContractError as error:
@@ -351,6 +368,24 @@ def load_file(backbone: Backbone, name: str, layout: str, path: Path) -> dict[st
     with path.open("rb") as file:
         checksum = hashlib.file_digest(file, "sha256").hexdigest()
     return {"file_sha256": checksum, "skipped": ", ".join(skipped)}
+
+
+def _check_stride(name: str, layout: str, path: Path, state: Mapping[str, torch.Tensor]) -> None:
+    """Catch weights of the wrong one of slow-* and modist-*, whose tensors have equal shapes."""
+    stems = (state[key] for key in state if key.endswith("pathway0_stem.conv.weight"))
+    if layout == "slowfast" and any(stem.shape[2:] == (5, 7, 7) for stem in stems):
+        log.warning(
+            f"{path}: its stem spans five frames, like MoDist's and unlike SlowFast's. If it is "
+            "MoDist's, set `layout: modist`, which has the right temporal stride"
+        )
+    if layout == OURS and name.startswith(("slow-", "modist-")):
+        with suppress(ContractError):  # A plain state dict does not name its backbone.
+            meta = load_stored_model(path, "pretrain").meta
+            if meta.backbone != name:
+                raise ConfigError(
+                    f"{path}: expected a {name}, found a {meta.backbone}; set "
+                    f"backbones.appearance to {meta.backbone}"
+                )
 
 
 if __name__ == "__main__":

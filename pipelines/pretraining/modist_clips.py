@@ -24,7 +24,7 @@ from torch.utils.data import Dataset
 
 from pipelines.clips.clip_dataset import ClipReader, Item, SampleKey
 from pipelines.clips.sampling import ClipFrames, clip_frames, last_start, random_starts
-from pipelines.clips.transforms import Crop, random_crop
+from pipelines.clips.transforms import Crop, Window, random_crop, random_window
 from pipelines.flow.edge_store import MAP_KINDS, CodeArray, EdgeStore
 from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ConfigError, ContractError
@@ -262,47 +262,8 @@ def _stream(key: SampleKey, number: int) -> np.random.Generator:
     return np.random.default_rng([key.seed, key.index, number])
 
 
-# Crop attempts before falling back to a centre crop, as in torchvision.
-MAX_TRIES = 10
 # Blur kernel radius in standard deviations; the truncated tails hold 0.3 % of the weight.
 KERNEL_RADIUS_SIGMAS = 3.0
-
-
-class Window(NamedTuple):
-    """Rectangular crop in px, with a horizontal flip flag."""
-
-    top: int
-    left: int
-    height: int
-    width: int
-    is_flipped: bool
-
-
-def random_window(
-    rng: np.random.Generator,
-    size: tuple[int, int],
-    area: tuple[float, float],
-    ratio: tuple[float, float],
-    is_flipping: bool,
-) -> Window:
-    """Sample a random resized crop, flipped with probability 0.5 if `is_flipping`.
-
-    The relative area is uniform in `area`, and width / height log-uniform in `ratio`. After
-    `MAX_TRIES` failures, the largest centre crop with a valid ratio is used. The same random
-    numbers are always consumed.
-    """
-    area_uniforms, ratio_uniforms = rng.random((2, MAX_TRIES))
-    down, right, coin = rng.random(3).tolist()
-    low, high = math.log(ratio[0]), math.log(ratio[1])
-    ratios = np.exp(low + (high - low) * ratio_uniforms)
-    is_flipped = is_flipping and coin < 0.5
-    for uniform, aspect in zip(area_uniforms.tolist(), ratios.tolist(), strict=True):
-        covered = (area[0] + (area[1] - area[0]) * uniform) * size[0] * size[1]
-        height, width = round(math.sqrt(covered / aspect)), round(math.sqrt(covered * aspect))
-        if 1 <= height <= size[0] and 1 <= width <= size[1]:
-            top, left = int(down * (size[0] - height + 1)), int(right * (size[1] - width + 1))
-            return Window(top, left, height, width, is_flipped)
-    return _centre_window(size, ratio)._replace(is_flipped=is_flipped)
 
 
 def random_deviation(rng: np.random.Generator, config: BlurConfig) -> float:
@@ -339,11 +300,3 @@ def resized_crop(
         for plane in planes if window.is_flipped else ():
             cv2.flip(plane, 1, plane)
     return clip
-
-
-def _centre_window(size: tuple[int, int], ratio: tuple[float, float]) -> Window:
-    """Return the largest centred window with an allowed aspect ratio."""
-    shape = min(max(size[1] / size[0], ratio[0]), ratio[1])
-    height = min(size[0], max(1, round(size[1] / shape)))
-    width = min(size[1], max(1, round(size[0] * shape)))
-    return Window((size[0] - height) // 2, (size[1] - width) // 2, height, width, False)

@@ -22,7 +22,7 @@ from snakemake.cli import parse_args
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.plan.job import Snakemake
-from pipelines.runner import legacy
+from pipelines.runner import legacy, legacy_recipes
 from pipelines.runner.machine import SNAPSHOTS, hold_for_job
 from pipelines.settings.config_file import default_layers, read_config_file
 from pipelines.settings.overrides import combined, parse_entry
@@ -78,6 +78,7 @@ class Configuration(NamedTuple):
     values: Section
     files: list[str]  # The files that the user has named.
     pins: Section  # The result of `legacy.missing_pins`, which `values` include.
+    keeps_former_recipes: bool = False  # Whether the project's results have set `legacy_recipes`.
 
     @contextmanager
     def snapshot(self, workflow: Snakemake) -> Iterator[None]:
@@ -111,7 +112,9 @@ def read_configuration(workflow: Snakemake, config: Section) -> Configuration:
         layers = [*default_layers(), *layers]
     values = combined(layers)
     pins = legacy.missing_pins(values) if is_standalone else {}
-    return Configuration(values | pins, [*map(str, files)], pins)
+    if keeps_former_recipes := legacy_recipes.keeps_former_recipes(values):
+        values["legacy_recipes"] = True
+    return Configuration(values | pins, [*map(str, files)], pins, keeps_former_recipes)
 
 
 def _is_snakemake_command() -> bool:

@@ -29,15 +29,13 @@ from pipelines.plan.job import Job
 from pipelines.plan.links import documented
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules
-from pipelines.plan.stage import ADDRESS, SETTINGS_FOLDER, comparable, hashed_settings
+from pipelines.plan.stage import ADDRESS, FORMER_NAMES, comparable, hashed_settings
 from pipelines.settings.config_file import is_own_config
 from pipelines.settings.sections import Section, canonical
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 log = logging.getLogger(__name__)
 
-# Former folder names by content hash.
-FORMER_NAMES = SETTINGS_FOLDER / "legacy_names.json"
 # Where every project that is not migrated yet has records: its tables and models, or the lists of
 # videos that all other results start from.
 FIRST_FOLDERS = (".", "*", "data/*", "data/*/probed")
@@ -80,7 +78,7 @@ def record_path(output: str) -> Path:
     return Path(output).parent / ".provenance" / f"{Path(output).name}.json"
 
 
-def _has_records() -> bool:
+def has_records() -> bool:
     """Search all of results/ only in a project that version 0.1 or 0.2 has started."""
     folders = ("**",) if FORMER_NAMES.exists() else FIRST_FOLDERS
     return any(any(Path("results").glob(f"{folder}/.provenance/[!.]*.json")) for folder in folders)
@@ -88,7 +86,7 @@ def _has_records() -> bool:
 
 def adopt(plan: Plan, rules: Rules, files: Iterable[str]) -> None:
     """Migrate some files and their upstream results, if an earlier version wrote any."""
-    if not _has_records():
+    if not has_records():
         return
     if not FORMER_NAMES.exists():
         # With its old metadata, Snakemake would see changed rules and rerun everything.

@@ -35,7 +35,7 @@ from pipelines.plan.links import link_all
 from pipelines.plan.own_tables import PAGES, check_request
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping
-from pipelines.runner import legacy, metadata
+from pipelines.runner import legacy, legacy_recipes, metadata
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
 from pipelines.runner.cores import PREPROCESSING, Cores
@@ -155,6 +155,8 @@ class SnakemakeRun:
             self._check_asked_files()
             defaults = workflow.get_rule(workflow.default_target).input
             legacy.save_pins(self._configuration.pins, is_dry=output.dryrun)
+            if self._configuration.keeps_former_recipes:
+                legacy_recipes.remember(is_dry=output.dryrun)
             legacy.adopt(plan, self._rules, sorted(self._rules.asked()) or map(str, defaults))
             if output.dryrun:
                 execute()

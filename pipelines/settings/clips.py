@@ -34,6 +34,19 @@ class ColourConfig(Config):
     grey_first: bool = True
 
 
+class ResizedCropConfig(Config):
+    """A random resized crop, as in torchvision. The defaults are from MoDist's official code."""
+
+    # Minimum and maximum area, as a fraction of the frame.
+    area: tuple[PositiveShare, PositiveShare] = (0.3, 1.0)
+    ratio: tuple[Positive, Positive] = (0.5, 2.0)  # Minimum and maximum of width / height.
+
+    def __post_init__(self) -> None:
+        for name, (least, most) in {"area": self.area, "ratio": self.ratio}.items():
+            if least > most:
+                raise ValueError(f"{name}: expected [minimum, maximum], found {[least, most]}")
+
+
 class ClipConfig(Config):
     """Clip sampling, augmentation and normalisation."""
 
@@ -66,9 +79,16 @@ class ClipConfig(Config):
     # frame rate, and pads with the last frame (SlowFast, TAdaConv). `segments` takes one frame from
     # each of `num_frames` equal segments, at random in training (SlowFast on Something-Something).
     sampling: Sampling = "stride"
+    # Replaces the square training crops, also those of `crop_scales`; null disables it. Not
+    # supported for flow. MoSI's and MoDist's pretraining use their `options` instead.
+    resized_crop: ResizedCropConfig | None = None
 
     def __post_init__(self) -> None:
         check_size("frame_size", self.frame_size)
+
+    @property
+    def has_resized_crops(self) -> bool:
+        return bool(self.crop_scales or self.resized_crop)
 
 
 class FramesConfig(Config):

@@ -24,7 +24,8 @@ class SamplingConfig(Config):
 
     # Frames between the starts of consecutive clips; null gives non-overlapping clips.
     step: Count | None = None
-    batch_size: Count = 32  # Clips per batch.
+    # Clips per batch. It changes the features' rounding, so an edit repeats all that follows them.
+    batch_size: Count = 32
 
 
 class UnitsConfig(Config):

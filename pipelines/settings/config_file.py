@@ -209,6 +209,10 @@ class ConfigFile(Config):
     # around the motion and without appearance features. The first run in a project of that version
     # adds `legacy_motion: true` to config.yaml; set it to false to switch to the current method.
     legacy_motion: bool = False
+    # Keep the full-size recipes of MotionFit, MoDist and MoSI as they were up to version 0.9. By
+    # default, only a project that has trained with them does; false switches it to the corrected
+    # ones, and trains its networks again. The laptop's and the demo's presets are the same in both.
+    legacy_recipes: bool | None = None
     # The arithmetic of DINOv2 in new models. `int8` is about three times as fast on a CPU, and
     # `float32` suits a GPU. By default a project keeps that of its stored encoder, and a new
     # project uses `int8`. Changing it extracts the appearance features again.

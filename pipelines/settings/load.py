@@ -34,6 +34,8 @@ from pipelines.settings.values import LooksPrecision
 check_repeated_keys = check_config_file
 # The preset that others inherit from unless they set `base`.
 DEFAULT_BASE = "paper"
+# The base of all scaled-down presets, which don't inherit the section `full_size` of paper.yaml.
+SMALL_BASE = "demo"
 SUBSET_KEYS = ("classes", "exclude_classes")
 
 
@@ -60,6 +62,7 @@ class Settings:
     compute: Section
     storage: Section
     legacy_motion: bool
+    legacy_recipes: bool
     looks_precision: LooksPrecision | None
     user_sharded: frozenset[str]  # Datasets whose `num_shards` the user has set.
 
@@ -110,6 +113,11 @@ def read_settings(config: Section, folder: Path) -> Settings:
     file = as_plain(converted(raw_settings, ConfigFile, ""))
     # Protocols get no defaults, since a protocol changes only the keys that it names.
     protocols = raw_settings["protocols"]
+    full_size = files[DEFAULT_BASE][0].pop("full_size")
+    if file["legacy_recipes"]:
+        legacy, full_size = _read(folder / "legacy_recipes.yaml"), {}
+        protocols = merged(merged(protocols, legacy["protocols"]), config.get("protocols", {}))
+        files |= {name: [*files[name], raw] for name, raw in legacy["presets"].items()}
     for name, raw in file["presets"].items():
         files.setdefault(name, []).append(raw)
     presets = Presets(protocols)
@@ -124,13 +132,14 @@ def read_settings(config: Section, folder: Path) -> Settings:
         compute=file["compute"],
         storage=file["storage"],
         legacy_motion=file["legacy_motion"],
+        legacy_recipes=bool(file["legacy_recipes"]),
         looks_precision=file["looks_precision"],
         user_sharded=frozenset(
             name for name in file["datasets"] if is_known(config, f"datasets.{name}.num_shards")
         ),
     )
     changes = {present_path(path, Preset, "set", objectives): changes[path] for path in changes}
-    _resolve_presets(settings, files, protocols, changes, edited=file["presets"])
+    _resolve_presets(settings, files, full_size, protocols, changes, edited=file["presets"])
     if not is_known(config, "datasets.kinetics400_val.root"):
         _locate_kinetics_val(settings)
     _resolve_views(settings)
@@ -149,6 +158,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
 def _resolve_presets(
     settings: Settings,
     files: Mapping[str, list[Section]],
+    full_size: Section,
     protocols: Mapping[str, Section],
     changes: Section,
     edited: Container[str],
@@ -163,6 +173,8 @@ def _resolve_presets(
     for name in sorted(files, key=lambda name: len(settings.bases_of(name))):
         chain, key_path = [*reversed(settings.bases_of(name)), name], f"presets.{name}"
         layers = [layer for base in chain for layer in _layers(base, files[base], protocols)]
+        if SMALL_BASE not in chain:
+            layers.insert(1, full_size)  # After paper.yaml, and before the user's overrides of it.
         preset = None
         try:
             preset = resolved(layers, key_path)

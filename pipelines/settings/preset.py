@@ -84,8 +84,10 @@ class WeightsConfig(Config):
     # s3d-slow, mvit-v2-s, swin3d-t). `vcop` is VCOP's official code (r2plus1d-10), and `mosi` is
     # MoSI's (r2plus1d-10-mosi, r2d3d-18). `hara` is 3D-ResNets-PyTorch or Video LA's official code
     # (r3d-18, r3d-34). `slowfast` is SlowFast's projects/contrastive_ssl with MoCo, BYOL, SimCLR
-    # and SwAV (slow-r50). `severe` covers the eight methods of SEVERE-BENCHMARK (r2plus1d-18).
-    # `imagenet` inflates 2D ResNets of torchvision.models (r3d-18, r3d-34, slow-r18, slow-r50).
+    # and SwAV (slow-r50), and `modist` is MoDist's official code (modist-r50). These two networks
+    # differ only in their stem's temporal stride; with either, the layout selects the right one.
+    # `severe` covers the eight methods of SEVERE-BENCHMARK (r2plus1d-18).
+    # `imagenet` inflates 2D ResNets of torchvision.models (r3d-18, r3d-34, slow-*, modist-*).
     # `ours` is a model.pt of this project, or a plain state dict of the backbone under any prefix;
     # it is the layout for your own backbone, such as torchvision's r3d_18, which is not r3d-18.
     # `transformers` is a published encoder, by its folder or
@@ -97,6 +99,7 @@ class WeightsConfig(Config):
         "hara",
         "imagenet",
         "slowfast",
+        "modist",
         "severe",
         "transformers",
         "ours",

@@ -92,6 +92,7 @@ class PseudoMotionConfig(Config):
     # Jitter colours per frame, as in the paper, rather than per clip.
     jitter_per_frame: bool = True
     # Mask after colour jitter, so that only the moving region flickers, as in the official code.
+    # The preset `paper` enables it.
     mask_after_jitter: bool = False
     # Crop a separate square for each label, as in the official code. Section 3.1 uses one square
     # for all labels.

@@ -16,8 +16,11 @@ Choice = Literal["random", "first"]
 class ValidationConfig(Config):
     """The validation set, held out from training to select a checkpoint or method."""
 
-    # Fraction to hold out. Supervised training holds out whole recordings, if they are known.
-    fraction: Annotated[float, Meta(ge=0, lt=1)] = 0.1
+    fraction: Annotated[float, Meta(ge=0, lt=1)] = 0.1  # Fraction to hold out.
+    # Hold out whole groups (recordings) of a labelled dataset. The preset `paper` draws single
+    # videos instead, like MotionFit: all recordings are then trained on, but validation scores are
+    # optimistic. Pretraining always draws single videos of its source.
+    by_group: bool = True
 
 
 class LabelsConfig(Config):
@@ -109,6 +112,14 @@ class OptimizerConfig(Config):
     # Layer-wise learning rate decay: the factor per block or CNN stage, going back from the last
     # layer. 0.75 is usual for pretrained transformers, 1 otherwise.
     layer_decay: PositiveShare = 1.0
+    nesterov: bool = False  # Nesterov momentum for sgd, as in MoDist's official code.
+
+    def __post_init__(self) -> None:
+        if self.name == "sgd" and self.nesterov and (self.dampening or not self.momentum):
+            raise ValueError(
+                f"nesterov needs a momentum above 0 and a dampening of 0, found {self.momentum} "
+                f"and {self.dampening}; change them, or set nesterov to false"
+            )
 
 
 # Epochs at which MotionFit lowers the learning rate (section 4.2).
@@ -256,7 +267,7 @@ class LabelledRecipe(RecipeConfig, kw_only=True):
     """Supervised training."""
 
     # When training from scratch, zero-initialise the last batch norm of each residual block
-    # (SlowFast's ZERO_INIT_FINAL_BN). Applies to r3d-*, r2d3d-18 and slow-*.
+    # (SlowFast's ZERO_INIT_FINAL_BN). Applies to r3d-*, r2d3d-18, slow-* and modist-*.
     zero_init_residual: bool = False
 
 
@@ -292,6 +303,9 @@ class FinetuningRecipe(TransferRecipe, kw_only=True):
     colour: ColourConfig | None = None
     # Metric for `checkpoint: best` and `plateau`. Video LA's code uses the loss.
     validation_score: Literal["accuracy", "loss"] = "accuracy"
+    # Precise batch norm: after training, recompute the running statistics on this many training
+    # batches, or as many as the training had. MoDist's code uses 200; 0 disables it.
+    precise_bn_batches: Annotated[int, Meta(ge=0)] = 0
 
 
 class RgbStudentRecipe(RecipeConfig, kw_only=True):

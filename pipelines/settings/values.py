@@ -80,6 +80,8 @@ BackboneName = Literal[
     "r3d-34",
     "slow-r18",
     "slow-r50",
+    "modist-r18",
+    "modist-r50",
     "motion-r50",
     "motion-r50-stacked",
     "s3d",

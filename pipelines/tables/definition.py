@@ -93,6 +93,7 @@ class Printed(NamedTuple):
 class Setups(NamedTuple):
     folders: Sequence[Path]
     skipped: Mapping[str, str]  # The note that replaces a setup, by its name.
+    is_legacy: bool  # The setting `legacy_recipes`.
 
 
 class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -227,14 +228,17 @@ def find_file(key: str, name: str, folders: Sequence[Path]) -> Path:
 
 
 def read_definition(
-    path: Path, skipped_setups: Mapping[str, str] | None = None, built_in: Path | None = None
+    path: Path,
+    skipped_setups: Mapping[str, str] | None = None,
+    built_in: Path | None = None,
+    legacy_recipes: bool = False,
 ) -> TableDefinition:
     """Read and check a definition; `skipped_setups` is the setting of that name in a preset.
 
     A user's table also finds its base and its setups in the folder `built_in`.
     """
     folders = [*dict.fromkeys([path.parent, built_in or path.parent])]
-    setups = Setups([folder / "setups" for folder in folders], skipped_setups or {})
+    setups = Setups([folder / "setups" for folder in folders], skipped_setups or {}, legacy_recipes)
     try:
         content = _read_with_base(path, folders)
         variants, table_keys = (
@@ -342,7 +346,7 @@ def _over(defaults: Section, specific: Section, setups: Setups) -> Section:
     """Merge a row over its defaults; `changes` and `note` accumulate."""
     names = specific.get("setups", ())
     applied = [name for name in names if name not in setups.skipped]
-    changes = with_setups(setups.folders, applied, specific.get("changes", {}))
+    changes = with_setups(setups.folders, applied, specific.get("changes", {}), setups.is_legacy)
     notes = specific.get("note"), defaults.get("note"), *map(setups.skipped.get, names)
     note = "; ".join(filter(None, notes))
     combined = (
@@ -383,9 +387,13 @@ def _check_cell(place: str, cell: Cell) -> None:
     check_one_of(f"{source}, column", cell.column, sorted({key[3] for key in printed}))
 
 
-def with_setups(folders: Sequence[Path], setups: Iterable[str], changes: Changes) -> Changes:
+def with_setups(
+    folders: Sequence[Path], setups: Iterable[str], changes: Changes, is_legacy: bool = False
+) -> Changes:
     """Merge the named setups and then `changes`; later values win."""
     from_setups: Changes = {}
     for name in setups:
-        from_setups |= read_config_file(find_file("setup", name, folders))
+        path = find_file("setup", name, folders)
+        former = path.parent / "legacy" / path.name
+        from_setups |= read_config_file(former if is_legacy and former.exists() else path)
     return from_setups | changes

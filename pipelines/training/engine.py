@@ -19,6 +19,7 @@ from typing import Any
 
 import torch
 from torch import Tensor, nn
+from torch.nn.modules.batchnorm import _BatchNorm
 from torch.optim import Optimizer
 from torch.utils.data import default_collate
 
@@ -54,6 +55,14 @@ log = logging.getLogger(__name__)
 # Checkpoints are not rule outputs, because Snakemake deletes the outputs of a killed job. They are
 # in `scratch/<stage>/<digest>/`, so a run never resumes from a different config, code or input.
 
+# Legacy (0.9): later settings at their defaults, which must not rename an unfinished run's folder.
+NEW_DEFAULTS = (
+    '"by_group":true,',
+    '"nesterov":false,',
+    '"precise_bn_batches":0,',
+    '"resized_crop":null,',
+)
+
 
 class CheckpointFolder:
     """Checkpoint of one run, written atomically and removed once the model is saved."""
@@ -61,6 +70,8 @@ class CheckpointFolder:
     def __init__(self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path]) -> None:
         """Name the folder by a hash of the provenance and the inputs' paths, sizes and mtimes."""
         text = "".join(f"{key}={identity[key]};" for key in ("module", "code", "config", "seed"))
+        for setting in NEW_DEFAULTS:
+            text = text.replace(setting, "")
         text += identity.get("own_code", "")
         for path in inputs:
             status = path.stat()
@@ -333,6 +344,27 @@ def train(
             group = upcoming.result()
 
 
+@torch.no_grad()
+def recompute_statistics(
+    run: Run, batches: Batches, num_batches: int, device: torch.device
+) -> None:
+    """Give a finished run's final weights the mean batch norm statistics of training batches.
+
+    This is precise batch norm (Wu and Johnson 2021). Frozen statistics are left alone.
+    """
+    task, recipe = run.task, run.recipe
+    task.model.load_state_dict(run.final_weights()[0])
+    layers = [layer for layer in task.model.modules() if isinstance(layer, _BatchNorm)]
+    num_batches = min(num_batches, run.step * recipe.grad_accum_steps)
+    for count, batch in enumerate(_micro_batches(run, batches(0, num_batches), device), start=1):
+        for layer in layers:
+            layer.momentum = 1 / count  # A cumulative mean.
+        with uncompiled(), arithmetic(recipe.precision, device):
+            task(batch)
+    if run.best_state:
+        run.best_state = task.model.state_dict()
+
+
 def _share_settings(num_threads: int, device: torch.device) -> None:
     """Apply the main thread's torch thread count and CUDA device to a new thread."""
     torch.set_num_threads(num_threads)
@@ -399,7 +431,7 @@ def _on_host(scalars: Sequence[Tensor], device: torch.device) -> list[float]:
     return torch.stack([scalar.to(device, dtype).reshape(()) for scalar in scalars]).tolist()
 
 
-def _micro_batches(run: Run, batches: Sequence[Batch], device: torch.device) -> Iterator[Batch]:
+def _micro_batches(run: Run, batches: Iterable[Batch], device: torch.device) -> Iterator[Batch]:
     for batch in batches:
         if run.num_micro_batches == 1:
             yield on_device(batch, device)

@@ -55,7 +55,9 @@ def main(args: Finetune) -> None:
     prepare(args.seed)
     recipe, source = args.recipe, open_clip_source(args.index, args.frames, args.flow)
     usable, held = source.num_frames, args.validation.fraction
-    videos = read_labelled_videos(args.manifest, args.split, usable, held, args.seed, args.labels)
+    videos = read_labelled_videos(
+        args.manifest, args.split, usable, held, args.seed, args.labels, args.validation.by_group
+    )
     model = starting_model(args.backbone, args.init_from, len(videos.classes), recipe, args.seed)
     if recipe.adapter_rank:
         heads.add_adapters(model, recipe.adapter_rank, args.seed)
@@ -65,7 +67,15 @@ def main(args: Finetune) -> None:
     if isinstance(model.backbone, OwnBackbone) and model.frozen < {*model.backbone.stage_names}:
         # Its builder may have frozen the stages that the recipe trains.
         measures["backbone_change"] = weight_change(model.backbone)
-    train_on_clips(args, source, task, *training_data, classes=videos.classes, measures=measures)
+    train_on_clips(
+        args,
+        source,
+        task,
+        *training_data,
+        classes=videos.classes,
+        measures=measures,
+        precise_bn_batches=recipe.precise_bn_batches,
+    )
 
 
 def _task(

@@ -18,7 +18,7 @@ def build_optimizer(
     config: OptimizerConfig,
     shares: Mapping[nn.Parameter, float] | None = None,
 ) -> Optimizer:
-    """Build SGD with momentum (MotionFit 4.2: no Nesterov), Adam or AdamW.
+    """Build SGD with momentum, Adam or AdamW.
 
     On a CPU, `foreach` and `fused` are several times as fast as torch's default implementation.
 
@@ -34,7 +34,9 @@ def build_optimizer(
     groups += _groups((w for w in weights if not w.requires_grad), config, shares or {})
     rate = config.learning_rate
     if config.name == "sgd":
-        return SGD(groups, rate, config.momentum, config.dampening, foreach=True)
+        return SGD(
+            groups, rate, config.momentum, config.dampening, nesterov=config.nesterov, foreach=True
+        )
     return (Adam if config.name == "adam" else AdamW)(groups, rate, fused=True)
 
 

@@ -42,7 +42,13 @@ def main(args: TrainTeacher) -> None:
     source = open_clip_source(args.index, args.frames, args.flow)
     usable, held = source.num_frames, args.validation.fraction
     videos = read_labelled_videos(
-        args.manifest, args.split, usable, held, args.seed, args.recipe.labels
+        args.manifest,
+        args.split,
+        usable,
+        held,
+        args.seed,
+        args.recipe.labels,
+        args.validation.by_group,
     )
     channels, num_classes = NUM_CHANNELS[args.modality], len(videos.classes)
     model = build_classifier(args.backbone, channels, num_classes, args.recipe.dropout, args.seed)

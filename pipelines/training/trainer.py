@@ -38,6 +38,7 @@ from pipelines.training.engine import (
     Measure,
     Run,
     ignore_row,
+    recompute_statistics,
     train,
 )
 from pipelines.training.fitting import Fit, choose_fit
@@ -95,6 +96,7 @@ class Training:
     classes: tuple[str, ...] = ()  # class names; empty if the outputs are clusters
     # Extra metrics to compute at each validation, by column name in the training history.
     measures: Mapping[str, Measure] = field(default_factory=dict)
+    precise_bn_batches: int = 0  # see `recompute_statistics`
 
 
 class ClipTrainingArguments(TrainingArguments, kw_only=True):
@@ -134,6 +136,8 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
             curves.add_interval if curves else ignore_row,
             curves.add_step if curves else None,
         )
+        if training.precise_bn_batches:
+            recompute_statistics(run, training.batches, training.precise_bn_batches, device())
         if distributed.rank() == 0:
             _publish(run, args, training, identity)
             _record_speed(run, args, training.clips)

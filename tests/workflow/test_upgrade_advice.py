@@ -124,3 +124,22 @@ def test_event_files_are_used_once_a_mistaken_table_of_clips_is_deleted(workspac
         (work.folder / "clips" / name).unlink()
 
     assert "learn_events" in work.counts("results/mine.html")
+
+
+def test_a_project_keeps_its_former_recipes_until_one_line_switches_them(workspace):
+    small = {"frames": {"size": [32, 40]}, "clips": {"num_frames": 4, "crop_px": 28}}
+    small["backbones"] = {"appearance": "tiny3d"}
+    small["training"] = {"common": {"schedule": {"length": 1, "drops": []}}}
+    work = workspace(presets={"paper": small}, targets={"smoke": {"preset": "paper"}})
+    model = "results/evaluation/smoke/random/split1/seed0/model.pt"
+    work.make(model, "--config", "legacy_recipes=true")
+    path = (work.folder / model).resolve().parents[3] / "settings.json"
+    # Release 0.9 did not have this setting.
+    path.write_text(path.read_text().replace('"nesterov": false,', ""))
+    before = times(work, model)
+
+    work.make(model)
+
+    assert times(work, model) == before
+    assert "finetune" not in work.counts(model)
+    assert "finetune" in work.counts(model, overlay={"legacy_recipes": False})

@@ -1,10 +1,10 @@
-# MoDist: its backbone, input clips and supervised baseline. Values that the paper omits are SlowFast's.
+# MoDist: its backbone, input clips and supervised baseline. Values that both the paper and its code omit are SlowFast's.
 base: paper
 compare: [modist, rgb_contrast, supervised, random]
 frames: {size: 256} # the shorter side
 clips: # 8 x 8 of Kinetics
   {num_frames: 8, stride: 8, sampling: at_30_fps, crop_px: 224, horizontal_flip: true, rgb_mean: [0.45, 0.45, 0.45], rgb_std: [0.225, 0.225, 0.225]}
-backbones: {appearance: slow-r50}
+backbones: {appearance: modist-r50}
 validation: {fraction: 0.0}
 training:
   supervised: # SlowFast's SLOW_8x8_R50, the paper's [22]; crops of 224 px of a shorter side of 256 to 320

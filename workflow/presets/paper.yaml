@@ -44,3 +44,13 @@ pretraining:
   distinit: {objective: distinit}
 evaluation:
   methods: {random: &whole {trainable: all}, mars: *whole, supervised: *whole}
+# The preset demo and those based on it were tuned without these values, and don't inherit them.
+full_size:
+  validation: {by_group: false} # MotionFit, section 4.2: random videos
+  training:
+    supervised: {clips: {horizontal_flip: true}, checkpoint: last} # as torchvision, which holds out no video
+  pretraining:
+    mosi: {options: {motion: {mask_after_jitter: true}}} # as its code; the paper gives no order
+  evaluation:
+    # An image network teaches nothing about motion, so the early layers have yet to learn it.
+    methods: {stc: *whole, distinit: *whole}

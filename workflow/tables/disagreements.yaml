@@ -7,7 +7,8 @@ rows:
   - {name: mosi_flip_relabel, method: mosi, changes: {pretraining.mosi.options.motion.flip: relabel}, note: mirrored clips swap their labels}
   - {name: mosi_jitter_frames, method: mosi, changes: {pretraining.mosi.options.motion.jitter_per_frame: true}, note: "paper: frame-wise colour jitter"}
   - {name: mosi_jitter_clips, method: mosi, changes: {pretraining.mosi.options.motion.jitter_per_frame: false}, note: one jitter for all frames of a clip}
-  - {name: mosi_grey_only, method: mosi, changes: {pretraining.mosi.options.motion.jitter_per_frame: false, pretraining.mosi.options.colours.probability: 0.0}, note: "code as it ran: clips turn grey, no jitter"}
+  - {name: mosi_grey_only, method: mosi, changes: {pretraining.mosi.options.motion.jitter_per_frame: false, pretraining.mosi.options.colours.probability: 0.0}, note: "code since 2023: clips turn grey, no jitter"}
+  - {name: mosi_mask_before_jitter, method: mosi, changes: {pretraining.mosi.options.motion.mask_after_jitter: false}, note: "paper: silent on the order; the static background flickers too"}
   - {name: mosi_mask_after_jitter, method: mosi, changes: {pretraining.mosi.options.motion.mask_after_jitter: true}, note: "code: only the moving window flickers"}
   - {name: mosi_crop_per_label, method: mosi, changes: {pretraining.mosi.options.motion.crop_per_label: true}, note: "code: a square for each label"}
   - {name: mosi_clips_of_every_frame, method: mosi, protocol: mosi_finetuning, note: "paper: silent on the stride of fine-tuning's clips"}

@@ -39,6 +39,7 @@ rows:
     name: Supervised
     caption: "upper bound: pretrained on all labels of the source"
     printed: Supervised|R(2+1)D-18|+K400 labels
+    note: published value is quoted from Patrick et al., whose code fine-tunes on 32 frames
     additional_labels: source labels
   - method: motionfit
     name: MotionFit

@@ -238,6 +238,8 @@ def test_windows_by_hand():
     crop, whole = ViewsConfig(1, 3), ViewsConfig(1, 3, window="short_side")
 
     assert view_crops(ViewsConfig(1), (128, 171), 112) == [Crop(8, 29, 112, False)]
+    mosi = ViewsConfig(window="short_side", scale=0.875)
+    assert view_crops(mosi, (240, 320), 112) == [Crop(15, 55, 210, False)]
     assert [view[:3] for view in view_crops(crop, (128, 171), 112)] == [
         (8, 0, 112),
         (8, 29, 112),

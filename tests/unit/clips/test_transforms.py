@@ -14,7 +14,7 @@ from pipelines.clips.transforms import (
     standardised_flow,
     training_crop,
 )
-from pipelines.settings.clips import ClipConfig
+from pipelines.settings.clips import ClipConfig, ResizedCropConfig
 
 RNG = np.random.default_rng(0)
 FRAMES = RNG.integers(0, 256, (3, 10, 14, 3), dtype=np.uint8)
@@ -141,3 +141,18 @@ def test_standardised_flow_ignores_camera_translation_and_speed():
     np.testing.assert_allclose(faster, plain, atol=1e-3)
     assert np.abs(plain).mean() == pytest.approx(1 / 3, abs=0.01)
     assert not static.any()
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_random_resized_crop_has_its_ranges_and_the_pixels_of_pil(seed):
+    rng = np.random.default_rng(seed)
+    frames = rng.integers(0, 256, (1, 120, 160, 3), dtype=np.uint8)
+    config = ClipConfig(resized_crop=ResizedCropConfig((0.3, 0.4), (1.5, 2.0)))
+
+    top, left, height, width, _ = crop = training_crop(rng, (120, 160), config)
+
+    assert 0.29 < height * width / 120 / 160 < 0.41
+    assert 1.48 < width / height < 2.02
+    image = Image.fromarray(frames[0]).crop((left, top, left + width, top + height))
+    expected = np.array(image.resize((32, 32), Image.Resampling.BILINEAR), int)
+    np.testing.assert_allclose(resized_window(frames, crop, 32)[0], expected, atol=1)

@@ -86,3 +86,11 @@ def test_a_larger_share_holds_the_smaller_one_in_order(first, second):
     held = set(smaller)
 
     assert [video_id for video_id in larger if video_id in held] == smaller
+
+
+def test_drawing_single_videos_leaves_every_recording_in_training():
+    videos = [video(number, group=f"g{number // 10}") for number in range(100)]
+
+    train, held = hold_out(videos, 0.1, 0, by_group=False)
+
+    assert len(held) == len({item.group for item in train}) == 10

@@ -87,13 +87,16 @@ def test_motionfit_sees_neighbouring_frames_of_squeezed_videos(jobs, table):
 def test_mosi_is_fine_tuned_on_every_4th_frame_at_30_fps_of_videos_in_their_shape(jobs, table):
     for job, initial in jobs(table).values():
         assert clips(job, "sampling", "num_frames", "stride") == ["at_30_fps", 16, 4]
-        assert min(job.settings["clips"]["crop_scales"]) == 0.75
+        areas = [side**2 / 256 / 340 for side in (168, 224)]
+        assert job.settings["clips"]["resized_crop"]["area"] == pytest.approx(areas, abs=1e-4)
         if table != "mosi_model_zoo":
             assert job.settings["recipe"]["optimizer"]["learning_rate"] == 0.002
         assert isinstance(job.frame_size, int)
         if initial is not None:
             # Pictures, too, are cut out of frames that have their shape.
             assert isinstance(initial.frame_size, int)
+            assert initial.settings["recipe"]["options"]["motion"]["mask_after_jitter"]
+            assert initial.settings["recipe"]["clips"]["rgb_std"] == [0.225] * 3
 
 
 def test_the_model_zoos_numbers_have_its_recipes_beside_them(jobs):
@@ -120,7 +123,11 @@ def test_modist_counts_frames_as_slowfast(jobs, table):
     sampling = "segments" if table == "modist_table4" else "at_30_fps"
     for job, initial in jobs(table).values():
         assert clips(job, "sampling", "crop_px") in ([sampling, 224], [sampling, 128])
-        assert clips(job, "crop_scales") == [[0.875, 0.8235, 0.7778, 0.7368, 0.7]]
+        if table in ("modist_table4", "modist_table5"):  # The official code has no such recipe.
+            assert clips(job, "crop_scales") == [[0.875, 0.8235, 0.7778, 0.7368, 0.7]]
+        else:
+            assert clips(job, "resized_crop") == [{"area": [0.3, 1.0], "ratio": [0.5, 2.0]}]
+        assert job.settings["recipe"]["frozen_statistics"] == "kept"
         assert job.frame_size == (146 if job.settings["clips"]["crop_px"] == 128 else 256)
         if initial is not None:
             seen = initial.settings["recipe"].get("clips") or initial.settings["clips"]
@@ -134,7 +141,7 @@ def test_modists_tables_share_one_pretraining_and_one_pass_for_each_kind_of_moti
         for job, initial in rows
         if initial is not None
         and initial.settings["recipe"].get("objective") == "modist"
-        and initial.settings["backbone"] == "slow-r50"
+        and initial.settings["backbone"] == "modist-r50"
         and initial.settings["recipe"]["schedule"]["length"] == 600
         and "edges" in initial.made_from
     }
@@ -149,9 +156,9 @@ SUPERVISED = {
     # The recipes are torchvision's (45 epochs of 5 clips a video), SlowFast's SLOW_8x8_R50 and
     # that of Hara et al.
     "table5": ("r2plus1d-18", 0.02667, 64, 225, 0.0),
-    "modist_table4": ("slow-r50", 0.1, 64, 196, 0.5),
-    "modist_table5": ("slow-r50", 0.1, 64, 196, 0.5),
-    "modist_table6": ("slow-r50", 0.1, 64, 196, 0.5),
+    "modist_table4": ("modist-r50", 0.1, 64, 196, 0.5),
+    "modist_table5": ("modist-r50", 0.1, 64, 196, 0.5),
+    "modist_table6": ("modist-r50", 0.1, 64, 196, 0.5),
     "idt_table1": ("r3d-18", 0.1, 128, 200, 0.0),
     "idt_table2": ("r3d-18", 0.1, 128, 200, 0.0),
     "idt_table3": ("r3d-18", 0.1, 128, 200, 0.0),
@@ -191,7 +198,7 @@ def test_actions_are_detected_by_imagenets_network_too(jobs):
     job, _ = jobs("modist_table5")["imagenet"]
 
     assert job.made_from["init_from"].startswith("results/pretraining/weights/")
-    assert job.settings["backbone"] == "slow-r50"
+    assert job.settings["backbone"] == "modist-r50"
 
 
 @pytest.mark.parametrize("table", ["modist_table4", "modist_table5"])
@@ -200,3 +207,36 @@ def test_modists_baselines_start_with_residual_branches_at_zero_as_slowfasts(job
 
     for job in rows["random"][0], rows["supervised"][1]:
         assert job.settings["recipe"]["zero_init_residual"]
+
+
+@pytest.mark.parametrize(
+    ("row", "expected"),
+    [("linear_r50", (256, 32, 0, 0, 0, 0)), ("full_r50", (64, 0.01, 1e-4, 34, 0.5, 200))],
+)
+def test_modist_is_evaluated_as_in_its_authors_configurations(jobs, row, expected):
+    recipe = jobs("modist_table2")[row][0].settings["recipe"]
+    optimizer, schedule = recipe["optimizer"], recipe["schedule"]
+
+    assert (optimizer["nesterov"], schedule["decay"], schedule["length"]) == (True, "cosine", 200)
+    assert expected == (
+        recipe["batch_size"] * recipe["grad_accum_steps"],
+        optimizer["learning_rate"],
+        optimizer["weight_decay"],
+        schedule["warmup"],
+        recipe["dropout"],
+        recipe["precise_bn_batches"],
+    )
+
+
+def test_table_5_validates_on_random_videos_and_baselines_get_their_recipes(jobs):
+    rows = jobs("table5")
+    supervised = rows["supervised"][1].settings
+
+    assert not any(job.settings["validation"]["by_group"] for job, _ in rows.values())
+    assert supervised["clips"]["horizontal_flip"]
+    assert supervised["recipe"]["checkpoint"] == "last"
+
+
+def test_students_of_an_image_teacher_fine_tune_all_layers(make_plan):
+    methods = make_plan().setting("paper", "evaluation.methods")
+    assert methods["stc"]["trainable"] == methods["distinit"]["trainable"] == "all"

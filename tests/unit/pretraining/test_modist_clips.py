@@ -10,18 +10,16 @@ from hypothesis import strategies as st
 
 from pipelines.clips.clip_dataset import SampleKey
 from pipelines.clips.sampling import ClipFrames, clip_frames, last_start
-from pipelines.clips.transforms import Crop
+from pipelines.clips.transforms import Crop, Window, random_window
 from pipelines.flow.edge_store import MAP_KINDS, EdgeSettings, EdgeShardWriter, EdgeStore
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.pretraining.modist_clips import (
     MotionReader,
     QueryKeyDataset,
-    Window,
     clip_means,
     motion_indices,
     moving_starts,
     random_deviation,
-    random_window,
     resized_crop,
     synchronous_starts,
 )

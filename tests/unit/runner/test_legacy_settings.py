@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from pipelines.io.atomic import write_text
-from pipelines.runner.legacy import FORMER_NAMES, _has_records, missing_pins, record_path, save_pins
+from pipelines.runner.legacy import FORMER_NAMES, has_records, missing_pins, record_path, save_pins
 from pipelines.video.probed_files import write_problems
 
 PINS = {"legacy_motion": True}
@@ -69,9 +69,9 @@ def test_other_files_and_dry_runs_get_only_advice(old, is_dry, caplog):
     ],
 )
 def test_only_a_project_of_an_early_release_is_searched_in_depth(output, is_seen_at_once):
-    assert not _has_records()
+    assert not has_records()
     write_text(record_path(output), "{}")
-    assert _has_records() == is_seen_at_once
+    assert has_records() == is_seen_at_once
 
     write_text(FORMER_NAMES, "{}")
-    assert _has_records()
+    assert has_records()

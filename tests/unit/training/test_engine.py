@@ -550,3 +550,27 @@ def test_a_full_disk_keeps_the_state_before_and_names_the_path(folder, monkeypat
     monkeypatch.undo()
     assert_is_saved_state(folder.load())
     assert [path.name for path in folder.folder.iterdir()] == ["last.pt"]
+
+
+@pytest.mark.parametrize("checkpoint", ["best", "last"])
+def test_precise_batch_norm_equals_torchs_update_of_the_final_weights(checkpoints, checkpoint):
+    scores = iter([3, 2, 1])
+    run = run_through(guess_run(checkpoint=checkpoint), checkpoints, score=lambda _: next(scores))
+    expected = Guess().model
+    expected.load_state_dict(run.final_weights()[0])
+    torch.optim.swa_utils.update_bn([batch["x"] for batch in batches(0, 5)], expected)
+
+    engine.recompute_statistics(run, batches, 5, CPU)
+
+    for name in ("0.weight", "1.running_mean", "1.running_var"):
+        torch.testing.assert_close(run.final_weights()[0][name], expected.state_dict()[name])
+
+
+def test_a_checkpoint_from_before_a_setting_existed_is_found(tmp_path):
+    settings = "", '"nesterov":false,', '"nesterov":true,'
+    released, default, changed = (
+        CheckpointFolder(tmp_path, IDENTITY | {"config": f'{{{text}"seed":0}}'}, []).folder
+        for text in settings
+    )
+
+    assert released == default != changed

@@ -14,6 +14,7 @@ training.supervised:
     schedule: {unit: epochs, length: 200, decay: step, drops: [50, 100, 150], drop_factor: 0.1, warmup: 0, validate_every: 5}
     checkpoint: last
     validation: {fraction: 0.0}
+validation.by_group: {from: false, to: true} # the code validates on the test split, and so on other recordings
 # All videos are in the memory bank, whatever fine-tuning holds out.
 pretraining.video_ir.validation.fraction: &all {from: 0.1, to: 0.0}
 pretraining.video_ir_warmup.validation.fraction: *all

@@ -1,4 +1,5 @@
-# [S] MoDist's fine-tuning as SlowFast's finetune_ucf_Slow_R50_syn8, whose batch norm is over all 64 videos, as ours.
+# [S] MoDist's fine-tuning as in amazon-science/self-supervised-maclr at 8a92ef0, configs/UCF101/SLOW_32x8_R50.yaml.
+# One of its epochs is 20 passes over the videos.
 evaluation.finetuning:
   from:
     clips_per_video: 3
@@ -8,8 +9,10 @@ evaluation.finetuning:
   to:
     clips_per_video: 1
     batch_size: 64
-    dropout: 0.8
+    dropout: 0.5
+    zero_init_residual: true
+    precise_bn_batches: 200
     checkpoint: last
-    colour: {brightness: 0.4, contrast: 0.4, saturation: 0.4, hue: 0.1, probability: 1.0, grey_probability: 0.2, grey_first: true}
-    optimizer: {name: sgd, learning_rate: 0.01, momentum: 0.9, weight_decay: 0.0}
-    schedule: {unit: epochs, length: 200, decay: cosine, drops: [], drop_factor: 0.1, warmup: 0, validate_every: 1}
+    colour: {brightness: 0.4, contrast: 0.4, saturation: 0.4, hue: 0.0, probability: 0.6, grey_probability: 0.5, grey_first: false}
+    optimizer: {name: sgd, learning_rate: 0.01, momentum: 0.9, nesterov: true, weight_decay: 0.0001, decay_norm_and_bias: false}
+    schedule: {unit: epochs, length: 200, decay: cosine, drops: [], drop_factor: 0.1, warmup: 34, warmup_start: 0.1, validate_every: 1}

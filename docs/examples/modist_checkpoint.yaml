@@ -1,0 +1,13 @@
+# The linear probe of MoDist's Table 2 on its authors' checkpoint. It needs no Kinetics and no pretraining.
+# Copy this file into your project's tables/, and run:
+#   motion make results/ucf101_modist_checkpoint.csv --config 'set=targets.ucf101.source=[ucf101]'
+title: linear probe of the official checkpoint (MoDist, Table 2)
+base: modist_table2
+rows:
+  - name: linear_r50
+    method: official
+    changes: {weights: {official: {path: data/weights/maclr.pyth, layout: modist}}}
+    protocol: modist_linear
+    setups: [modist_linear]
+    printed: MoDist|K400(28d)|R3D-50|V|linear
+    columns: {ucf101: {top1: UCF101 split1 top1 (linear)}, hmdb51: {top1: HMDB51 split1 top1 (linear)}}

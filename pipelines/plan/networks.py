@@ -1,0 +1,78 @@
+"""Where a job that runs a network departs from its preset: its stride, and unread settings."""
+
+import functools
+from pathlib import Path
+
+from pipelines.plan.plan import Plan
+from pipelines.plan.stage import ADDRESS, FORMER_NAMES, Stage
+from pipelines.settings.checks import as_plain, converted
+from pipelines.settings.clips import ClipConfig
+from pipelines.settings.config_file import read_config_file
+from pipelines.settings.sections import Section, at_path, is_known, merged
+from pipelines.settings.training import FinetuningRecipe
+
+# These differ only in the stem's temporal stride, which weights don't record but their layout does.
+R50_BY_LAYOUT = {"slowfast": "slow-r50", "modist": "modist-r50"}
+RGB_KEYS, FLOW_KEYS = (
+    ("rgb_mean", "rgb_std", "colour_jitter"),
+    ("flow_scale_px", "standardise_flow"),
+)
+
+
+def backbone_from(plan: Plan, backbone: str, initial_model: str) -> str:
+    """Return a preset's backbone with the stride of the weights that it starts from, if any."""
+    if initial_model and backbone in R50_BY_LAYOUT.values():
+        return str(plan.stages[ADDRESS.findall(initial_model)[0]].settings["backbone"])
+    return backbone
+
+
+def network_stage(plan: Plan, preset: str, stage: Stage) -> Stage:
+    """Complete the stage of a job that trains or applies a network."""
+    settings = stage.settings
+    if initial_model := stage.made_from.get("init_from"):
+        settings["backbone"] = backbone_from(plan, settings["backbone"], initial_model)
+    if not _has_unhashed_results(plan):
+        stage.unread = {
+            path: value
+            for path, value in _unread(stage, _built_in_clips(plan, preset)).items()
+            if is_known(settings, path) and at_path(settings, path) != value
+        }
+    return stage
+
+
+def _unread(stage: Stage, built_in_clips: Section) -> Section:
+    """Return the built-in values of what a job never reads, so that no edit of it is hashed."""
+    unread: Section = {}
+    if "split" not in stage.settings:  # A source has no groups.
+        unread |= {"validation.by_group": True, "recipe.validation.by_group": True}
+    if stage.command == "pretrain_own":  # A user's code may read any setting of its clips.
+        return unread
+    inputs = {*stage.made_from, stage.settings.get("modality")}
+    for keys, readers in (RGB_KEYS, {"frames", "rgb"}), (FLOW_KEYS, {"flow", "edges"}):
+        if not inputs & readers:
+            for section in "clips", "recipe.clips":
+                unread |= {f"{section}.{key}": built_in_clips[key] for key in keys}
+    if "flow" not in inputs:  # Only MERS and MARS distil.
+        unread["recipe.distillation_weight"] = FinetuningRecipe().distillation_weight
+    return unread
+
+
+def _built_in_clips(plan: Plan, preset: str) -> Section:
+    root = plan.settings.presets.root_of(preset)
+    chain = *reversed(plan.settings.bases_of(root)), root
+    return _merged_clips(plan.tables_folder.with_name("presets"), chain)
+
+
+@functools.cache
+def _merged_clips(folder: Path, presets: tuple[str, ...]) -> Section:
+    clips: Section = {}
+    for name in presets:
+        if (path := folder / f"{name}.yaml").is_file():
+            clips = merged(clips, read_config_file(path).get("clips", {}))
+    return as_plain(converted(clips, ClipConfig, "clips"))
+
+
+@functools.cache
+def _has_unhashed_results(plan: Plan) -> bool:
+    """Legacy (0.2): `runner.legacy` recognises such results only by all their settings."""
+    return FORMER_NAMES.exists() or any(Path("results/data").glob("*/.provenance/*.json"))

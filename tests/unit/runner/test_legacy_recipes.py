@@ -1,0 +1,47 @@
+import json
+from pathlib import Path
+
+import pytest
+
+from pipelines.plan import evaluation, tables
+from pipelines.plan.stage import ADDRESS, hashed_settings
+from pipelines.runner.legacy_recipes import keeps_former_recipes
+from tests.papers import papers_plan
+
+# The hash of each row's predictions, as planned by release 0.9.
+RELEASED = {
+    ("modist_table2", "linear_r18"): "71bf17f0b2d6",
+    ("modist_table2", "full_r50"): "62d591529da9",
+    ("mosi_table1", "xy"): "a7e93bbcee19",
+}
+
+
+@pytest.mark.slow
+def test_the_former_recipes_have_their_released_hashes(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    plan = papers_plan(tmp_path, legacy_recipes=True)
+
+    for (table, name), address in RELEASED.items():
+        rows = tables.build_table(plan, "ucf101", table).settings["rows"]
+        (row,) = (row for row in rows if row["name"] == name)
+        assert ADDRESS.findall(row["runs"][0]["predictions"]) == [address]
+
+
+@pytest.mark.parametrize("preset", ["paper", "modist", "laptop", "gpu"])
+def test_only_an_earlier_training_at_full_size_keeps_them(tmp_path, monkeypatch, preset):
+    monkeypatch.chdir(tmp_path)
+    plan = papers_plan(tmp_path, targets={"ucf101": {"preset": preset}})
+    address = evaluation.finetune(plan, "ucf101", "random", "split1", 0)
+    plan.stages.save(address)
+    stage = plan.stages[address]
+    model = Path(stage.folder, "model.pt")
+    model.touch()
+    assert not keeps_former_recipes({})
+
+    released = json.loads(stage.text()) | {"settings": hashed_settings(stage.settings)}
+    stage.path.write_text(json.dumps(released))
+    assert keeps_former_recipes({}) == (preset in ("paper", "modist"))
+    assert not keeps_former_recipes({"legacy_recipes": False})
+
+    model.unlink()
+    assert not keeps_former_recipes({})

@@ -56,7 +56,7 @@ def _read(file: EventFile) -> Annotations:
     groups = {values["video"]: values["group"] for _, values in table.rows if values.get("group")}
     # Without a title such as Behaviour, the only other column was taken for the label.
     is_guessed = not title(table.form.titles["label"]).kinds & {"label", "event"}
-    variables, remarks = read_variable_columns(path, table, _list_unused(table))
+    variables, remarks = read_variable_columns(path, table, list_unused_columns(table))
     is_review = is_review_table(path, table)
     by_video, statuses, observations = defaultdict(list), defaultdict(list), []
     for row, event in zip(table.rows, events, strict=True):
@@ -145,7 +145,7 @@ def on_merged(path: Path, table: Table) -> list[str]:
     return remarks
 
 
-def _list_unused(table: Table) -> list[str]:
+def list_unused_columns(table: Table) -> list[str]:
     return [
         name
         for name in table.columns
@@ -157,7 +157,7 @@ def _list_unused(table: Table) -> list[str]:
 
 def on_pooled(path: Path, table: Table, events: Sequence[Event]) -> list[str]:
     """Warn if an unused column seems to separate the events of several observers or animals."""
-    unused = _list_unused(table)
+    unused = list_unused_columns(table)
     by_class, names = defaultdict(list), set[str]()
     for event, row in zip(events, table.rows, strict=True):
         if unused and event.label.casefold() != NOTHING:

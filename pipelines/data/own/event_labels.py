@@ -6,14 +6,20 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.annotations.event_table import read_event_table, table_events, time_units
+from pipelines.annotations.event_table import (
+    list_unused_columns,
+    read_event_table,
+    table_events,
+    time_units,
+)
 from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, checked, seconds_text
+from pipelines.annotations.variable_columns import is_missing_value, read_variable_columns
 from pipelines.data.own.split_record import is_generated, record_path
 from pipelines.data.own.study_videos import VideoMatcher, is_same_entry
 from pipelines.io.atomic import check_unedited, digest_of, update_file, write_bytes
-from pipelines.io.csv_rows import Form, Table, csv_bytes, read_table
+from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes, read_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import absolute, relative
 from pipelines.video.video_files import path_cell
@@ -39,6 +45,9 @@ class Entry(msgspec.Struct, forbid_unknown_fields=True):
         return Event(round(self.start, 3), round(self.end, 3), self.label, self.subject)
 
 
+Row = tuple[Entry, Values]
+
+
 class EventTable:
     """An event table, which need not exist yet. It is parsed again only if its file has changed.
 
@@ -51,7 +60,7 @@ class EventTable:
         self.path, self._root, self._searched = path, root, searched
         self._matcher = VideoMatcher(root, moved_videos, is_confined=not searched)
         self._digest: str | None = None
-        self._rows: list[tuple[Entry, Values]] = []
+        self._rows: list[Row] = []
         self._videos: dict[str, Path] = {}  # by their names in the table
 
     def find_videos(self) -> dict[str, Path]:
@@ -76,24 +85,67 @@ class EventTable:
     def _edit(self, video: Path, removed: Sequence[Entry], added: Sequence[Entry]) -> None:
         names = self._list_names(video) or [path_cell(self._name_video(video))]
         pending, position = Counter(entry.event for entry in removed), len(self._rows)
-        rows: list[tuple[Entry, Values]] = []
+        rows: list[Row] = []
+        old_rows: list[Row] = []
         for entry, values in self._rows:
             if values["video"] in names and pending[entry.event]:
                 pending[entry.event] -= 1
                 position = len(rows)
+                old_rows.append((entry, values))
             else:
                 rows.append((entry, values))
         if pending.total():
             raise DatasetError(f"{self.path}: this event was changed elsewhere. Reload this page.")
-        rows[position:position] = [(entry, self._format(entry, names[0])) for entry in added]
-        columns = self._table.columns
-        if "subject" not in columns and any(entry.subject for entry in added):
-            columns.append("subject")
+        new_rows = [(entry, self._format(entry, names[0])) for entry in added]
+        shared_columns = self._list_shared_columns() if old_rows else []
+        if {entry.subject for entry in added}.isdisjoint(entry.subject for entry in removed):
+            # An event that goes to another animal leaves the first one's variables behind.
+            new_rows = [_with_cells(row, dict.fromkeys(shared_columns, "")) for row in new_rows]
+        rows[position:position] = new_rows
+        self._keep_shared_cells(rows, old_rows, shared_columns)
+        filled = (name for _, values in new_rows for name, text in values.items() if text)
+        columns = [*dict.fromkeys([*self._table.columns, *filled])]
         content = csv_bytes(columns, (values for _, values in rows), self._table.form)
         check_unedited(self.path, self._digest or "")
         write_bytes(self.path, content)
         record_path(self.path).unlink(missing_ok=True)  # of a blank table of clips
         self._rows, self._digest, self._videos[names[0]] = rows, digest_of(content), video
+        self._table = self._table._replace(columns=columns)
+
+    def _list_shared_columns(self) -> list[str]:
+        """Return the columns that describe a recording or an animal, and not an event."""
+        shared_columns = ["group"] if "group" in self._table.columns else []
+        for column in list_unused_columns(self._table):
+            rows = [CsvRow(0, values) for _, values in self._rows if values.get(column)]
+            variables, _ = read_variable_columns(
+                self.path, self._table._replace(rows=rows), [column]
+            )
+            if variables:
+                shared_columns.append(column)
+        return shared_columns
+
+    def _keep_shared_cells(self, rows: list[Row], old_rows: list[Row], columns: list[str]) -> None:
+        """Move a group or a variable that only a removed row gave to another of `rows`.
+
+        If the recording or animal has none left, a background row of no length holds it.
+        """
+        cells = {
+            (values["video"], entry.subject, column): values[column]
+            for entry, values in old_rows
+            for column in columns
+            if not is_missing_value(values.get(column, ""))
+        }
+        for (video, subject, column), text in cells.items():
+            indices = [
+                index
+                for index, (entry, values) in enumerate(rows)
+                if values["video"] == video and (column == "group" or entry.subject == subject)
+            ]
+            if not indices:
+                entry = Entry(0, 0, NOTHING, "" if column == "group" else subject, {column: text})
+                rows.append((entry, self._format(entry, video)))
+            elif all(is_missing_value(rows[index][1].get(column, "")) for index in indices):
+                rows[indices[0]] = _with_cells(rows[indices[0]], {column: text})
 
     def _format(self, entry: Entry, video: str) -> Values:
         event = checked(entry.event, str(self.path))
@@ -130,9 +182,14 @@ class EventTable:
         self._digest = digest
 
 
-def read_rows(path: Path, table: Table) -> list[tuple[Entry, Values]]:
+def read_rows(path: Path, table: Table) -> list[Row]:
     pairs = zip(table_events(path, table), table.rows, strict=True)
     return [(_make_entry(event, row.values), row.values) for event, row in pairs]
+
+
+def _with_cells(row: Row, cells: Values) -> Row:
+    entry, values = row
+    return msgspec.structs.replace(entry, cells=entry.cells | cells), values | cells
 
 
 def _make_entry(event: Event, values: Values) -> Entry:

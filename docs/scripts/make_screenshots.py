@@ -78,7 +78,7 @@ def clips_tutorial(browser: Browser, folder: Path) -> None:
 def recordings_tutorial(browser: Browser, folder: Path) -> None:
     with running([MOTION, "label", "recordings/"], cwd=folder) as address:
         EditorPage(browser, address).press(*["ArrowRight"] * 4)
-        browser.wait_for("showFrame()")
+        browser.wait_for("editor.state.isShown")
         save(browser, "recordings_annotation")
     motion(folder, "train recordings/")
     browser.open(folder / "results/recordings.html", WIDTH_PX)
@@ -92,8 +92,11 @@ def recordings_tutorial(browser: Browser, folder: Path) -> None:
     browser.open(folder / "agreement.html", WIDTH_PX)
     save(browser, "recordings_agreement", "#totals", "#differences")
     with running([MOTION, "label", "events.csv"], cwd=folder) as address:
-        EditorPage(browser, address).press("ArrowDown", "Enter", "Enter")
-        browser.wait_for("time > selected.start")
+        editor = EditorPage(browser, address)
+        editor.press(" ")
+        editor.wait_until(browser.ask("editor.timeline.bars[2].entry.start"))
+        editor.press("Shift-M", " ")
+        browser.wait_for("editor.state.isShown")
         save(browser, "recordings_review")
     motion(folder, "budget events_reviewed.csv --variables treatments.csv -o budget.csv")
     browser.open(folder / "budget.html", WIDTH_PX)

@@ -1,7 +1,7 @@
 """The server of the editor, in which events are annotated and detections are reviewed."""
 
 import threading
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 
 import msgspec
@@ -10,7 +10,6 @@ from werkzeug.wrappers import Response
 
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.cells import UNCLEAR, is_missing
-from pipelines.annotations.review_table import REVIEWED, STATUS
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.data.own.event_labels import Entry
@@ -40,13 +39,19 @@ class Editor:
 
     def __init__(self, playlist: Playlist, title: str, recent_keys: Path | None = None) -> None:
         self._playlist, self._title, self._recent_keys = playlist, title, recent_keys
+        self._mark_title = "reviewed" if playlist.is_review else "fully annotated"
         self._open_playback = lru_cache(maxsize=4)(Playback)
         self._lock = threading.Lock()  # for the tables and the keys
 
     def list_handlers(self) -> dict[str, Handler]:
         sheet = "<int:index>/<int:layout>/<int:doublings>/<int:number>"
+        modules = Path(__file__).parent.glob("editor_*.mjs")
         return {
             "GET ": self._render_page,
+            **{
+                f"GET {path.name}": partial(Response, path.read_bytes(), mimetype="text/javascript")
+                for path in modules
+            },
             "GET recordings": self._list_recordings,
             "GET classes": self._list_classes,
             "GET media/<int:index>": lambda index: as_json(self._find_playback(index).describe()),
@@ -61,11 +66,8 @@ class Editor:
             "isReview": self._playlist.is_review,
             "layouts": [layout._asdict() for layout in LAYOUTS],
             "maxDoublings": MAX_DOUBLINGS,
-            "background": NOTHING,
-            "statusColumn": STATUS,
-            "reviewed": REVIEWED,
         }
-        content = {"title": self._title, "settings": settings}
+        content = {"title": self._title, "mark_title": self._mark_title, "settings": settings}
         return Response(
             rendered(Path(__file__).with_suffix(".html"), content), mimetype="text/html"
         )
@@ -123,6 +125,7 @@ class Editor:
             [
                 {
                     "name": name,
+                    "title": self._mark_title if name == NOTHING else name,
                     "key": key,
                     "colour": colours.get(name, "#8a919c"),
                     "isPoint": keys.declared.get(name, name in self._playlist.point_classes),
@@ -140,6 +143,10 @@ class Editor:
         with self._lock:
             keys = self._read_keys()
             spellings = {class_key(existing): existing for existing in keys.by_class()}
-            if name in keys.by_class() or class_key(name) not in spellings:
-                keys.declare(name, change.is_point)
+            if name == NOTHING or name not in keys.by_class():
+                if class_key(name) in (class_key(NOTHING), class_key(self._mark_title)):
+                    raise BadRequest(f"'{name}' is the name of marked time. Choose another name.")
+                if existing := spellings.get(class_key(name)):
+                    raise BadRequest(f"'{name}' exists already, as '{existing}'.")
+            keys.declare(name, change.is_point)
         return self._list_classes()

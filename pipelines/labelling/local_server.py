@@ -29,7 +29,7 @@ OPENING = "Open this URL. Labels are saved immediately; Ctrl-C quits."
 HEADERS = {
     "Cache-Control": "no-store",
     "Content-Security-Policy": "default-src 'none'; img-src 'self'; connect-src 'self'; "
-    "style-src 'unsafe-inline'; script-src 'unsafe-inline'",
+    "style-src 'unsafe-inline'; script-src 'self' 'unsafe-inline'",
     "Referrer-Policy": "no-referrer",
 }
 Sent = TypeVar("Sent", bound=msgspec.Struct)

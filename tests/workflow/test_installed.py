@@ -205,7 +205,7 @@ def test_the_tutorial_on_recordings_runs_in_a_browser_on_the_small_installation(
                 continue
             with running([core / "motion", *words], env=variables) as address:
                 page = EditorPage(browser, address)
-                assert browser.ask("recordings.length") == 6
+                assert browser.ask("editor.state.recordings.length") == 6
                 assert page.fits_the_screen()
                 if words[1] == "events.csv":
                     page.press("ArrowDown", "Enter", "Delete", "Shift-W", "Shift-W")

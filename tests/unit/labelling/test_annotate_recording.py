@@ -36,9 +36,9 @@ def test_keys_are_held_for_a_bout_and_boundaries_are_dragged(editor):
     page.add_class("<b>eat")
     page.press("+", " ")
     for act, key in [(browser.hold, "2"), (browser.hold, "3"), (browser.release, "2")]:
-        browser.wait_for(f"time > {browser.ask('time') + 1}")
+        page.wait_until(page.time + 1)
         act(key)
-    browser.wait_for(f"time > {browser.ask('time') + 1}")
+    page.wait_until(page.time + 1)
     page.press(" ")
     browser.release("3")
     page.settle()
@@ -46,10 +46,7 @@ def test_keys_are_held_for_a_bout_and_boundaries_are_dragged(editor):
     assert (sit.label, eat.label) == ("sit", "<b>eat")
     assert 0 < sit.start < eat.start < sit.end < eat.end
 
-    box, bar = browser.ask("[at('timeline').getBoundingClientRect().toJSON(), bars[0]]")
-    x, y = box["x"] + bar["x"] + bar["w"], box["y"] + bar["y"] + 5
-    browser.drag((x, y), (x + 300, y))
-    page.settle()
+    page.drag_end(0, 300)
     assert saved()[0].end > sit.end + 5
     page.press("Delete")
     assert saved() == [eat]
@@ -74,7 +71,7 @@ def test_a_folder_is_a_playlist_whose_classes_outlast_a_restart(editor):
     assert not TABLE.exists()
 
     editor(open_annotations(VIDEO.parent, OPTIONS)).press(
-        "PageDown", "2", "ArrowRight", "2", "Shift-W"
+        "PageDown", "2", "ArrowRight", "2", "Shift-W", "y"
     )
 
     day, night = annotated_recordings(OPTIONS)
@@ -132,8 +129,8 @@ def test_1080p_is_shown_in_full_and_twelve_classes_fit_a_laptop(editor):
 
     page.press("Shift-F", " ")
 
-    page.browser.wait_for("time === media.seconds")
-    assert page.browser.ask("[at('video').width, at('video').clientWidth]") == [1920, 1920]
+    page.wait_until_paused()
+    assert page.browser.ask("[video.width, video.clientWidth]") == [1920, 1920]
     assert page.fits_the_screen()
 
 
@@ -142,10 +139,10 @@ def test_an_edit_of_an_outdated_event_is_refused_and_stops_later_ones(editor):
     page = editor(open_annotations(VIDEO, OPTIONS))
     TABLE.write_text("video,start,end,label\nday.avi,1,3,sit\n")
 
-    page.press("ArrowDown", "Delete", "Shift-W")
+    page.press("ArrowDown", "Delete", "Shift-W", "y")
 
     assert saved() == [Event(1, 3, "sit")]
-    assert not page.browser.ask("at('unsaved').hidden")
+    assert not page.browser.ask("unsaved.hidden")
 
 
 def test_an_edit_and_its_undo_keep_the_form_of_a_table():
@@ -158,3 +155,41 @@ def test_an_edit_and_its_undo_keep_the_form_of_a_table():
     assert "day;27,75;28,683" in TABLE.read_text()
     table.edit(VIDEO, new, old)
     assert TABLE.read_text() == text
+
+
+def test_the_group_and_variables_outlast_the_rows_that_gave_them():
+    TABLE.write_text(
+        "video,start,end,label,group,dose,note\nday,1,2,sit,m1,5,blurred\nday,5,6,sit,,,\n"
+    )
+    table = EventTable(TABLE, TABLE.parent)
+
+    for entry in table.list_entries(VIDEO):
+        table.edit(VIDEO, [entry], [])
+        (remaining,) = EventTable(TABLE, TABLE.parent).list_entries(VIDEO)
+        assert remaining.cells == {"group": "m1", "dose": "5", "note": ""}
+    table.edit(VIDEO, [], [Entry(7, 8, "sit")])
+
+    (recording,) = annotated_recordings(OPTIONS)
+    assert (recording.group, recording.events) == ("m1", (Event(7, 8, "sit"),))
+
+
+def test_a_variable_stays_with_its_animal():
+    rows = "day,1,2,sit,hen,5\nday,3,4,sit,hen,\nday,5,6,sit,cock,0\n"
+    TABLE.write_text("video,start,end,label,subject,dose\n" + rows)
+    table = EventTable(TABLE, TABLE.parent)
+    old = table.list_entries(VIDEO)[0]
+
+    table.edit(VIDEO, [old], [Entry(1, 2, "sit", "cock", old.cells)])
+
+    doses = [(entry.subject, entry.cells["dose"]) for entry in table.list_entries(VIDEO)]
+    assert doses == [("cock", ""), ("hen", "5"), ("cock", "0")]
+
+
+def test_every_new_class_gets_an_answer(editor):
+    page = editor(open_annotations(VIDEO, OPTIONS))
+
+    for name in ("NA", "hug", "Hug", "hug", "Fully annotated", "nothing"):
+        page.add_class(name)
+        assert name in page.browser.ask("notice.textContent")
+
+    assert page.browser.ask("editor.state.classes.map(({name}) => name)") == ["nothing", "hug"]

@@ -57,13 +57,16 @@ def test_every_correction_has_a_key_and_can_be_undone(editor):
     before = saved()
 
     page.press("+", "+", "ArrowDown")
-    assert page.browser.wait_for("!isPlaying && time") == 4.5  # It has played whole.
+    page.wait_until_paused()
+    assert page.time == 4.5  # It has played whole.
     page.press("Enter")
-    page.pause_at(8)
+    page.seek(8)
     page.press("Shift-S", page.key_of("groom"), ".", "Shift-I", "ArrowRight", "Shift-O")
-    page.press("Enter", "Delete", "Enter", "Escape")
-    page.pause_at(5)
-    page.press(page.key_of("rear"), "ArrowRight", page.key_of("rear"), "Shift-M")
+    page.press("Enter", "Delete", "Enter")
+    page.seek(5)
+    page.press("Escape", page.key_of("rear"), "ArrowRight", page.key_of("rear"), "1")
+    page.seek(0)
+    page.press("1", "y")
 
     assert saved() == [
         (1, 4, "groom", "accepted"),
@@ -78,15 +81,30 @@ def test_every_correction_has_a_key_and_can_be_undone(editor):
     assert EVENTS.read_bytes() == original
 
 
-def test_nothing_unseen_is_marked_by_accident(editor):
+def test_only_played_time_is_marked_without_a_question(editor):
     page = editor(open_review(EVENTS))
 
-    page.press("ArrowDown", "Enter", "Enter")
-    assert page.browser.ask("watchedFrom") == 13.5
-    page.press("Enter", "Shift-W", "PageDown", "Shift-W")
-    assert time_budget(REVIEW)["reviewed"].tolist() == [SECONDS, SECONDS, 0, 0]
-    page.press("Shift-W")
+    page.press(*"+++ ")
+    page.wait_until_paused()
+    page.press("Shift-W", "PageDown", "ArrowDown")
+    page.wait_until_paused()
+    page.press("Shift-M", *["ArrowRight"] * 5, "Shift-M", "Shift-W", "Escape")
+    page.drag_end(0, 300)
+    assert time_budget(REVIEW)["reviewed"].tolist() == [SECONDS, SECONDS, 2, 2]
+    page.press("Shift-W", "Shift-W")
     assert time_budget(REVIEW)["reviewed"].tolist() == [SECONDS] * 4
+
+
+def test_frames_that_fail_to_load_are_not_watched(editor):
+    page = editor(open_review(EVENTS))
+    page.browser.tell("Network.setBlockedURLs", urls=["*/sheet/1/*"])
+
+    page.press("PageDown", " ")
+    page.browser.wait_for("!trouble.hidden")
+    page.press(".", ".", "Shift-M")
+    page.browser.tell("Network.setBlockedURLs", urls=[])
+
+    assert not time_budget(REVIEW)["reviewed"].any()
 
 
 def test_a_withdrawn_review_leaves_the_training_data():
@@ -143,11 +161,11 @@ def test_tracked_animals_without_video_are_drawn_reviewed_and_trained_on(editor)
     page = editor(open_review(search))
 
     page.press("ArrowDown")
-    assert page.browser.ask("at('subject').value") == "cock"
-    below_the_title = "at('video').getContext('2d').getImageData(0, 60, 500, 440).data"
+    assert page.browser.ask("subject.value") == "cock"
+    below_the_title = "video.getContext('2d').getImageData(0, 60, 500, 440).data"
     page.browser.wait_for(f"{below_the_title}.some((value, i) => i % 4 === 0 && value > 200)")
-    page.pause_at(8)
-    page.press("Shift-M")
+    page.seek(0)
+    page.press("Escape", "1", *["ArrowRight"] * 4, "1", "y")
     add_reviewed(search, CsvOptions(root="poses"))
 
     training = trained_on(CsvOptions(root="poses"))

@@ -1,0 +1,358 @@
+// What each key and gesture does. `update` is the only transition, and is pure: neither this module
+// nor its imports use the page, the clock or the server.
+import {
+  acceptDetection,
+  correct,
+  createMark,
+  edit,
+  proposeMark,
+  putEvent,
+  putMark,
+  revise,
+  undo,
+} from "./editor_edits.mjs";
+import { between, isWithin, roundTime } from "./editor_intervals.mjs";
+import {
+  openRecording,
+  proceed,
+  resume,
+  select,
+  setOrder,
+  sortKey,
+  step,
+  stepForward,
+  stepRecording,
+} from "./editor_navigation.mjs";
+import {
+  changeSpeed,
+  deselect,
+  frameShown,
+  jump,
+  pause,
+  playEvent,
+  playUnwatched,
+  seek,
+  stepFrame,
+} from "./editor_playback.mjs";
+import {
+  BACKGROUND,
+  changeRecording,
+  findJustWatched,
+  findTarget,
+  isBehaviour,
+  isMiss,
+  isPlaying,
+  isPlayingOn,
+  isRelabelling,
+  isSameName,
+  listNearEvents,
+  listSubjects,
+  listUnwatched,
+  notify,
+  recordingOf,
+  statusOf,
+  wholeOf,
+} from "./editor_state.mjs";
+import { describe, duration, nameOf } from "./editor_text.mjs";
+
+const TAP_MS = 300; // A longer press of a class's key lasts as long as its bout.
+const JUMP_SECONDS = 2;
+
+// Return the state after an action. If that has `toLoad`, nothing else has changed: the page sends
+// "mediaLoaded", and repeats the action.
+export function update(state, action, ...values) {
+  const unchanged = { ...state, toSave: [], toLoad: undefined };
+  const draft = { ...unchanged };
+  if (state.isStopped) return unchanged;
+  if (action in CONTINUATIONS) {
+    CONTINUATIONS[action](draft, ...values);
+  } else {
+    dropPending(draft);
+    COMMANDS[action](draft, ...values);
+  }
+  return draft.toLoad === undefined ? draft : { ...unchanged, toLoad: draft.toLoad };
+}
+
+function dropPending(draft) {
+  draft.notice = draft.question = draft.drag = draft.interrupted = undefined;
+}
+
+// Wrap a command that would carry an open bout elsewhere, or declare its time complete.
+const unlessBoutIsOpen =
+  (command) =>
+  (draft, ...values) => {
+    if (!draft.openBouts.length) return command(draft, ...values);
+    pause(draft);
+    notify(draft, `First end or cancel the open bout of ${nameOf(draft, draft.openBouts[0])}.`);
+  };
+
+const withTarget = (command) => (draft) => {
+  const target = findTarget(draft);
+  if (target) command(draft, target);
+  else notify(draft, "No event is selected. Click one, or press ↑ for the previous one.");
+};
+
+const nextOf = (names, name) =>
+  names[(names.findIndex((other) => isSameName(other, name)) + 1) % names.length] ?? name;
+
+function exists(state, entry) {
+  const { entries, openMisses } = recordingOf(state).table;
+  return entries.includes(entry) || openMisses.includes(entry);
+}
+
+function pressClass(draft, label, pressedAt) {
+  const { time, selected, interrupted } = draft;
+  const subject = label === BACKGROUND ? "" : draft.subject;
+  const bout = draft.openBouts.find((open) => open.label === label && open.subject === subject);
+  dropPending(draft);
+  if (bout) {
+    endBout(draft, bout);
+  } else if (isRelabelling(draft)) {
+    if (label === BACKGROUND) return notify(draft, "To mark an interval, first press Esc.");
+    if (label !== selected.label || isMiss(selected)) change(draft, selected, { label });
+    if (interrupted) Object.assign(draft, { playback: interrupted, selected: undefined });
+  } else {
+    deselect(draft);
+    if (draft.classes.find(({ name }) => name === label).isPoint)
+      addEvent(draft, { start: time, end: time, label, subject });
+    else draft.openBouts = [...draft.openBouts, { start: time, label, subject, pressedAt }];
+  }
+}
+
+function releaseClass(draft, label, releasedAt) {
+  const bout = draft.openBouts.find((open) => open.label === label && open.pressedAt !== undefined);
+  if (!bout) return;
+  if (releasedAt - bout.pressedAt >= TAP_MS && bout.start !== draft.time) {
+    dropPending(draft);
+    endBout(draft, bout);
+  } else {
+    draft.openBouts = draft.openBouts.map((open) => (open === bout ? asTapped(open) : open));
+  }
+}
+
+const asTapped = (bout) => ({ ...bout, pressedAt: undefined });
+
+// The release of a held key will not arrive, so its bout waits for a tap.
+function loseFocus(draft) {
+  if (draft.openBouts.some(({ pressedAt }) => pressedAt !== undefined)) pause(draft);
+  draft.openBouts = draft.openBouts.map(asTapped);
+  draft.drag = undefined;
+}
+
+function endBout(draft, bout) {
+  const interval = between(roundTime(bout.start), roundTime(draft.time));
+  draft.openBouts = draft.openBouts.filter((open) => open !== bout);
+  if (interval.start === interval.end) return;
+  if (isBehaviour(bout)) return addEvent(draft, { ...bout, ...interval });
+  // During playback, the playhead is ahead of the frame on screen.
+  proposeMark(
+    draft,
+    createMark(draft, between(bout.start, findJustWatched(draft)?.end ?? draft.time)),
+  );
+}
+
+function addEvent(draft, event) {
+  const added = putEvent(draft, correct(draft, { ...event, cells: {} }));
+  const unwatched = listUnwatched(draft, {
+    start: added.start,
+    end: Math.min(added.end, draft.playedFrom ?? Infinity),
+  });
+  const warning = unwatched.length ? `, of which ${duration(unwatched)} were never played` : "";
+  draft.selected = undefined;
+  notify(draft, `Added ${describe(draft, added)}${warning}.`);
+}
+
+function change(draft, entry, changes) {
+  const changed = correct(draft, entry, changes);
+  if (entry.start < entry.end && changed.end <= changed.start) {
+    return notify(draft, "The end must be after the start.");
+  }
+  if (!isBehaviour(entry)) return proposeMark(draft, changed, { old: entry });
+  const isSelected = entry === draft.selected;
+  const merged = putEvent(draft, changed, entry);
+  if (isSelected) keepSelected(draft, merged);
+  notify(draft, `Now ${describe(draft, merged)}.`);
+}
+
+function keepSelected(draft, entry) {
+  draft.selected = entry;
+  if (draft.order !== "misses") draft.cursor = sortKey(draft, draft.number, entry);
+}
+
+function moveBoundary(draft, entry, side) {
+  const { time } = draft;
+  change(draft, entry, entry.start === entry.end ? { start: time, end: time } : { [side]: time });
+}
+
+// Move the start of the running detection, or else of the coming one, which begins too late.
+function setStart(draft) {
+  const events = draft.isReview && !draft.selected ? listNearEvents(draft) : [];
+  const target = findTarget(draft);
+  const [coming] = events
+    .filter(({ end }) => end >= draft.time)
+    .sort((first, second) => first.start - second.start);
+  const entry = target && isWithin(draft.time, target) ? target : (coming ?? target);
+  if (entry) moveBoundary(draft, entry, "start");
+}
+
+function split(draft, entry) {
+  const middle = roundTime(draft.time);
+  if (isMiss(entry) || middle <= entry.start || middle >= entry.end) return;
+  const isSelected = entry === draft.selected;
+  const halves = [correct(draft, entry, { end: middle }), correct(draft, entry, { start: middle })];
+  edit(draft, [entry], halves);
+  if (isSelected) keepSelected(draft, halves[1]);
+}
+
+function chooseClass(draft, entry) {
+  if (!isBehaviour(entry)) return;
+  if (isPlayingOn(draft)) draft.interrupted = draft.playback;
+  pause(draft);
+  keepSelected(draft, entry);
+  if (!isRelabelling(draft)) jump(draft, entry.start);
+  notify(draft, `Press the key of the right class for ${describe(draft, entry)}.`);
+}
+
+function giveToNextAnimal(draft, entry) {
+  const subject = nextOf(listSubjects(draft), entry.subject);
+  if (!isBehaviour(entry) || isSameName(subject, entry.subject)) return;
+  change(draft, entry, { subject });
+  draft.subject = subject;
+}
+
+function accept(draft) {
+  if (!draft.isReview) return;
+  const entry = isPlayingOn(draft) ? findTarget(draft) : draft.selected;
+  if (!entry) return step(draft, 1, true);
+  const isSelected = entry === draft.selected;
+  if (isMiss(entry)) change(draft, entry, {});
+  else if (!statusOf(entry)) acceptDetection(draft, entry);
+  if (isSelected) proceed(draft);
+}
+
+function remove(draft, entry) {
+  const isStepping = draft.isReview && entry === draft.selected && !isPlayingOn(draft);
+  const dismissal = revise(draft, entry, { label: BACKGROUND }, "dismissed");
+  edit(draft, [entry], isMiss(entry) ? [dismissal] : []);
+  notify(draft, `Deleted ${describe(draft, entry)}. Ctrl Z restores it.`);
+  if (isStepping && isBehaviour(entry) && !draft.openBouts.length) proceed(draft);
+}
+
+function markInterval(draft) {
+  const interval = findJustWatched(draft);
+  if (interval) proposeMark(draft, createMark(draft, interval));
+  else notify(draft, "Nothing is marked: the time before this frame was never played.");
+}
+
+function markRecording(draft) {
+  if (draft.question?.isWhole) return confirm(draft);
+  dropPending(draft);
+  proposeMark(draft, createMark(draft, wholeOf(recordingOf(draft))), { isWhole: true });
+}
+
+function confirm(draft) {
+  const { question } = draft;
+  dropPending(draft);
+  if (question) putMark(draft, question.mark, question.old);
+}
+
+function setSubject(draft, subject) {
+  draft.subject = subject;
+  draft.selected = undefined;
+}
+
+// A command withdraws the last message, question and drag. A button has its command's name as id.
+const COMMANDS = {
+  togglePlay(draft) {
+    draft.playback = isPlaying(draft) ? "paused" : "on";
+  },
+  slower: (draft) => changeSpeed(draft, 0.5),
+  faster: (draft) => changeSpeed(draft, 2),
+  back: (draft) => jump(draft, draft.time - JUMP_SECONDS),
+  forward: (draft) => jump(draft, draft.time + JUMP_SECONDS),
+  frameBack: (draft) => stepFrame(draft, -1),
+  frameForward: (draft) => stepFrame(draft, 1),
+  seek,
+  rewind: unlessBoutIsOpen((draft) => seek(draft, 0)),
+  playUnwatched: unlessBoutIsOpen(playUnwatched),
+  replay: unlessBoutIsOpen(
+    withTarget((draft, entry) => {
+      keepSelected(draft, entry);
+      playEvent(draft, entry);
+    }),
+  ),
+
+  resume,
+  open: unlessBoutIsOpen(openRecording),
+  nextRecording: unlessBoutIsOpen((draft) => stepRecording(draft, 1)),
+  previousRecording: unlessBoutIsOpen((draft) => stepRecording(draft, -1)),
+  next: unlessBoutIsOpen(stepForward),
+  previous: unlessBoutIsOpen((draft) => step(draft, -1)),
+  setOrder: unlessBoutIsOpen(setOrder),
+  nextOrder: unlessBoutIsOpen((draft) =>
+    setOrder(draft, nextOf(draft.isReview ? ["time", "confidence", "misses"] : [], draft.order)),
+  ),
+  setSubject,
+  nextAnimal: (draft) => setSubject(draft, nextOf(listSubjects(draft), draft.subject)),
+  click(draft, entry, seconds) {
+    if (entry === draft.selected || draft.openBouts.length) seek(draft, seconds);
+    else if (exists(draft, entry)) select(draft, draft.number, entry);
+  },
+  grab: unlessBoutIsOpen((draft, entry, side) => {
+    if (exists(draft, entry)) draft.drag = { entry, side };
+  }),
+
+  accept: unlessBoutIsOpen(accept),
+  remove: withTarget(remove),
+  split: withTarget(split),
+  setStart,
+  setEnd: withTarget((draft, entry) => moveBoundary(draft, entry, "end")),
+  chooseClass: unlessBoutIsOpen(withTarget(chooseClass)),
+  giveToNextAnimal: withTarget(giveToNextAnimal),
+  markInterval: unlessBoutIsOpen(markInterval),
+  undo(draft) {
+    if (draft.openBouts.length) draft.openBouts = draft.openBouts.slice(0, -1);
+    else undo(draft);
+  },
+  decline() {},
+  cancel(draft) {
+    deselect(draft);
+    draft.openBouts = [];
+  },
+  setClasses(draft, classes, message) {
+    draft.classes = classes;
+    draft.openBouts = draft.openBouts.filter(({ label }) =>
+      classes.some(({ name }) => name === label),
+    );
+    if (message) notify(draft, message);
+  },
+  saveFailed(draft) {
+    pause(draft);
+    draft.isStopped = true;
+  },
+};
+
+// These actions complete what is pending, or leave it alone.
+const CONTINUATIONS = {
+  frameShown,
+  mediaLoaded: (draft, number, media) => changeRecording(draft, number, { media }),
+  pressClass,
+  releaseClass,
+  loseFocus,
+  confirm,
+  markRecording: unlessBoutIsOpen(markRecording),
+  dragTo(draft, seconds) {
+    if (!draft.drag) return;
+    pause(draft);
+    jump(draft, seconds);
+  },
+  drop(draft) {
+    if (!draft.drag) return;
+    const { entry, side } = draft.drag;
+    draft.drag = undefined;
+    keepSelected(draft, entry);
+    moveBoundary(draft, entry, side);
+  },
+};
+
+export const isAction = (name) => name in COMMANDS || name in CONTINUATIONS;

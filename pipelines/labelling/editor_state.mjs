@@ -1,0 +1,186 @@
+// The editor's state, and what can be read from it.
+//
+// An entry is a row of the table, {start, end, label, subject, cells}: an event, or a mark, which
+// declares an interval reviewed or fully annotated. A likely miss is no row, and has a score.
+// annotations/review_table.py defines the rows.
+import { contains, isWithin, subtract, union } from "./editor_intervals.mjs";
+
+export const BACKGROUND = "nothing";
+export const STATUS = "review_status";
+export const CLASSES = "reviewed_classes";
+// Keys still act on an event this far from the playhead.
+export const NEAR_SECONDS = 2;
+const REACTION_SECONDS = 0.25;
+
+export function createState({ isReview, maxDoublings }, recordings, classes) {
+  return {
+    isReview,
+    maxSpeed: 2 ** maxDoublings,
+    classes,
+    recordings: recordings.map(({ name, subjects, entries, misses }, number) => ({
+      name,
+      number,
+      subjects,
+      media: undefined, // {seconds, fps, animals, skeleton} once loaded; null if unreadable
+      watched: [], // the intervals that were played on this page
+      table: indexTable(
+        entries,
+        misses.map(([start, end, label, score, subject]) => ({
+          start,
+          end,
+          label,
+          score,
+          subject,
+          cells: {},
+        })),
+        isReview,
+      ),
+    })),
+    number: undefined, // of the open recording
+    subject: "",
+
+    time: 0,
+    speed: 1,
+    // "paused", "on", "event" (until stopAt) or "unwatched" (skips what was watched)
+    playback: "paused",
+    stopAt: undefined,
+    isShown: false, // whether the frame at `time` has been drawn
+    playedFrom: undefined, // From here to `time` becomes watched once that frame is drawn.
+    interrupted: undefined, // the playback that resumes once a class is chosen
+
+    order: "time",
+    selected: undefined,
+    cursor: undefined, // the sort key from which stepping continues, also after a deletion
+    openBouts: [], // {start, label, subject}, and pressedAt while the key is down
+    drag: undefined, // {entry, side}
+    notice: undefined, // {text, time}
+    question: undefined, // {mark, old, isWhole}: a mark of unwatched time, to be confirmed
+    lastEdit: undefined, // {number, removed, added, selected, previous}, for undo
+    isStopped: false, // An edit could not be saved.
+
+    // What the last transition asks of the page:
+    toSave: [], // {number, removed, added}
+    toLoad: undefined, // the number of a recording, whose media the action needs
+  };
+}
+
+export const statusOf = (entry) => (entry.cells[STATUS] ?? "").toLowerCase();
+export const isMiss = (entry) => "score" in entry;
+export const isBehaviour = (entry) => entry.label !== BACKGROUND;
+export const confidenceOf = (entry) => parseFloat(entry.cells.probability?.replace(",", "."));
+export const isSameName = (first, second) => first.toLowerCase() === second.toLowerCase();
+export const recordingOf = (state) => state.recordings[state.number];
+export const isPlaying = (state) => state.playback !== "paused";
+export const isPlayingOn = (state) => isPlaying(state) && state.playback !== "event";
+export const wholeOf = ({ media }) => ({ start: 0, end: Math.ceil(1000 * media.seconds) / 1000 });
+export const listBehaviours = (state) =>
+  state.classes
+    .map(({ name }) => name)
+    .filter((name) => name !== BACKGROUND)
+    .sort();
+
+// Derive what is drawn and stepped through from a recording's rows.
+export function indexTable(entries, misses, isReview) {
+  const events = entries.filter(isBehaviour);
+  const dismissed = entries.filter((entry) => statusOf(entry) === "dismissed");
+  const marks = entries.filter((entry) => {
+    if (isBehaviour(entry) || entry.start === entry.end) return false;
+    return isReview ? statusOf(entry) === "reviewed" : statusOf(entry) !== "dismissed";
+  });
+  const marked = union(marks);
+  const isMarked = (entry) => marked.some((interval) => contains(interval, entry));
+  const corrections = [
+    ...events.filter((event) => !["", "accepted"].includes(statusOf(event))),
+    ...dismissed,
+  ];
+  const isSettled = ({ start, end, subject }) =>
+    corrections.some(
+      (entry) => isSameName(entry.subject, subject) && isWithin((start + end) / 2, entry),
+    );
+  return {
+    entries,
+    misses,
+    events,
+    marks,
+    unchecked: new Set(events.filter((event) => isReview && !statusOf(event) && !isMarked(event))),
+    openMisses: misses.filter((miss) => !isMarked(miss) && !isSettled(miss)),
+  };
+}
+
+// Return the marks that hold for all classes: one that was added later has not been looked for.
+export function listCompleteMarks(state) {
+  const behaviours = listBehaviours(state);
+  return recordingOf(state).table.marks.filter(({ cells }) => {
+    try {
+      return behaviours.every((name) => JSON.parse(cells[CLASSES]).includes(name));
+    } catch {
+      return true; // A mark without a list holds for all.
+    }
+  });
+}
+
+// Return the parts of an interval that were neither played nor marked.
+export function listUnwatched(state, interval = wholeOf(recordingOf(state))) {
+  const { watched, media } = recordingOf(state);
+  return subtract(interval, [
+    ...watched,
+    ...listCompleteMarks(state),
+    { start: media.seconds, end: Infinity },
+  ]);
+}
+
+// Return the watched interval that leads up to the playhead, if there is one.
+export function findJustWatched(state) {
+  const recording = recordingOf(state);
+  const interval = recording.watched.find((part) => isWithin(state.playedFrom ?? state.time, part));
+  if (!interval || interval.start >= state.time) return undefined;
+  if (state.time === recording.media.seconds) return interval;
+  return { start: interval.start, end: Math.min(interval.end, state.time) };
+}
+
+// The subject "" stands for all animals.
+export function listSubjects(state) {
+  const { subjects, media } = recordingOf(state);
+  return state.isReview ? subjects.filter(Boolean) : [...media.animals.filter(Boolean), ""];
+}
+
+// Return the chosen animal's events near the playhead.
+export function listNearEvents(state) {
+  return recordingOf(state).table.events.filter(
+    (event) =>
+      isWithin(state.time, event, NEAR_SECONDS) &&
+      (!event.subject || isSameName(event.subject, state.subject)),
+  );
+}
+
+// Return the entry on which keys act: the selected one. Without one, a review takes the running
+// event that began last, or else the one that has just ended.
+export function findTarget(state) {
+  if (state.selected || !state.isReview) return state.selected;
+  const lastShown = (event) => Math.min(event.end, state.time);
+  const events = listNearEvents(state)
+    .filter((event) => event.start <= state.time)
+    .sort((first, second) => lastShown(first) - lastShown(second) || first.start - second.start);
+  // A key that comes just after an event began was meant for the one before.
+  const delay = isPlaying(state) ? REACTION_SECONDS * state.speed : 0;
+  return events.filter((event) => event.start <= state.time - delay).at(-1) ?? events.at(-1);
+}
+
+// Return whether a class's key changes the selected event, instead of adding one.
+export function isRelabelling(state) {
+  const { selected, time } = state;
+  if (!selected || !isBehaviour(selected) || isPlayingOn(state)) return false;
+  return isWithin(time, selected, NEAR_SECONDS);
+}
+
+// A draft is the shallow copy of the state that one transition works on. Rules assign its fields,
+// and never change the objects in them.
+export function changeRecording(draft, number, changes) {
+  draft.recordings = draft.recordings.map((recording) =>
+    recording.number === number ? { ...recording, ...changes } : recording,
+  );
+}
+
+export function notify(draft, text) {
+  draft.notice = { text, time: draft.time };
+}

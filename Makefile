@@ -8,6 +8,7 @@ SHELL := bash
 PYTHON ?= python3
 BIN := .venv/bin
 UV := $(BIN)/uv
+BIOME := npx --yes @biomejs/biome@2.6.12
 MKDOCS := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs
 
 PYTEST := $(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder
@@ -63,9 +64,11 @@ check: lint ## lint and the most important tests, before each commit
 test: lint ## all checks and the whole test suite
 	$(PYTEST)
 
-lint: setup ## ruff, mypy, import layers, generated docs, snakefmt, snakemake --lint, codespell, the docs site
+lint: setup ## ruff, Biome, mypy, import layers, generated docs, snakefmt, snakemake --lint, codespell, the docs site
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	@if $(BIOME) --version 2> /dev/null; then $(BIOME) check --error-on-warnings pipelines tests docs; \
+		else echo 'Skipped the lint of the JavaScript: Biome needs Node.js, and a download on first use'; fi
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 	$(BIN)/python -m pipelines.settings.write_reference --check

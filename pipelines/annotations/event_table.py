@@ -8,9 +8,16 @@ from pathlib import Path
 
 from pipelines.annotations.cells import UNCLEAR, is_missing, merged
 from pipelines.annotations.columns import EVENT_COLUMNS, TIMES, event_columns, title
-from pipelines.annotations.observation import Annotations, Observation, Review
+from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.observed_file import is_model_labelled, observed_path, with_observed
-from pipelines.annotations.review_table import STATUS, apply_statuses, is_review_table
+from pipelines.annotations.review_table import (
+    CLASSES,
+    STATUS,
+    is_review_table,
+    limit_added_classes,
+    limit_to_marks,
+    read_review,
+)
 from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.table_names import recording_name
 from pipelines.annotations.time_cells import time_reader, without_days
@@ -58,10 +65,10 @@ def _read(file: EventFile) -> Annotations:
     is_guessed = not title(table.form.titles["label"]).kinds & {"label", "event"}
     variables, remarks = read_variable_columns(path, table, list_unused_columns(table))
     is_review = is_review_table(path, table)
-    by_video, statuses, observations = defaultdict(list), defaultdict(list), []
+    by_video, rows, observations = defaultdict(list), defaultdict(list), []
     for row, event in zip(table.rows, events, strict=True):
         by_video[row.values["video"]].append(event)
-        statuses[row.values["video"]].append(row.values.get(STATUS, ""))
+        rows[row.values["video"]].append(row)
     for video, of_video in by_video.items():
         # Rows labelled `nothing` list the observed subjects.
         subjects = sorted({e.subject for e in of_video if e.label.casefold() == NOTHING} - {""})
@@ -74,7 +81,12 @@ def _read(file: EventFile) -> Annotations:
             is_guessed=is_guessed,
             variables=variables.get(video, {}),
         )
-        observations.append(apply_statuses(path, observation, statuses[video], is_review))
+        if is_review:
+            observations.append(read_review(path, observation, rows[video]))
+        else:
+            marked = limit_to_marks(path, observation, rows[video])
+            observations += marked.observations
+            remarks += marked.remarks
     remarks += on_merged(path, table) + on_pooled(path, table, events)
     if notes := [next(filter(None, values.values())) for values in table.form.below]:
         remarks.append(f"{path}: the notes below the table are ignored: {listed(notes, 3)}")
@@ -86,11 +98,8 @@ def _read(file: EventFile) -> Annotations:
     reading = with_observed(
         path, Annotations(observations, remarks), "probability" in table.columns
     )
-    if is_review:  # The sidecar has added the recordings without rows.
-        observations = [
-            part._replace(review=part.review or Review()) for part in reading.observations
-        ]
-        return reading._replace(observations=observations)
+    if is_review:
+        return limit_added_classes(path, table, reading)
     return reading
 
 
@@ -149,7 +158,7 @@ def list_unused_columns(table: Table) -> list[str]:
     return [
         name
         for name in table.columns
-        if name not in ("video", "label", "subject", "group", "probability", STATUS)
+        if name not in ("video", "label", "subject", "group", "probability", STATUS, CLASSES)
         and name[0] != "\t"
         and title(name).role not in (*TIMES, "time")
     ]

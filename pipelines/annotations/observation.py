@@ -1,12 +1,11 @@
 """Data model of behavioural observations: subjects, observed time, ethogram and events.
 
-Every reader returns observations. Time budgets, agreement, training and the exporters work on them.
+Every reader returns observations. A study combines them, and `observed_table` says what they cover.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from enum import IntEnum
-from functools import reduce
 from pathlib import Path
 from typing import Literal, NamedTuple
 
@@ -43,6 +42,7 @@ class CodingScheme(NamedTuple):
     is_closed: bool = False  # whether the observer could code only the declared behaviours
     unused: frozenset[str] = frozenset()  # behaviours of an ethogram that the file never uses
     exclusions: frozenset[tuple[str, str]] = frozenset()  # exclusive states, as (a, b) and (b, a)
+    added: frozenset[str] = frozenset()  # behaviours that a person may have added to a model's
 
     @classmethod
     def closed(cls, behaviours: Iterable[str], events: Iterable[Event]) -> "CodingScheme":
@@ -63,12 +63,30 @@ class Chapter(NamedTuple):
     extents: Sequence[Event] = ()
 
 
+class Mark(NamedTuple):
+    """An interval in which no event of some classes is wrong or missing."""
+
+    start: float
+    end: float
+    classes: frozenset[str] | None = None  # None means all
+
+    def covers(self, label: str) -> bool:
+        return self.classes is None or class_key(label) in map(class_key, self.classes)
+
+
 class Review(NamedTuple):
     """The parts of a recording's detections that a person has checked in `motion label`."""
 
-    intervals: Sequence[Span] = ()  # in which no event is wrong or missing
+    marks: Sequence[Mark] = ()
     checked: Sequence[Event] = ()  # single events that were accepted, corrected or added
     decisions: Sequence[tuple[Event, Decision]] | None = None  # None without the original events
+
+    @property
+    def intervals(self) -> list[Span]:
+        return merged(mark[:2] for mark in self.marks)
+
+    def time(self, label: str) -> list[Span]:
+        return merged(mark[:2] for mark in self.marks if mark.covers(label))
 
 
 class Observation(NamedTuple):
@@ -108,6 +126,21 @@ class Observation(NamedTuple):
         return f"{self.name} in {self.file}" if self.name else str(self.file)
 
     @property
+    def is_detected(self) -> bool:
+        """Whether its events began as a model's."""
+        return self.is_predicted or self.search is not None or self.review is not None
+
+    @property
+    def is_explicit(self) -> bool:
+        """Whether the absence of events is stated too."""
+        return self.is_complete or self.is_detected
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether it states nothing, and so may not be coded yet."""
+        return not (self.events or self.chapter.extents or self.subjects or self.is_explicit)
+
+    @property
     def coded_subjects(self) -> set[str]:
         return {event.subject for event in self.events if event.label != NOTHING}
 
@@ -141,6 +174,19 @@ class Observation(NamedTuple):
         gaps = {label: without(intervals, of_label) for label, of_label in spans.items()}
         return self._replace(intervals=intervals, unobserved=gaps)
 
+    def limited(self, spans: Mapping[str, Sequence[Span]]) -> "Observation":
+        """Restrict the observed time and the events of some behaviours."""
+        gaps = {
+            label: merged([*self.unobserved.get(label, ()), *without([ALWAYS], of_label)])
+            for label, of_label in spans.items()
+        }
+        events = [
+            piece
+            for event in self.events
+            for piece in within([event], spans.get(behaviour_of(event.label), [ALWAYS]), True)
+        ]
+        return self._replace(events=events, unobserved={**self.unobserved, **gaps})
+
     def without_behaviours(self, behaviours: Iterable[str]) -> "Observation":
         return self._replace(unobserved={**self.unobserved, **{b: [ALWAYS] for b in behaviours}})
 
@@ -159,7 +205,13 @@ class Observation(NamedTuple):
         def converted(spans: Iterable[Span]) -> list[Span]:
             return [(seconds(start), seconds(end)) for start, end in spans]
 
+        if review := self.review:
+            marks = [
+                Mark(seconds(start), seconds(end), names) for start, end, names in review.marks
+            ]
+            review = review._replace(marks=marks)
         return self._replace(
+            review=review,
             events=[e._replace(start=seconds(e.start), end=seconds(e.end)) for e in self.events],
             intervals=converted(self.intervals),
             unobserved={label: converted(spans) for label, spans in self.unobserved.items()},
@@ -188,6 +240,7 @@ class Observation(NamedTuple):
         )
         scheme = self.scheme._replace(
             behaviours=mapped(self.scheme.behaviours, labels),
+            added=mapped(self.scheme.added, labels),
             unused=mapped(self.scheme.unused, labels),
             subjects=mapped(self.scheme.subjects, subjects),
         )
@@ -256,26 +309,6 @@ def observed_time(
         if subject is None or observation.watches_subject(subject)
         for span in (observation.intervals if label is None else observation.observed(label))
     )
-
-
-def observed_together(observations: Sequence[Observation], label: str) -> list[Span]:
-    """Return the intervals in which all subjects that are labelled for a behaviour were observed.
-
-    If they were observed in turn, return the intervals of any of them.
-    """
-    of_any = observed_time(observations, None, label)
-    return reduce(shared, filter(None, _of_each_subject(observations, label)), of_any) or of_any
-
-
-def is_partly_observed(observations: Sequence[Observation], label: str) -> bool:
-    """Return whether `observed_together` includes time in which some subject was not labelled."""
-    together = observed_together(observations, label)
-    return any(without(together, spans) for spans in _of_each_subject(observations, label))
-
-
-def _of_each_subject(observations: Sequence[Observation], label: str) -> list[list[Span]]:
-    subjects = {name for one in observations for name in one.subjects or one.coded_subjects}
-    return [observed_time(observations, subject, label) for subject in subjects]
 
 
 def spellings(observations: Sequence[Observation]) -> tuple[dict[str, str], dict[str, str]]:

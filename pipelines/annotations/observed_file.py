@@ -213,7 +213,8 @@ def _reconciled(path: Path, annotations: Annotations, content: Sidecar) -> Annot
             elif event.subject and event.end == math.inf:
                 stated[video].add(event.subject)
     labels, searched = {event.label for event in events}, [*content.states, *content.points]
-    classes, on_classes = current_classes(Names(searched, content.with_events.get("label"), labels))
+    class_names = Names(searched, content.with_events.get("label"), labels)
+    classes, on_classes = current_classes(class_names)
     subjects, on_subjects = current_subjects(
         {
             video: Names(one.subjects, one.with_events, used[video])
@@ -223,6 +224,8 @@ def _reconciled(path: Path, annotations: Annotations, content: Sidecar) -> Annot
     )
     subjects |= {video: sorted(names) for video, names in stated.items()}
     scheme = CodingScheme.closed(classes, events)
+    if not class_names.gone:  # Otherwise the new names replace those.
+        scheme = scheme._replace(added=frozenset(class_names.new))
     for video, recording in content.recordings.items():
         by_video[video] = by_video[video]._replace(
             intervals=without(by_video[video].intervals, recording.gaps),

@@ -32,13 +32,14 @@ def remove_repeats(observations: Sequence[Observation]) -> tuple[list[Observatio
     counted, superseded = list[Observation](), []
     together = companions(observation.session_subjects for observation in observations)
     for observation in reversed(observations):
-        if _is_blank(observation) and shared(observation.intervals, coded_time):
+        if observation.is_blank and shared(observation.intervals, coded_time):
             superseded.append(f"{observation.title} (no events)")
             continue
         # A focal sample covers the subjects that it codes, and those coded with them elsewhere.
         unwatched: frozenset[str] = frozenset()
         if observation.session_subjects and not observation.subjects:
-            watched = (together[subject] for subject in observation.session_subjects)
+            # A marker without a subject, in each sample, doesn't make their animals companions.
+            watched = (together[name] for name in observation.session_subjects - {""} or {""})
             unwatched = frozenset(together).difference(*watched)
         parts, dropped = _not_repeated(observation._replace(skipped_subjects=unwatched), counted)
         counted += parts
@@ -47,19 +48,8 @@ def remove_repeats(observations: Sequence[Observation]) -> tuple[list[Observatio
     return _with_passes(counted[::-1]), superseded[::-1]
 
 
-def _is_blank(observation: Observation) -> bool:
-    """Return whether it states nothing, and so may not be coded yet."""
-    has_events = observation.events or observation.chapter.extents
-    return not (has_events or observation.subjects or _is_explicit(observation))
-
-
-def _is_explicit(one: Observation) -> bool:
-    """Return whether the absence of events is stated too."""
-    return one.is_complete or one.is_predicted
-
-
 def _subjects(one: Observation) -> set[str]:
-    if not _is_explicit(one):
+    if not one.is_explicit:
         return one.session_subjects
     return ({*one.subjects, *one.coded_subjects} or {""}) - one.skipped_subjects
 
@@ -111,7 +101,8 @@ def _remainder(earlier: Observation, later: Observation) -> Observation:
             events += within([event], rest[behaviour], is_closed=True)
     # An export lacks the interval of its observation, and must not extend it.
     is_export = earlier.name and earlier.name == later.name and not earlier.scheme.is_closed
-    if earlier.file != later.file and ALWAYS in earlier.intervals and (is_export or not events):
+    is_replaced = is_export or not (events or later.review)
+    if earlier.file != later.file and ALWAYS in earlier.intervals and is_replaced:
         return earlier._replace(events=[], intervals=[])
     return earlier._replace(events=events).labelled_in(rest)
 
@@ -125,12 +116,14 @@ def _repeats(first: Observation, second: Observation) -> bool:
         return False
     coded = [within(one.events, common_time) for one in (first, second)]
     behaviours = [_behaviours(first), _behaviours(second)]
+    if second.review:  # It also covers the behaviours whose events were all deleted.
+        behaviours[1] |= behaviours[0]
     extents = [[*one.chapter.extents] for one in (first, second)]
     if not all(extents):
         extents = coded
-    if not (extents[0] or _is_explicit(first)) or not (extents[1] or _is_explicit(second)):
+    if not (extents[0] or first.is_explicit) or not (extents[1] or second.is_explicit):
         return False
-    if not (_is_explicit(first) or _is_explicit(second) or _cover_same_part(*extents)):
+    if not (first.is_explicit or second.is_explicit or _cover_same_part(*extents)):
         return False
     if any(shared(first.observed(b), second.observed(b)) for b in behaviours[0] & behaviours[1]):
         return True
@@ -147,7 +140,7 @@ def _repeats(first: Observation, second: Observation) -> bool:
 
 
 def _behaviours(one: Observation) -> set[str]:
-    if _is_explicit(one):
+    if one.is_explicit:
         return {*filter(one.observed, one.behaviours)}
     return one.coded_behaviours | {behaviour_of(event.label) for event in one.chapter.extents}
 

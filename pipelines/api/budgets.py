@@ -30,7 +30,7 @@ from pipelines.io.errors import ConfigError, check_one_of, listed, not_among, op
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.observations.budget_table import StudyBudget, summarise_validation
 from pipelines.observations.criterion import apply_criterion, choose_criterion
-from pipelines.observations.reading import BudgetInput, budget_classes, read_observations
+from pipelines.observations.reading import BudgetInput, read_observations
 from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.time_budget import COLUMNS, Budget, budget_bytes
 from pipelines.observations.variables import VariableTable, collect_variables, find_variable
@@ -151,17 +151,17 @@ def _assemble(
     variables: EventFile | None,
     out: Path | None,
 ) -> StudyBudget:
-    by_video = {observations[0].video: observations for observations in study.recordings}
-    observations = [*chain(*study.recordings)]
+    by_video = {recording.video: recording for recording in study.recordings}
+    observations = chain(*(recording.observations for recording in study.recordings))
     criterion = choose_criterion(criterion, observations)
     recordings = [
-        [apply_criterion(observation, criterion) for observation in by_video[video]]
+        apply_criterion(by_video[video], criterion)
         for video in _select_recordings([*by_video], names, out)
     ]
     table = VariableTable(variables, [*by_video]) if variables else None
     return StudyBudget(
         recordings,
-        budget_classes(observations),
+        study.classes,
         criterion,
         collect_variables(recordings, table),
         table.warn_of_unobserved(study.recordings) if table else (),
@@ -198,7 +198,7 @@ def _draw(out: Path, budget: StudyBudget, by: str) -> None:
     from pipelines.web_pages.variable_plots import plot_by_variable
 
     if out.suffix == ".mp4":
-        check_labelled_video(out, [observations[0].video for observations in budget.recordings])
+        check_labelled_video(out, [recording.video for recording in budget.recordings])
         write_labelled_video(out, budget.recordings[0], budget.classes)
         return
     check_replaceable(out, svg.SIGNATURE.encode())

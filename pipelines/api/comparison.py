@@ -32,6 +32,7 @@ from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.observations.caveats import warn_of_training_recordings
 from pipelines.observations.compare_observers import Compared, compare, read_pairs
 from pipelines.observations.criterion import choose_criterion
+from pipelines.observations.independence import describe_units
 from pipelines.observations.totals import PairedTotal, TotalAgreement, compare_totals, pair_totals
 from pipelines.web_pages import svg
 
@@ -101,14 +102,16 @@ def agreement(
         list_names(second_observations), list_names(second_tiers or tiers), modifiers
     )
     moved_videos = list_moved_videos(videos)
-    pairs, skipped, assumptions, observations = read_pairs(
+    pairs, skipped, assumptions, observations, on_reviews = read_pairs(
         first_source._replace(selection=first_selection, videos=moved_videos),
         second_source._replace(selection=second_selection, videos=moved_videos),
     )
     warn_of_skipped(skipped)
     criterion = choose_criterion(criterion, observations)
     pairs = [pair.apply_criterion(criterion) for pair in pairs]
-    notes, paired = _list_notes(observations, criterion), pair_totals(pairs)
+    paired = pair_totals(pairs)
+    notes = [*on_reviews, *_list_notes(observations, criterion)]
+    notes += describe_units([*dict.fromkeys(total[:3] for total in paired)])
     for note in notes:
         log.warning("%s", note)
     table = pd.DataFrame([row._replace(label=row.label or "all classes") for row in compare(pairs)])

@@ -203,7 +203,7 @@ def _write(
 ) -> Iterable[Path]:
     """Write the events, their time budget and its report; or else a labelled video."""
     if out.suffix == ".mp4":
-        write_labelled_video(out, detections.observations(), detections.classes)
+        write_labelled_video(out, detections.to_budget().recordings[0], detections.classes)
         return [out]
     table, budget = budget_beside(out), detections.to_budget()
     variables = collect_variables(budget.recordings, variable_table)

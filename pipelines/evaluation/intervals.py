@@ -131,10 +131,11 @@ def estimate_mean(values: DoubleArray, clusters: Sequence[str]) -> tuple[float, 
     return mean, mean - half_width, mean + half_width
 
 
-def estimate_icc(ratings: DoubleArray) -> tuple[float, float, float]:
+def estimate_icc(ratings: DoubleArray, num_clusters: int = 0) -> tuple[float, float, float]:
     """Return ICC(A,1) of n targets by k raters, with the F interval of McGraw and Wong (1996).
 
-    It is the two-way, absolute-agreement, single-rater ICC. Undefined values are NaN.
+    It is the two-way, absolute-agreement, single-rater ICC. Undefined values are NaN. If the
+    targets are clustered, `num_clusters` replaces n in the degrees of freedom.
     """
     from scipy.special import fdtri
 
@@ -157,8 +158,9 @@ def estimate_icc(ratings: DoubleArray) -> tuple[float, float, float]:
     with np.errstate(divide="ignore", invalid="ignore", over="ignore"):
         icc = icc_at(1.0)
         of_raters, of_error = k * icc * raters, (n * (1 + (k - 1) * icc) - k * icc) * error
-        degrees = (k - 1) * (of_raters + of_error) ** 2 / (of_raters**2 + of_error**2 / (n - 1))
-        upper, lower = fdtri(n - 1, degrees, [(1 + LEVEL) / 2, (1 - LEVEL) / 2])
+        between = (num_clusters or n) - 1
+        degrees = (k - 1) * (of_raters + of_error) ** 2 / (of_raters**2 + of_error**2 / between)
+        upper, lower = fdtri(between, degrees, [(1 + LEVEL) / 2, (1 - LEVEL) / 2])
         return icc, icc_at(upper), icc_at(lower)
 
 

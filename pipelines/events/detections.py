@@ -19,6 +19,7 @@ from pipelines.events.detector import DetectedEvent
 from pipelines.io.errors import DatasetError, listed
 from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.caveats import describe_training_recordings
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.tracks.tracks import MAX_LOST
 from pipelines.video.timeline import Timeline
 from pipelines.video.tracker_names import is_track_file
@@ -145,7 +146,8 @@ class Detections(NamedTuple):
 
     def to_budget(self) -> StudyBudget:
         criterion = self.search.criterion if self.search else NO_CRITERION
-        return StudyBudget([[part] for part in self.observations()], self.classes, criterion)
+        recordings = [ScoredRecording.of([part], self.classes) for part in self.observations()]
+        return StudyBudget(recordings, self.classes, criterion)
 
     def all_skipped(self) -> Skipped:
         """Return the skipped recordings, and the animals that are never tracked in the others."""

@@ -2,13 +2,14 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain
+from itertools import chain, pairwise
 from pathlib import Path
 
 from pipelines.annotations.intervals import ALWAYS, Span, seconds, shared, within, without
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.observed_file import read_sidecar
-from pipelines.annotations.review_table import REVIEWED, STATUS
+from pipelines.annotations.observed_table import BY_PERSON
+from pipelines.annotations.review_table import CLASSES, REVIEWED, STATUS, encode_classes
 from pipelines.annotations.skipped import warn_of_skipped
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.data.own.annotation_files import USUAL_TABLE
@@ -23,13 +24,14 @@ from pipelines.io.errors import ConfigError, PipelineError, listed
 from pipelines.io.system import command_line, relative
 from pipelines.io.written_files import check_replaceable, origin_of, write_files
 from pipelines.labelling.review import find_review
-from pipelines.observations.caveats import ROUNDING_SECONDS, count_checked_elsewhere, reviewed_time
+from pipelines.observations.caveats import count_checked_elsewhere, list_detected
 from pipelines.observations.reading import read_observations
+from pipelines.observations.scored_recording import ROUNDING_SECONDS, ScoredRecording
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
 
-COLUMNS = ("video", "start", "end", "label", "subject", "group", STATUS)
-SIGNATURE = ",".join(COLUMNS).encode()
+COLUMNS = ("video", "start", "end", "label", "subject", "group", STATUS, CLASSES)
+SIGNATURE = ",".join(COLUMNS[:-1]).encode()  # legacy (0.9): without the classes
 PREFIX = "from_"
 
 
@@ -45,13 +47,13 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
             f"{options.root}: expected the annotated recordings that the model was trained on, "
             "found none. Give that folder in --into"
         )
-    observations = _read_review(review, moved_videos)
+    recordings = _read_review(review, moved_videos)
     out = sibling(_choose_folder(options) / review.name, _name_table(review))
     check_replaceable(out, SIGNATURE)
     in_training = defaultdict(list)
     for source in dataset.sources.values():
         in_training[_identify(source.name)] += source.observations
-    in_review = {_identify(observation.video) for observation in observations}
+    in_review = {_identify(recording.video) for recording in recordings}
     earlier = [part.video for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
     if lost := [video for video in earlier if _identify(video) not in in_review]:
         raise ConfigError(
@@ -60,12 +62,12 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
     sidecar = read_sidecar(review)
     continued = [_name_table(Path(name)) for name in sidecar.earlier] if sidecar else []
     overlaps, added = _Overlaps(out, continued), []
-    for observation in observations:
-        spans = overlaps.resolve(observation, in_training[_identify(observation.video)])
+    for recording in recordings:
+        spans = overlaps.resolve(recording, in_training[_identify(recording.video)])
         if spans:
-            added.append(observation.clipped(spans))
+            added.append(recording.clipped(spans, BY_PERSON))
     lines = overlaps.lines
-    if num_checked := count_checked_elsewhere(observations):
+    if num_checked := count_checked_elsewhere(list_detected(recordings)):
         lines.append(f"Not added: {num_checked} checked events outside the reviewed intervals")
     if not (added or earlier):
         problem = (
@@ -100,9 +102,9 @@ class _Overlaps:
         self.lines: list[str] = []
         self.replaced = defaultdict[Path, dict[str, Sequence[Span]]](dict)  # by table and video
 
-    def resolve(self, observation: Observation, in_training: Sequence[Observation]) -> list[Span]:
+    def resolve(self, recording: ScoredRecording, in_training: Sequence[Observation]) -> list[Span]:
         """Return the reviewed time to add."""
-        spans = reviewed = reviewed_time([observation])
+        spans = reviewed = recording.observed.time(sources=BY_PERSON)
         for other in in_training if reviewed else ():
             if is_same_entry(other.file, self._out):
                 continue
@@ -116,7 +118,7 @@ class _Overlaps:
                 spans = without(spans, other.intervals) if is_copy else []
                 self.lines.append(
                     f"{'Added in part' if spans else 'Not added'}: {other.file} has labels of "
-                    f"{observation.video}. To use this review instead, remove them there, and "
+                    f"{recording.video}. To use this review instead, remove them there, and "
                     "repeat this command"
                 )
         return spans
@@ -147,15 +149,15 @@ def _remove_time(path: Path, root: Path, spans_by_video: Mapping[str, Sequence[S
         path.unlink()
 
 
-def _write(out: Path, added: Sequence[Observation], continued: Sequence[str]) -> list[str]:
+def _write(out: Path, added: Sequence[ScoredRecording], continued: Sequence[str]) -> list[str]:
     if not added:
         out.unlink()
         return [f"Removed {out}, since its intervals are no longer marked as reviewed"]
-    rows = chain(*(_list_rows(observation, out) for observation in added))
+    rows = chain(*(_list_rows(recording, out) for recording in added))
     write_files({out: csv_bytes(COLUMNS, rows)}, {out: {"continued": continued}})
-    minutes = sum(seconds(observation.intervals) for observation in added) / 60
-    num_events = sum(len(observation.events) for observation in added)
-    videos = listed([observation.video for observation in added], 3)
+    minutes = sum(seconds(recording.observed.time()) for recording in added) / 60
+    num_events = sum(len(recording.events) for recording in added)
+    videos = listed([recording.video for recording in added], 3)
     return [
         f"{out}: {num_events} events in {minutes:.1f} reviewed minutes of {videos}",
         "The recordings are not copied, so leave them where they are.",
@@ -167,18 +169,22 @@ def _identify(video: str) -> tuple[str, str]:
     return Path(video).name, video_digest(Path(video))
 
 
-def _read_review(review: Path, moved_videos: Sequence[str]) -> list[Observation]:
-    observations = []
+def _read_review(review: Path, moved_videos: Sequence[str]) -> list[ScoredRecording]:
+    recordings = []
     if review.exists():
         study = read_observations(StudySource(review, videos=moved_videos))
         warn_of_skipped(study.skipped)
-        observations = [part for part in chain(*study.recordings) if part.review]
-    videos = [part.video for part in observations if reviewed_time([part])]
+        recordings = [
+            recording for recording in study.recordings if recording.observations[0].review
+        ]
+    videos = [
+        recording.video for recording in recordings if recording.observed.select(BY_PERSON).rows
+    ]
     if missing := [video for video in videos if not Path(video).exists()]:
         raise ConfigError(
             f"{review}: {listed(missing, 3)} not found; give their folder in --videos"
         )
-    return observations
+    return recordings
 
 
 def _choose_folder(options: CsvOptions) -> Path:
@@ -193,14 +199,24 @@ def _choose_folder(options: CsvOptions) -> Path:
     return Path(options.root)
 
 
-def _list_rows(observation: Observation, out: Path) -> Iterator[dict[str, str]]:
-    video = path_cell(relative(locate(Path(observation.video)), out.parent.resolve()))
-    background = [
-        Event(*span, NOTHING, subject)
-        for span in observation.intervals
-        for subject in observation.subjects
+def _list_rows(recording: ScoredRecording, out: Path) -> Iterator[dict[str, str]]:
+    video = path_cell(relative(locate(Path(recording.video)), out.parent.resolve()))
+    table = recording.observed
+    rows = [
+        (Event(*span, NOTHING, subject), REVIEWED, encode_classes(labels))
+        for span in pairwise(sorted({time for row in table.rows for time in chain(*row.intervals)}))
+        if (labels := {row.label for row in table.rows if shared([span], row.intervals)})
+        for subject in table.subjects
     ]
-    for start, end, label, subject in (*background, *sorted(observation.events)):
-        times, status = map(seconds_text, (start, end)), REVIEWED if label == NOTHING else ""
-        cells = video, *times, label, subject, observation.group, status
+    rows += [(event, "", "") for event in recording.events]
+    for (start, end, label, subject), status, classes in rows:
+        cells = (
+            video,
+            *map(seconds_text, (start, end)),
+            label,
+            subject,
+            recording.group,
+            status,
+            classes,
+        )
         yield dict(zip(COLUMNS, cells, strict=True))

@@ -2,14 +2,18 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from itertools import chain
 from types import MappingProxyType
 from typing import NamedTuple
 
 from pipelines.annotations.bouts import NO_CRITERION, BoutCriterion
-from pipelines.annotations.observation import Observation
+from pipelines.annotations.observed_table import BY_PERSON
 from pipelines.io.colours import assign_colours
-from pipelines.observations.caveats import Caveats, is_detected, list_caveats, reviewed_time
+from pipelines.observations.caveats import (
+    Caveats,
+    list_caveats,
+    list_detected,
+)
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import COLUMNS, budget_rows, time_budget
 from pipelines.observations.totals import MEASURES
 from pipelines.observations.variables import ByVariable
@@ -19,7 +23,7 @@ MAX_VALIDATION_LINES = 3  # in the terminal
 
 
 class StudyBudget(NamedTuple):
-    recordings: Sequence[Sequence[Observation]]  # after the criterion was applied
+    recordings: Sequence[ScoredRecording]  # after the criterion was applied
     classes: Sequence[str]
     criterion: BoutCriterion = NO_CRITERION
     variables: ByVariable = MappingProxyType({})
@@ -27,8 +31,10 @@ class StudyBudget(NamedTuple):
 
     @property
     def colours(self) -> dict[str, str]:
-        detected = filter(is_detected, chain(*self.recordings))
-        model_classes = {label for part in detected for label in part.scheme.behaviours}
+        detected = list_detected(self.recordings)
+        model_classes = {
+            label for part in detected for label in part.scheme.behaviours - part.scheme.added
+        }
         return assign_colours(self.classes, model_classes)
 
     def list_caveats(self) -> Caveats:
@@ -39,7 +45,7 @@ class StudyBudget(NamedTuple):
         """Return the rows and the names of their columns."""
         rows = budget_rows(self.recordings, self.classes, bin_seconds)
         added: dict[str, Sequence[object]] = {}
-        if any(observation.review for observation in chain(*self.recordings)):
+        if any(part.review for recording in self.recordings for part in recording.observations):
             reviewed = self._measure_reviewed(bin_seconds)
             added[REVIEWED] = [reviewed.get(row[:4], 0.0) for row in rows]
         if self.criterion != NO_CRITERION:
@@ -55,10 +61,10 @@ class StudyBudget(NamedTuple):
     def _measure_reviewed(self, bin_seconds: float) -> dict[tuple[object, ...], float]:
         """Return the reviewed seconds by video, subject, label and bin."""
         seconds: dict[tuple[object, ...], float] = {}
-        for observations in self.recordings:
-            reviewed = [part.clipped(reviewed_time([part])) for part in observations]
+        for recording in self.recordings:
+            reviewed = recording._replace(observed=recording.observed.select(BY_PERSON))
             for row in time_budget(reviewed, self.classes, bin_seconds):
-                seconds[observations[0].video, row.subject, row.label, row.bin] = row.observed
+                seconds[recording.video, row.subject, row.label, row.bin] = row.observed
         return seconds
 
 

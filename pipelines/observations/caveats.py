@@ -6,16 +6,17 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.bouts import BoutCriterion
-from pipelines.annotations.intervals import Span, merged, seconds, shared, within, without
-from pipelines.annotations.observation import Observation, list_searches, observed_time
+from pipelines.annotations.intervals import seconds, within
+from pipelines.annotations.observation import Observation, list_searches
+from pipelines.annotations.observed_table import (
+    BY_MODEL,
+)
 from pipelines.annotations.review_table import review_path
 from pipelines.annotations.search_record import SearchRecord, Validity
 from pipelines.features.step_source import video_digest
 from pipelines.io.errors import listed
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.validation import describe_validation
-
-# Times are rounded, so a review of a whole recording may end this much too early.
-ROUNDING_SECONDS = 0.01
 
 
 class Caveats(NamedTuple):
@@ -25,30 +26,10 @@ class Caveats(NamedTuple):
     validities: Sequence[Validity] = ()  # their numbers, if all detections are of one model
 
 
-def is_detected(observation: Observation) -> bool:
-    return observation.is_predicted or observation.search is not None
-
-
-def reviewed_time(observations: Iterable[Observation]) -> list[Span]:
-    """Return the time that a person has reviewed or annotated."""
-    spans: list[Span] = []
-    for observation in observations:
-        if observation.review:
-            spans += shared(observation.review.intervals, observation.intervals)
-        elif not is_detected(observation):
-            spans += observation.intervals
-    return merged(spans)
-
-
-def needs_review(observation: Observation) -> bool:
-    return seconds(without(observation.intervals, reviewed_time([observation]))) > ROUNDING_SECONDS
-
-
-def list_caveats(recordings: Sequence[Sequence[Observation]], criterion: BoutCriterion) -> Caveats:
-    detected = [[*filter(is_detected, observations)] for observations in recordings]
-    if not any(detected):
+def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion) -> Caveats:
+    if not (detected := [recording for recording in recordings if list_detected([recording])]):
         return Caveats()
-    unreviewed = [*filter(needs_review, chain(*detected))]
+    unreviewed = list_detected(recording for recording in detected if recording.needs_review)
     searches = list_searches(unreviewed)
     if any(observation.search is None for observation in unreviewed):
         searches.append(SearchRecord())
@@ -68,6 +49,12 @@ def list_caveats(recordings: Sequence[Sequence[Observation]], criterion: BoutCri
     return Caveats(_describe_review(detected), [*dict.fromkeys(warnings)], sentences, validities)
 
 
+def list_detected(recordings: Iterable[ScoredRecording]) -> list[Observation]:
+    """Return the observations in the files of searches and reviews, without copies for training."""
+    observations = chain(*(recording.observations for recording in recordings))
+    return [part for part in observations if part.is_predicted or part.search]
+
+
 def _describe_mismatch(search: SearchRecord, criterion: BoutCriterion) -> str:
     if search.validation and search.sensitivity != 1:
         return f"The totals are not validated at a sensitivity of {search.sensitivity:g}. At 1:"
@@ -79,8 +66,14 @@ def _describe_mismatch(search: SearchRecord, criterion: BoutCriterion) -> str:
     return ""
 
 
-def _describe_review(recordings: Sequence[Sequence[Observation]]) -> str:
-    observations = [*chain(*recordings)]
+def measure_review(recordings: Sequence[ScoredRecording]) -> tuple[float, float]:
+    """Return the reviewed seconds, and all that a model searched."""
+    total = sum(seconds(recording.observed.time(sources=BY_MODEL)) for recording in recordings)
+    return total - sum(seconds(recording.unreviewed) for recording in recordings), total
+
+
+def _describe_review(recordings: Sequence[ScoredRecording]) -> str:
+    observations = list_detected(recordings)
     reviews = [observation.review for observation in observations if observation.review]
     if not reviews:
         if all(observation.is_unedited for observation in observations):
@@ -89,10 +82,9 @@ def _describe_review(recordings: Sequence[Sequence[Observation]]) -> str:
             "These events were detected by a model, and may have been edited. They have not been "
             "reviewed in `motion label`, so it is unknown how many were checked."
         )
-    total = sum(seconds(observed_time(recording, None, None)) for recording in recordings)
-    if not any(map(needs_review, observations)):
+    reviewed, total = measure_review(recordings)
+    if not any(recording.needs_review for recording in recordings):
         return f"These events were detected by a model. All {total / 60:.1f} minutes were reviewed."
-    reviewed = sum(seconds(reviewed_time(recording)) for recording in recordings)
     text = (
         f"These events were detected by a model. {reviewed / 60:.1f} of {total / 60:.1f} minutes "
         f"({min(99, 100 * reviewed / total):.0f} %) were reviewed."
@@ -104,16 +96,19 @@ def _describe_review(recordings: Sequence[Sequence[Observation]]) -> str:
 
 def count_checked_elsewhere(observations: Iterable[Observation]) -> int:
     """Count the accepted, corrected and added events outside the reviewed intervals."""
-    return sum(
-        not within([event], observation.review.intervals, is_closed=True)
-        for observation in observations
-        if observation.review
-        for event in observation.review.checked
+    return len(
+        {
+            (observation.video, event)
+            for observation in observations
+            if observation.review
+            for event in observation.review.checked
+            if not within([event], observation.review.time(event.label), is_closed=True)
+        }
     )
 
 
 def warn_of_unused_reviews(observations: Sequence[Observation]) -> Iterator[str]:
-    files = {observation.file for observation in filter(is_detected, observations)}
+    files = {observation.file for observation in observations}
     for file in sorted(file for file in files if file.suffix == ".csv"):
         if (review := review_path(file)).is_file() and review not in files:
             yield f"{file} has the original detections. For your corrections, use {review} instead."

@@ -8,6 +8,7 @@ from operator import add
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.io.errors import listed
+from pipelines.observations.scored_recording import ScoredRecording
 
 # A recording's name, and its observations in each of two files.
 Sides = tuple[str, list[list[Observation]]]
@@ -17,21 +18,22 @@ _EDGE_SECONDS = 0.5
 _ROUNDING_SECONDS = 1.0
 
 
-def whole_bouts(events: Iterable[Event], observations: Sequence[Observation]) -> list[Event]:
+def whole_bouts(
+    events: Iterable[Event], split_bouts: Iterable[Event], seconds: float
+) -> list[Event]:
     """Extend one video's events into the other chapters, so that some may start before 0."""
     extended = [*events]
-    for one in observations:
-        for bout in one.chapter.split_bouts:
-            start, end = max(bout.start, 0.0), min(bout.end, one.seconds or bout.end)
-            pieces = [
-                event
-                for event in extended
-                if (event.start, event.label, event.subject) == (start, bout.label, bout.subject)
-                and event.start < event.end
-                and abs(event.end - end) <= _ROUNDING_SECONDS
-            ]
-            if pieces:
-                extended[extended.index(pieces[0])] = bout
+    for bout in split_bouts:
+        start, end = max(bout.start, 0.0), min(bout.end, seconds or bout.end)
+        pieces = [
+            event
+            for event in extended
+            if (event.start, event.label, event.subject) == (start, bout.label, bout.subject)
+            and event.start < event.end
+            and abs(event.end - end) <= _ROUNDING_SECONDS
+        ]
+        if pieces:
+            extended[extended.index(pieces[0])] = bout
     return sorted(extended)
 
 
@@ -59,7 +61,7 @@ def _joined(run: Sequence[Sides]) -> Sides:
     for _, sides in run:
         for timeline, side in zip(joined, sides, strict=True):
             for one in side:
-                bouts = whole_bouts(one.events, [one])
+                bouts = whole_bouts(one.events, one.chapter.split_bouts, one.seconds)
                 if begin:  # An earlier chapter has added those that started in it.
                     bouts = [bout for bout in bouts if bout.start >= 0]
                 timeline.append(one._replace(events=bouts).retimed(partial(add, begin)))
@@ -67,15 +69,13 @@ def _joined(run: Sequence[Sides]) -> Sides:
     return run[0][0], joined
 
 
-def on_cut_bouts(recordings: Sequence[Sequence[Observation]]) -> Iterator[str]:
+def on_cut_bouts(recordings: Sequence[ScoredRecording]) -> Iterator[str]:
     """Warn of bouts that may continue in another video of their group, although no file says so."""
     at_end, at_start = defaultdict(list), defaultdict(list)
-    for observations in recordings:
-        video, seconds = observations[0].video, observations[0].seconds
-        split = {bout for one in observations for bout in one.chapter.split_bouts}
-        events = whole_bouts((e for one in observations for e in one.events), observations)
-        group = max(observation.group for observation in observations)
-        for start, end, label, subject in {*events} - split:
+    for recording in recordings:
+        video, seconds, group = recording.video, recording.seconds, recording.group
+        events = whole_bouts(recording.events, recording.split_bouts, seconds)
+        for start, end, label, subject in {*events} - {*recording.split_bouts}:
             if start < end and start <= _EDGE_SECONDS:
                 at_start[label, subject, group].append(video)
             if start < end and end >= seconds - _EDGE_SECONDS:

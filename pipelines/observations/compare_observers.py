@@ -3,7 +3,7 @@
 import logging
 import math
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain, product
 from pathlib import Path
 from typing import NamedTuple
@@ -11,15 +11,19 @@ from typing import NamedTuple
 from pipelines.annotations.assumptions import Assumption, reporting_assumptions
 from pipelines.annotations.bouts import BoutCriterion
 from pipelines.annotations.intervals import Span, merged, shared, within
+from pipelines.annotations.intervals import seconds as length_of
 from pipelines.annotations.observation import (
     Observation,
     StudyRecording,
-    is_partly_observed,
     observed_time,
-    observed_together,
+)
+from pipelines.annotations.observed_table import (
+    BY_PERSON,
+    Source,
+    list_subjects,
 )
 from pipelines.annotations.skipped import Skipped, skipped_notes, whole_recordings
-from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
+from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
 from pipelines.data.own.study import Study, StudySource, read_studies
 from pipelines.data.own.study_recordings import reconcile, unify_spellings
 from pipelines.data.own.study_time import Duration, measure_duration, place_on_timeline
@@ -27,6 +31,13 @@ from pipelines.io.errors import RECORDING_ERRORS, ConfigError, DatasetError, lis
 from pipelines.observations import metrics
 from pipelines.observations.chapters import Sides, joined_chapters
 from pipelines.observations.reading import ADD_EMPTY, report_duration
+from pipelines.observations.scored_recording import ScoredRecording
+from pipelines.observations.subjects import (
+    add_subjects,
+    find_markers,
+    find_subjectless,
+    score_animals,
+)
 from pipelines.video.video_names import are_in_sibling_folders, matching_names
 
 log = logging.getLogger(__name__)
@@ -46,10 +57,14 @@ class Pair(NamedTuple):
     video: str = ""
     subject: str = ""
     group: str = ""
-    unlabelled: Sequence[str] = ()  # classes of other recordings that a file does not cover here
+    unlabelled: Sequence[str] = ()  # legacy (0.9): stored with models; like an empty `narrower`
 
     def observed_for(self, label: str) -> Sequence[Span]:
         return () if label in self.unlabelled else self.narrower.get(label, self.observed)
+
+    def select(self, label: str) -> "Pair":
+        first, second = ([event for event in side if event.label == label] for side in self[:2])
+        return Pair(first, second, self.observed_for(label))
 
     def apply_criterion(self, criterion: BoutCriterion) -> "Pair":
         return self._replace(
@@ -75,20 +90,18 @@ def compare(pairs: Sequence[Pair]) -> list[Compared]:
     classes = sorted({event.label for pair in pairs for event in (*pair.first, *pair.second)})
     tallies = [metrics.tally(*pair[:2], classes, pair.observed) for pair in pairs]
     total = metrics.Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
-    times = sum(map(confusion, pairs), Confusion())
     rows = []
     for label in (*classes, ""):
         indices = [index for index, name in enumerate(classes) if label in ("", name)]
         sums = [float(part[indices].sum()) for part in total[:6]]
         first_time, second_time, same_time, first, second, matched = sums
-        label_times = times
-        if any(label in pair.narrower for pair in pairs):
-            narrowed = (p._replace(observed=p.narrower.get(label, p.observed)) for p in pairs)
-            label_times = sum(map(confusion, narrowed), Confusion())
+        times = sum(
+            (confusion(pair.select(label) if label else pair) for pair in pairs), Confusion()
+        )
         rows.append(
             Compared(
                 label,
-                kappa(label_times, frozenset([label] if label else classes)),
+                kappa(times, frozenset([label] if label else classes)),
                 200 * same_time / (first_time + second_time or math.nan),
                 200 * matched / (first + second or math.nan),
                 *map(round, (matched, first - matched, second - matched)),
@@ -137,6 +150,7 @@ class ComparisonInput(NamedTuple):
     skipped: Skipped
     assumptions: Sequence[Assumption]
     observations: Sequence[Observation]  # of both sides, in the compared recordings
+    notes: Sequence[str]
 
 
 def read_pairs(first: StudySource, second: StudySource) -> ComparisonInput:
@@ -166,15 +180,17 @@ def read_pairs(first: StudySource, second: StudySource) -> ComparisonInput:
                 for recording in both
             ]
             recordings.append((both[0].name, _place_sides(sides, duration, assumptions)))
-    pairs, left_out = _pairs(joined_chapters(recordings))
+        scored = [*_score_sides(joined_chapters(recordings), assumptions)]
+    scored, notes = _keep_reviewed(scored)
+    pairs, left_out = _pairs(scored)
     if left_out:
         log.warning(f"Left out where only one file observes them: {listed(sorted(left_out))}")
-    if not any(pair.observed for pair in pairs):
+    if not _measure_common_time(scored):
         problem = f"expected time that both {files} cover, found none"
-        raise DatasetError("\n".join([problem, *skipped_notes(skipped)[:3]]))
-    _check_common_classes(pairs, bool(left_out), files)
+        raise DatasetError("\n".join([problem, *notes, *skipped_notes(skipped)[:3]]))
+    _check_common_classes(pairs, bool(left_out and not notes), files)
     compared = [observation for _, sides in recordings for observation in chain(*sides)]
-    return ComparisonInput(pairs, skipped, assumptions, compared)
+    return ComparisonInput(pairs, skipped, assumptions, compared, notes)
 
 
 def _place_sides(
@@ -212,27 +228,6 @@ def _check_common_classes(pairs: Sequence[Pair], has_left_out: bool, files: str)
         )
     if first and second and first.isdisjoint(second):
         log.warning(f"{files} have no class in common. {advice}")
-
-
-def _pairs(recordings: Sequence[Sides]) -> tuple[list[Pair], set[str]]:
-    """Return a pair for each recording and subject, and the behaviours never compared."""
-    pairs, left_out = [], set[str]()
-    observations = [observation for _, sides in recordings for observation in chain(*sides)]
-    labels = {event.label for observation in observations for event in observation.events}
-    for name, (first, second) in recordings:
-        group = next(filter(None, (observation.group for observation in first + second)), "")
-        unlabelled = [
-            label
-            for label in sorted(labels)
-            if not (observed_time(first, None, label) and observed_time(second, None, label))
-        ]
-        for subject in _subjects(first, second, name):
-            pair, uncompared = _pair(first, second, subject)
-            pairs.append(
-                pair._replace(video=name, subject=subject or "", group=group, unlabelled=unlabelled)
-            )
-            left_out |= uncompared
-    return pairs, left_out
 
 
 def _check_are_two(first: StudyRecording, second: StudyRecording) -> None:
@@ -285,59 +280,130 @@ def _match_recordings(
     return partners, left_out
 
 
-def _subjects(
-    first: Sequence[Observation], second: Sequence[Observation], recording: str
-) -> Sequence[str | None]:
-    """Return the subjects to compare, or [None] to ignore subjects if the files share none."""
-    sides = first, second
-    coded = [set().union(*(one.coded_subjects for one in side)) for side in sides]
-    named = [set[str](), set[str]()]
-    for names, subjects, side in zip(named, coded, sides, strict=True):
-        if subjects != {""}:
-            names.update(subjects, *(one.subjects or one.scheme.subjects for one in side))
-            names.discard("")
-    if not named[0] & named[1]:
-        if all(named):
-            both = " and ".join(listed(sorted(names), 3) for names in named)
-            log.warning(f"{recording}: no subject in common ({both}), so subjects are ignored")
-        labels = {label for one in (*first, *second) for label in one.coded_behaviours}
-        if any(is_partly_observed(side, label) for side, label in product(sides, labels)):
-            log.warning(f"{recording}: subjects are pooled, also where only some were labelled")
-        return [None]
-    in_one_file = [
-        subject
-        for subject in sorted((coded[0] ^ coded[1]) - {""})
-        if all(observed_time(side, subject, None) for side in sides)
-    ]
-    if in_one_file:
-        log.warning(
-            f"{recording}: only one file has events of {listed(in_one_file, 3)}, so these count as "
-            "missed by the other. Check the spelling of the subjects"
+class _ScoredSides(NamedTuple):
+    name: str
+    sides: Sequence[ScoredRecording]
+    is_pooled: bool  # whether subjects are ignored
+
+
+def _score_sides(
+    recordings: Sequence[Sides], assumptions: list[Assumption]
+) -> Iterator[_ScoredSides]:
+    """Tabulate both sides of each recording, for the animals that either side's budget has."""
+    studies = [[sides[index] for _, sides in recordings] for index in (0, 1)]
+    markers = find_markers(studies[0] + studies[1])
+    labels = sorted({event.label for part in chain(*chain(*studies)) for event in part.events})
+    labels = labels or [NOTHING]  # Observers may agree that there was no event.
+    completed = (add_subjects(study, "companions", []) for study in studies)
+    for (name, sides), *with_subjects in zip(recordings, *completed, strict=True):
+        if not _share_subjects(name, with_subjects, markers):
+            yield _ScoredSides(name, [ScoredRecording.of(side, labels) for side in sides], True)
+            continue
+        both, animals = [*chain(*sides)], sorted(list_subjects(chain(*with_subjects)))
+        subjectless = find_subjectless(both, markers, assumptions)
+        scored = [score_animals(side, labels, animals, subjectless, markers) for side in sides]
+        text = "compared as observed, with no events. If it was absent, list those present"
+        presumed = {*scored[0].observed.subjects} & {*scored[1].observed.subjects}
+        presumed -= {"", *list_subjects(both)}
+        assumptions += (
+            Assumption("subject", text, f"{animal} in {Path(name).name}")
+            for animal in sorted(presumed)
         )
-    return sorted(coded[0] | coded[1]) or [None]
+        yield _ScoredSides(name, scored, False)
+
+
+def _share_subjects(name: str, sides: Sequence[Sequence[Observation]], markers: set[str]) -> bool:
+    named = []
+    for side in sides:
+        events = (event for part in side for event in part.events if event.label not in markers)
+        if {event.subject for event in events} == {""}:
+            return False
+        named.append({*list_subjects(side)}.union(*(part.scheme.subjects for part in side)) - {""})
+    if all(named) and named[0].isdisjoint(named[1]):
+        both = " and ".join(listed(sorted(names), 3) for names in named)
+        log.warning(f"{name}: no subject in common ({both}), so subjects are ignored")
+    return not named[0].isdisjoint(named[1])
+
+
+def _keep_reviewed(recordings: list[_ScoredSides]) -> tuple[list[_ScoredSides], list[str]]:
+    """Leave out a review's unreviewed time, in which a model would stand in for the reviewer."""
+    studies = [[recording.sides[index] for recording in recordings] for index in (0, 1)]
+    sources = [{row.source for side in study for row in side.observed.rows} for study in studies]
+    are_reviews = [
+        any(part.review for side in study for part in side.observations) for study in studies
+    ]
+    validates_model = {Source.ANNOTATED} in sources and {Source.DETECTED} in sources
+    if validates_model or not any(are_reviews):
+        return recordings, []
+    reviewed = []
+    for recording in recordings:
+        sides = [
+            side._replace(observed=side.observed.select(BY_PERSON)) if is_review else side
+            for side, is_review in zip(recording.sides, are_reviews, strict=True)
+        ]
+        reviewed.append(recording._replace(sides=sides))
+    compared, total = _measure_common_time(reviewed), _measure_common_time(recordings)
+    note = (
+        f"A review is compared only where it is marked as reviewed: {compared / 60:.1f} of "
+        f"{total / 60:.1f} minutes ({100 * compared / (total or 1):.0f} %)."
+    )
+    return reviewed, [note]
+
+
+def _measure_common_time(recordings: Sequence[_ScoredSides]) -> float:
+    return sum(
+        length_of(shared(first.observed.time(), second.observed.time()))
+        for _, (first, second), _ in recordings
+    )
+
+
+def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], set[str]]:
+    """Return a pair for each recording and subject, and the behaviours never compared."""
+    pairs, left_out = [], set[str]()
+    labels = {
+        row.label for _, sides, _ in recordings for side in sides for row in side.observed.rows
+    }
+    for name, sides, is_pooled in recordings:
+        _warn_of_subjects(name, sides, is_pooled)
+        subjects = sorted({subject for side in sides for subject in side.observed.subjects})
+        for subject in [None] if is_pooled else subjects:
+            pair, uncompared = _pair(sides, subject, labels)
+            pairs.append(pair._replace(video=name, group=sides[0].group or sides[1].group))
+            left_out |= uncompared
+    return pairs, left_out
+
+
+def _warn_of_subjects(name: str, sides: Sequence[ScoredRecording], is_pooled: bool) -> None:
+    if is_pooled:
+        labels = {event.label for side in sides for event in side.events}
+        if any(side.observed.is_partly_observed(label) for side, label in product(sides, labels)):
+            log.warning(f"{name}: subjects are pooled, also where only some were labelled")
+        return
+    first, second = ({event.subject for event in side.events} - {""} for side in sides)
+    if in_one_file := (first ^ second).intersection(*(side.observed.subjects for side in sides)):
+        log.warning(
+            f"{name}: only one file has events of {listed(sorted(in_one_file), 3)}, so these count "
+            "as missed by the other. Check the spelling of the subjects"
+        )
 
 
 def _pair(
-    first: Sequence[Observation], second: Sequence[Observation], subject: str | None
+    sides: Sequence[ScoredRecording], subject: str | None, labels: Collection[str]
 ) -> tuple[Pair, set[str]]:
     """Return a subject's events where both files observe it, and the behaviours never compared."""
 
-    def common_time(label: str | None) -> list[Span]:
-        if subject is None and label:
-            return shared(*(observed_together(side, label) for side in files))
-        # Events without a subject count even if the file declares subjects.
-        return shared(*(observed_time(side, subject or None, label) for side in files))
+    def common_time(label: str) -> list[Span]:
+        if subject is None:
+            return shared(*(side.observed.time_together(label) for side in sides))
+        return shared(*(side.observed.time(subject, label) for side in sides))
 
-    files, observations = (first, second), (*first, *second)
-    labels = {event.label for one in observations for event in one.events}
-    labels = labels.union(*(one.scheme.behaviours for one in observations))
-    spans = {label: common_time(label) for label in labels}
-    observed = merged(chain(*spans.values())) or common_time(None)
+    spans = defaultdict(list, {label: common_time(label) for label in labels})
+    observed = merged(chain(*spans.values()))
     clipped, left_out = [], set()
-    for side in files:
-        events = [event for one in side for event in one.events if subject in (None, event.subject)]
+    for side in sides:
+        events = [event for event in side.events if subject in (None, event.subject)]
         clipped.append([part for e in events for part in within([e], spans[e.label], True)])
         uncompared = {event.label for event in events if not spans[event.label]}
         left_out |= {f"{subject}: {label}" if subject else label for label in uncompared}
     narrower = {label: spans[label] for label in labels if spans[label] != observed}
-    return Pair(clipped[0], clipped[1], observed, narrower), left_out
+    return Pair(clipped[0], clipped[1], observed, narrower, subject=subject or ""), left_out

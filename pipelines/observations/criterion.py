@@ -1,11 +1,14 @@
 """Apply one bout criterion to a whole study."""
 
 from collections.abc import Iterable
+from functools import partial
 
 from pipelines.annotations.bouts import NO_CRITERION, BoutCriterion
+from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Observation, list_searches
 from pipelines.io.errors import ConfigError, option
 from pipelines.observations.chapters import whole_bouts
+from pipelines.observations.scored_recording import ScoredRecording
 
 
 def choose_criterion(given: BoutCriterion, observations: Iterable[Observation]) -> BoutCriterion:
@@ -22,11 +25,15 @@ def choose_criterion(given: BoutCriterion, observations: Iterable[Observation]) 
     return criteria.pop() if criteria else NO_CRITERION
 
 
-def apply_criterion(observation: Observation, criterion: BoutCriterion) -> Observation:
+def apply_criterion(recording: ScoredRecording, criterion: BoutCriterion) -> ScoredRecording:
     """Replace events by bouts. One that continues in another video has its full duration."""
     if criterion == NO_CRITERION:
-        return observation
-    bouts = criterion.apply(whole_bouts(observation.events, [observation]), observation.observed)
-    split_bouts = [bout for bout in bouts if bout.start < 0 or bout.end > observation.seconds]
-    chapter = observation.chapter._replace(split_bouts=split_bouts)
-    return observation._replace(events=bouts, chapter=chapter).clipped(observation.intervals)
+        return recording
+    events, bouts = whole_bouts(recording.events, recording.split_bouts, recording.seconds), []
+    for subject in recording.observed.subjects:
+        of_subject = (event for event in events if event.subject == subject)
+        bouts += criterion.apply(of_subject, partial(recording.observed.time, subject))
+    return recording._replace(
+        events=within(sorted(bouts), recording.observed.time(), is_closed=True),
+        split_bouts=[bout for bout in bouts if bout.start < 0 or bout.end > recording.seconds],
+    )

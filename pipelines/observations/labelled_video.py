@@ -13,12 +13,12 @@ import cv2
 import numpy as np
 
 from pipelines.annotations.intervals import shared
-from pipelines.annotations.observation import Observation, observed_time
-from pipelines.annotations.timed_events import NOTHING, Event, with_length
+from pipelines.annotations.timed_events import Event, with_length
 from pipelines.io.atomic import atomic_path, check_closed
 from pipelines.io.errors import ConfigError, DatasetError, MachineError, listed
 from pipelines.io.progress import Progress
 from pipelines.observations.budget_table import StudyBudget
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.video_panel import Panel
 from pipelines.tracks.aligned_tracks import AlignedTracks, read_aligned_tracks
 from pipelines.tracks.track_files import find_track_files
@@ -59,16 +59,13 @@ def check_labelled_video(out: Path, recordings: Sequence[str]) -> None:
         )
 
 
-def write_labelled_video(
-    out: Path, observations: Sequence[Observation], classes: Sequence[str]
-) -> None:
-    """Draw the observations of one recording, which are in seconds. The copy has no sound."""
-    video = Path(observations[0].video)
+def write_labelled_video(out: Path, recording: ScoredRecording, classes: Sequence[str]) -> None:
+    """Draw the events of a recording. The copy has no sound."""
+    video = Path(recording.video)
     check_labelled_video(out, [str(video)])
-    events = (event for observation in observations for event in observation.events)
-    shown = sorted(with_length(event for event in events if event.label != NOTHING))
+    shown = sorted(with_length(recording.events))
     seconds = video_seconds(video)
-    observed = shared(observed_time(observations, None, None), [(0.0, seconds)])
+    observed = shared(recording.observed.time(), [(0.0, seconds)])
     tracks = _read_tracks(video) if any(event.subject for event in shown) else None
     with (
         VideoReader(video, None) as reader,
@@ -79,7 +76,7 @@ def write_labelled_video(
         first = next(frames)
         height, width = first.pixels.shape[:2]
         size = height + height % 2, max(MIN_WIDTH_PX, width + width % 2)
-        panel = Panel(shown, StudyBudget([observations], classes).colours, observed, seconds, size)
+        panel = Panel(shown, StudyBudget([recording], classes).colours, observed, seconds, size)
         drawn = _draw_frames(chain([first], frames), size, panel, shown, tracks)
         _encode(partial, drawn, reader.fps, progress)
         check_labelled_video(out, [str(video)])  # A recording may have got that name meanwhile.

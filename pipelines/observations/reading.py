@@ -2,18 +2,28 @@
 
 import logging
 from collections.abc import Sequence
+from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.assumptions import Assumption, reporting_assumptions
 from pipelines.annotations.observation import Observation, behaviour_of
-from pipelines.annotations.skipped import Skipped
+from pipelines.annotations.observed_table import (
+    list_subjects,
+)
+from pipelines.annotations.skipped import Skipped, name_animal
 from pipelines.annotations.table_names import recording_name
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.own.study import Study, StudySource, read_study
 from pipelines.data.own.study_time import Duration, measure_duration, place_on_timeline
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, did_you_mean, listed, option
-from pipelines.observations.subjects import add_subjects
+from pipelines.observations.scored_recording import ScoredRecording
+from pipelines.observations.subjects import (
+    add_subjects,
+    find_markers,
+    find_subjectless,
+    score_animals,
+)
 from pipelines.tracks.settings_review import review_settings
 from pipelines.video.tracker_names import is_track_file
 from pipelines.video.video_names import matching_names
@@ -28,9 +38,10 @@ ADD_EMPTY = (
 
 
 class BudgetInput(NamedTuple):
-    recordings: list[list[Observation]]  # in seconds, with their observed subjects
+    recordings: list[ScoredRecording]
     skipped: Skipped
     assumptions: Sequence[Assumption]
+    classes: Sequence[str]
 
 
 def read_observations(source: StudySource, zeros: str = "companions") -> BudgetInput:
@@ -50,8 +61,29 @@ def read_observations(source: StudySource, zeros: str = "companions") -> BudgetI
             for name, duration in durations.items()
         ]
         assumptions += _report_unnamed(study, source)
-        recordings = add_subjects(recordings, zeros, assumptions)
-    return BudgetInput(recordings, {**study.skipped, **unusable}, assumptions)
+        classes = _list_classes([*chain(*recordings)])
+        scored = _score(recordings, classes, zeros, assumptions)
+    return BudgetInput(scored, {**study.skipped, **unusable}, assumptions, classes)
+
+
+def _score(
+    recordings: Sequence[Sequence[Observation]],
+    classes: Sequence[str],
+    zeros: str,
+    assumptions: list[Assumption],
+) -> list[ScoredRecording]:
+    scored, markers = [], find_markers(recordings)
+    for observations in add_subjects(recordings, zeros, assumptions):
+        animals = list_subjects(observations)
+        subjectless = find_subjectless(observations, markers, assumptions)
+        recording = score_animals(observations, classes, animals, subjectless, markers)
+        scored.append(recording)
+        text = "no rows, since no behaviour is labelled for this animal"
+        assumptions += (
+            Assumption("subject", text, name_animal(recording.video, animal))
+            for animal in sorted({*animals} - {"", *recording.observed.subjects})
+        )
+    return scored
 
 
 def report_duration(duration: Duration | None, assumptions: list[Assumption]) -> None:
@@ -94,7 +126,7 @@ def _report_unnamed(study: Study, source: StudySource) -> list[Assumption]:
     return [Assumption("video", text, video) for video in unnamed]
 
 
-def budget_classes(observations: Sequence[Observation]) -> list[str]:
+def _list_classes(observations: Sequence[Observation]) -> list[str]:
     """Return a time budget's classes: those with events, and those that a detector looked for."""
     labels = {event.label for observation in observations for event in observation.events}
     coded = {*map(behaviour_of, labels)}

@@ -2,25 +2,26 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from itertools import chain
 
 from pipelines.annotations.bouts import BoutCriterion
-from pipelines.annotations.intervals import merged, seconds, within
+from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Observation
 from pipelines.io.provenance import NAME
-from pipelines.observations.caveats import is_detected, needs_review, reviewed_time
+from pipelines.observations.caveats import (
+    list_detected,
+    measure_review,
+)
+from pipelines.observations.scored_recording import ScoredRecording
 
 
-def describe_methods(recordings: Sequence[Sequence[Observation]], criterion: BoutCriterion) -> str:
+def describe_methods(recordings: Sequence[ScoredRecording], criterion: BoutCriterion) -> str:
     """Return the paragraph, or "" if the budget has no review."""
-    detected = [[*filter(is_detected, observations)] for observations in recordings]
-    detected = [*filter(None, detected)]
-    observations = [*chain(*detected)]
+    detected = [recording for recording in recordings if list_detected([recording])]
+    observations = list_detected(detected)
     if not any(observation.review for observation in observations):
         return ""
-    total = sum(seconds(merged(chain(*(part.intervals for part in parts)))) for parts in detected)
-    reviewed = sum(seconds(reviewed_time(parts)) for parts in detected)
-    is_partial = any(map(needs_review, observations))
+    reviewed, total = measure_review(detected)
+    is_partial = any(recording.needs_review for recording in detected)
     percent = min(99, 100 * reviewed / total) if is_partial else 100
     sentences = [
         f"Behaviours were detected with {NAME} in {len(detected)} "

@@ -5,17 +5,17 @@ import math
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from itertools import islice, product
+from itertools import accumulate, islice, product
 from statistics import fmean, stdev
 from typing import NamedTuple
 
 from pipelines.annotations.intervals import Span, merged, shared, within, without
 from pipelines.annotations.intervals import seconds as length_of
-from pipelines.annotations.observation import Observation, observed_time
 from pipelines.annotations.timed_events import Event, seconds_text
 from pipelines.io.csv_rows import as_cell, csv_bytes
 from pipelines.io.errors import listed
 from pipelines.observations.chapters import on_cut_bouts, whole_bouts
+from pipelines.observations.scored_recording import ScoredRecording
 
 log = logging.getLogger(__name__)
 
@@ -46,40 +46,37 @@ COLUMNS = ("video", *Budget._fields)
 
 
 def time_budget(
-    observations: Sequence[Observation], classes: Sequence[str], bin_seconds: float = math.inf
+    recording: ScoredRecording, classes: Sequence[str], bin_seconds: float = math.inf
 ) -> Iterator[Budget]:
     """Yield rows for one video as a whole, and for its time bins if there are several.
 
     Observed classes get rows even without events, since a count of 0 is a result. Unobserved bins,
     subjects and classes get none.
     """
-    seconds = observations[0].seconds
+    seconds = recording.seconds
     by_kind = defaultdict(list)
-    for event in sorted(event for observation in observations for event in observation.events):
+    for event in recording.events:
         by_kind[event.subject, event.label].append(event)
     # Don't split a recording that is at most one second longer than a bin.
     lengths = [None, bin_seconds] if seconds > bin_seconds + 1 else [None]
-    for subject, label in product(subjects_of(observations), classes):
-        spans = observed_time(observations, subject, label)
-        events = whole_bouts(within(by_kind[subject, label], spans, is_closed=True), observations)
+    for subject, label in product(recording.observed.subjects, classes):
+        spans = recording.observed.time(subject, label)
+        events = within(by_kind[subject, label], spans, is_closed=True)
+        events = whole_bouts(events, recording.split_bouts, seconds)
         for length in lengths if spans else ():
             yield from _binned(events, subject, label, seconds, length, spans)
 
 
-def subjects_of(observations: Sequence[Observation]) -> list[str]:
-    return [*dict.fromkeys(subject for one in observations for subject in one.subjects)] or [""]
-
-
 def budget_rows(
-    recordings: Sequence[Sequence[Observation]], classes: Sequence[str], bin_seconds: float
+    recordings: Sequence[ScoredRecording], classes: Sequence[str], bin_seconds: float
 ) -> list[tuple[object, ...]]:
     """Return the `COLUMNS` for each recording, subject, class and time bin."""
     for remark in on_cut_bouts(recordings):
         log.warning("%s", remark)
     return [
-        (observations[0].video, *row)
-        for observations in recordings
-        for row in time_budget(observations, classes, bin_seconds)
+        (recording.video, *row)
+        for recording in recordings
+        for row in time_budget(recording, classes, bin_seconds)
     ]
 
 
@@ -121,14 +118,15 @@ def _binned(
 
     started, gaps, totals = defaultdict(list), defaultdict(list), [0.0] * num_bins
     num_continued = sum(event.start < 0 for event in events)  # from an earlier chapter
-    for event, previous in islice(zip(events, [None, *events], strict=False), num_continued, None):
+    ends = [None, *accumulate((event.end for event in events), max)]  # Bouts may be nested.
+    for event, last_end in islice(zip(events, ends, strict=False), num_continued, None):
         number = bin_of(event.start)
         # A point event at the very end of the observed time belongs to the last observed bin.
         if number > 0 and not observed_between(borders[number], borders[number + 1]):
             number -= 1
         started[number].append(event)
-        if previous and not without([(min(previous.end, event.start), event.start)], spans):
-            gaps[number].append(max(0.0, event.start - previous.end))
+        if last_end is not None and not without([(min(last_end, event.start), event.start)], spans):
+            gaps[number].append(max(0.0, event.start - last_end))
     for start, end in shared(merged(events), spans):
         for number in range(bin_of(start), bin_of(end) + 1):
             totals[number] += max(0.0, min(end, borders[number + 1]) - max(start, borders[number]))

@@ -13,6 +13,7 @@ from pipelines.annotations.search_record import Verdict
 from pipelines.annotations.timed_events import Event
 from pipelines.evaluation.intervals import NORMAL_QUANTILE, estimate_icc, estimate_mean
 from pipelines.observations.compare_observers import Pair
+from pipelines.observations.independence import count_units, find_units
 
 # The compared columns of a time budget, and their names in reports.
 MEASURES = {"total": "time", "events": "bouts", "mean_duration": "bout duration"}
@@ -25,7 +26,8 @@ VERDICTS: dict[Verdict, str] = {
     "biased": f"the bias exceeds {MAX_BIAS_PERCENT} %",
     "unreliable": f"the ICC is below {MIN_ICC}",
     "inconclusive": f"a bias above {MAX_BIAS_BOUND_PERCENT} % or an ICC below {MIN_ICC_BOUND} "
-    "can't be ruled out, or the ICC rests on the recordings' lengths",
+    f"can't be ruled out, fewer than {MIN_RECORDINGS} independent animals or groups have the "
+    "behaviour, or the ICC rests on the recordings' lengths or on animals without the behaviour",
     "reliable": "none of these",
 }
 
@@ -61,6 +63,9 @@ class TotalAgreement(NamedTuple):
     icc_low: float
     icc_high: float
     verdict: Verdict = "not validated"
+    n_independent: int = 0  # the number of units, which the intervals use
+    unit: str = ""  # group, animal or recording
+    n_zero: int = 0  # the paired totals that are 0 on both sides
     slope: float = math.nan  # the share of a difference between animals that the second side keeps
 
     @property
@@ -117,9 +122,7 @@ def _compare(totals: Sequence[PairedTotal]) -> TotalAgreement:
     ratings = np.array([(total.first, total.second) for total in totals])
     first_mean, second_mean = ratings.mean(axis=0).tolist()
     differences = ratings[:, 1] - ratings[:, 0]
-    clusters = [total.group or total.video for total in totals]
-    if len({*clusters}) == 1:  # As in cross-validation, the recordings of a single group count.
-        clusters = [total.video for total in totals]
+    unit, clusters = find_units([total[:3] for total in totals])
     bias, bias_low, bias_high = estimate_mean(differences, clusters)
     spread = NORMAL_QUANTILE * float(differences.std(ddof=1)) if len(totals) > 1 else math.nan
     row = TotalAgreement(
@@ -134,9 +137,12 @@ def _compare(totals: Sequence[PairedTotal]) -> TotalAgreement:
         100 * bias / first_mean if first_mean else math.nan,
         bias - spread,
         bias + spread,
-        *estimate_icc(ratings),
+        *estimate_icc(ratings, len({*clusters})),
+        n_independent=len({*clusters}),
+        unit=unit,
+        n_zero=int(np.sum(~ratings.any(axis=1))),
     )
-    return row._replace(verdict=_judge(row, totals), slope=_fit_slope(totals))
+    return row._replace(verdict=_judge(row, totals, clusters), slope=_fit_slope(totals))
 
 
 def _fit_slope(totals: Sequence[PairedTotal]) -> float:
@@ -150,7 +156,7 @@ def _fit_slope(totals: Sequence[PairedTotal]) -> float:
     return float(covariance / variance)
 
 
-def _judge(row: TotalAgreement, totals: Sequence[PairedTotal]) -> Verdict:
+def _judge(row: TotalAgreement, totals: Sequence[PairedTotal], clusters: Sequence[str]) -> Verdict:
     """Return the first of `VERDICTS` that applies."""
     if len({total.video for total in totals if total.first or total.second}) < MIN_RECORDINGS:
         return "not validated"
@@ -158,8 +164,14 @@ def _judge(row: TotalAgreement, totals: Sequence[PairedTotal]) -> Verdict:
         return "biased"
     if row.icc < MIN_ICC:
         return "unreliable"
+    # Observers agree easily on animals that never show the behaviour.
+    ratings = np.array([(total.first, total.second) for total in totals])
+    has_behaviour = ratings.any(axis=1)
+    num_units = len({*np.array(clusters)[has_behaviour]})
+    if num_units < MIN_RECORDINGS or estimate_icc(ratings[has_behaviour])[0] < MIN_ICC:
+        return "inconclusive"
     # Totals of 1 and of 60 minutes correlate for any observer, so their rates must agree too.
-    rates = np.array([np.divide((total.first, total.second), total.observed) for total in totals])
+    rates = ratings / [[total.observed] for total in totals]
     if row.measure != "mean_duration" and estimate_icc(rates)[0] < MIN_ICC:
         return "inconclusive"
     largest_bias = max(abs(row.bias_low), abs(row.bias_high))
@@ -168,7 +180,7 @@ def _judge(row: TotalAgreement, totals: Sequence[PairedTotal]) -> Verdict:
 
 
 TITLES = (
-    "n",
+    "n (independent)",
     "bias",
     "bias in %",
     "limits of agreement",
@@ -187,7 +199,7 @@ def format_agreement(row: TotalAgreement) -> list[str]:
     if not math.isnan(row.icc_low + row.icc_high):
         icc += f" ({row.icc_low:z.2f} to {row.icc_high:z.2f})"
     return [
-        str(row.n),
+        f"{row.n} ({count_units(row.n_independent, row.unit)})",
         f"{row.bias:+z.{digits}f}{unit}",
         "" if math.isnan(row.bias_percent) else f"{row.bias_percent:+z.0f}",
         limits if row.n > 1 else "",

@@ -17,7 +17,7 @@ from pipelines.data.own.study_videos import match_given_videos
 from pipelines.io.csv_rows import CsvRow, Table, has_columns
 from pipelines.io.errors import ConfigError, DatasetError, listed, option
 from pipelines.observations.reading import ADD_EMPTY
-from pipelines.observations.time_budget import subjects_of
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.video.video_files import plain_path
 
 # Name of the variable -> (video, subject) -> value. Values are in the order of the user's table.
@@ -69,12 +69,12 @@ class VariableTable:
                 levels[name].append(text)
         return {name: [*dict.fromkeys(texts)] for name, texts in levels.items()}
 
-    def warn_of_unobserved(self, recordings: Sequence[Sequence[Observation]]) -> list[str]:
+    def warn_of_unobserved(self, recordings: Sequence[ScoredRecording]) -> list[str]:
         """Name the rows that get no budget, as when a drug abolishes the only behaviour."""
         keys = set[tuple[str | None, str]]()  # video and subject, with "" for any
         without_subjects = set[str | None]()
-        for observations in recordings:
-            video, subjects = observations[0].video, subjects_of(observations)
+        for recording in recordings:
+            video, subjects = recording.video, recording.observed.subjects
             keys.update(product([video, ""], [*map(class_key, subjects), ""]))
             if not any(subjects):
                 without_subjects.add(video)
@@ -169,7 +169,7 @@ def _list_values(
 
 
 def collect_variables(
-    recordings: Sequence[Sequence[Observation]], table: VariableTable | None = None
+    recordings: Sequence[ScoredRecording], table: VariableTable | None = None
 ) -> ByVariable:
     """Combine the variables of the annotations with those of a table, which take precedence.
 
@@ -179,15 +179,15 @@ def collect_variables(
     spellings = {name.casefold(): name for name in levels}
     variables = defaultdict[str, dict[tuple[str, str], str]](dict)
     animals, unlisted = [], []
-    for observations in recordings:
-        video = observations[0].video
-        for subject in subjects_of(observations):
+    for recording in recordings:
+        video = recording.video
+        for subject in recording.observed.subjects:
             animals.append((video, subject))
             of_table = table.look_up(video, subject) if table else {}
             if table and not of_table:
                 unlisted.append(name_animal(video, subject))
             for name, value in (
-                _read_annotated(observations, subject, spellings) | of_table
+                _read_annotated(recording.observations, subject, spellings) | of_table
             ).items():
                 variables[name][video, subject] = value
     if unlisted:

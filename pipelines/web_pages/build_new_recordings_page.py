@@ -3,12 +3,11 @@
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import partial
-from itertools import chain, product
+from itertools import product
 from pathlib import Path
 
 from pipelines.annotations.assumptions import Assumption, describe_assumptions
-from pipelines.annotations.intervals import without
-from pipelines.annotations.observation import Observation, observed_time
+from pipelines.annotations.observed_table import Source
 from pipelines.annotations.skipped import Skipped, skipped_notes
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.calibration import stated_percent
@@ -21,8 +20,8 @@ from pipelines.io.system import command_line
 from pipelines.io.threads import in_order, num_processors
 from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.review_methods import describe_methods
-from pipelines.observations.caveats import needs_review, reviewed_time
-from pipelines.observations.time_budget import subjects_of, time_budget
+from pipelines.observations.scored_recording import ScoredRecording
+from pipelines.observations.time_budget import time_budget
 from pipelines.observations.variables import ByVariable
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.ethogram import Lane, Timeline
@@ -62,8 +61,8 @@ def detections_report(
     least_confident = sorted(events, key=lambda pair: pair[1].probability)[:MAX_PREVIEWS]
     budget = detections.to_budget()._replace(variables=variables or {}, warnings=warnings)
     timelines = [
-        _timeline(observations, recording.events, budget.classes)
-        for observations, recording in zip(budget.recordings, searched, strict=True)
+        _timeline(scored, recording.events, budget.classes)
+        for scored, recording in zip(budget.recordings, searched, strict=True)
     ]
     is_table = out and out.suffix == ".csv"
     return _report(
@@ -104,8 +103,7 @@ def budget_report(
 
 def list_timelines(budget: StudyBudget) -> list[Timeline]:
     return [
-        _timeline(observations, [*chain(*(part.events for part in observations))], budget.classes)
-        for observations in budget.recordings
+        _timeline(recording, recording.events, budget.classes) for recording in budget.recordings
     ]
 
 
@@ -119,9 +117,9 @@ def _report(
     **more: object,
 ) -> str:
     recordings, classes = budget.recordings, budget.classes
-    observations, caveats = [*chain(*recordings)], budget.list_caveats()
+    caveats = budget.list_caveats()
     num_continued = sum(
-        bout.start < 0 for part in observations for bout in part.chapter.split_bouts
+        bout.start < 0 for recording in recordings for bout in recording.split_bouts
     )
     verdicts = {(row.label, row.measure): row.verdict for row in caveats.validities}
     plotted = [by] if by else _list_factors(budget.variables)[:MAX_PLOTS]
@@ -138,17 +136,17 @@ def _report(
         "methods": describe_methods(recordings, budget.criterion),
         "criterion": budget.criterion.describe(),
         "plots": {variable: plot_each_behaviour(budget, variable) for variable in plotted},
-        "num_events": sum(len(part.events) for part in observations) - num_continued,
+        "num_events": sum(len(recording.events) for recording in recordings) - num_continued,
         "num_recordings": len(recordings),
         "num_shown": len(shown),
         "minutes": sum(timeline.seconds for timeline in timelines) / 60,
         "budgets": [
             (
-                paths.name(parts[0].video),
-                [*time_budget(parts, classes)],
-                verdicts if any(map(needs_review, parts)) else {},
+                paths.name(recording.video),
+                [*time_budget(recording, classes)],
+                verdicts if recording.needs_review else {},
             )
-            for parts in recordings
+            for recording in recordings
         ],
     }
     return rendered("new_recordings.html", content)
@@ -175,7 +173,7 @@ def _preview(paths: SharedPaths, detection: tuple[str, DetectedEvent]) -> dict[s
 
 
 def _timeline(
-    observations: Sequence[Observation],
+    recording: ScoredRecording,
     events: Sequence[Event | DetectedEvent],
     classes: Sequence[str],
 ) -> Timeline:
@@ -183,14 +181,14 @@ def _timeline(
     by_lane = defaultdict(list)
     for event in events:
         by_lane[event.subject, event.label].append(event)
-    lanes, reviewed = [], reviewed_time(observations)
-    for subject, label in product(subjects_of(observations), classes):
-        if observed := observed_time(observations, subject, label):
+    lanes, sources = [], [Source.DETECTED] if recording.needs_review else []
+    for subject, label in product(recording.observed.subjects, classes):
+        if observed := recording.observed.time(subject, label):
             name = ": ".join(filter(None, [subject, label]))
-            unreviewed = without(observed, reviewed) if any(map(needs_review, observations)) else []
+            unreviewed = recording.observed.time(subject, label, sources)
             lanes.append(Lane(name, by_lane[subject, label], observed, unreviewed))
-    video = observations[0].video
-    return Timeline(video, Path(video), observations[0].seconds, lanes)
+    video = recording.video
+    return Timeline(video, Path(video), recording.seconds, lanes)
 
 
 if __name__ == "__main__":

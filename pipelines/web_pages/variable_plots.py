@@ -72,11 +72,11 @@ def list_panels(budget: StudyBudget, variable: str) -> dict[str, list[Panel]]:
     """Return each behaviour's panels, one for each measure of whole recordings."""
     level_of = budget.variables[variable]
     group_of = budget.variables.get(find_variable(budget.variables, "group") or "", {})
-    names = shorten_names(observations[0].video for observations in budget.recordings)
+    names = shorten_names(recording.video for recording in budget.recordings)
     by_label = defaultdict[str, list[Animal]](list)
-    for observations in budget.recordings:
-        video = observations[0].video
-        for row in time_budget(observations, budget.classes):
+    for recording in budget.recordings:
+        video = recording.video
+        for row in time_budget(recording, budget.classes):
             if level := level_of.get((video, row.subject)):
                 group = group_of.get((video, row.subject), "")
                 by_label[row.label].append(Animal(names[video], group, level, row))

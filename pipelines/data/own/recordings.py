@@ -32,11 +32,14 @@ from pipelines.annotations.intervals import (
 from pipelines.annotations.observation import (
     Observation,
     StudyRecording,
-    is_partly_observed,
     observed_time,
-    observed_together,
+)
+from pipelines.annotations.observed_table import (
+    ObservedTable,
+    tabulate_observed,
 )
 from pipelines.annotations.other_programs import Unread
+from pipelines.annotations.precedence import collect_events
 from pipelines.annotations.study_steps import Selection
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
@@ -180,10 +183,12 @@ def _read(
     recordings, on_answers = _add_answers(recordings, answer_tables, study.dataset_index)
     recordings, on_tracks = _add_tracks(root, recordings, by_path)
     classes = sorted({event.label for recording in recordings for event in recording.events})
+    tables = {path: tabulate_observed(by_path[path], classes) for path in paths}
     recordings = [
-        _add_observed_time(recording, by_path[recording.path], classes) for recording in recordings
+        _add_observed_time(recording, by_path[recording.path], tables[recording.path], classes)
+        for recording in recordings
     ]
-    on_tracks += _report_pooled_animals(recordings, by_path, classes)
+    on_tracks += _report_pooled_animals(recordings, tables, classes)
     remarks = [*on_tracks, *on_answers, *(f"Skipped: {error}" for error in errors)]
     return AnnotatedDataset(
         recordings, sources, sorted(missing), study.unread, study.assumptions, remarks
@@ -257,7 +262,7 @@ def _make_recording(
     return Recording(
         path,
         groups[-1] if groups else match[0] if match else path,
-        tuple(sorted({event for event in events if event.label != NOTHING})),
+        tuple(sorted({*collect_events(observations)})),
         tuple(map(_open_ended, background)),
         any(observation.counts_frames for observation in observations),
         num_labels=count_labelled_frames(observations),
@@ -271,16 +276,21 @@ def _open_ended(span: Span) -> tuple[float, float | None]:
 
 
 def _add_observed_time(
-    recording: Recording, observations: Sequence[Observation], classes: Sequence[str]
+    recording: Recording,
+    observations: Sequence[Observation],
+    table: ObservedTable,
+    classes: Sequence[str],
 ) -> Recording:
+    """Encode the table of what was observed. The subject "" stands for all animals together."""
     # Events without a subject apply to every animal, and so does their absence.
-    of_all = [one for one in observations if one.coded_subjects == {""}]
+    of_all = tabulate_observed(
+        [part for part in observations if part.coded_subjects == {""}], classes
+    )
 
     def labelled(subject: str, label: str) -> list[Span]:
         if not subject:
-            return observed_together(observations, label)
-        own = observed_time(observations, subject, label)
-        return merged(own + observed_time(of_all, None, label))
+            return table.time_together(label)
+        return merged(table.time(subject, label) + of_all.time(label=label))
 
     is_cropped, observed, unobserved = crop_mode_of(recording) == "each", [], []
     subjects = {"", *(event.subject for one in observations for event in one.events)}
@@ -302,11 +312,11 @@ def _add_observed_time(
 
 
 def _report_pooled_animals(
-    recordings: Sequence[Recording], by_path: ByPath, classes: Sequence[str]
+    recordings: Sequence[Recording], tables: Mapping[str, ObservedTable], classes: Sequence[str]
 ) -> list[str]:
     pooled = [one.path for one in recordings if crop_mode_of(one) != "each"]
     pairs = product(pooled, classes)
-    gaps = [f"{name} in {path}" for path, name in pairs if is_partly_observed(by_path[path], name)]
+    gaps = [f"{name} in {path}" for path, name in pairs if tables[path].is_partly_observed(name)]
     remark = (
         f"WARNING: not labelled for all animals at once: {listed(gaps, 3)}. Unlabelled animals "
         "count as background. Label all on the same frames, or add tracks named after the subjects"

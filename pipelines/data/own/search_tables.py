@@ -9,15 +9,20 @@ from typing import NamedTuple
 
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.corrections import Corrections
-from pipelines.annotations.intervals import merged
-from pipelines.annotations.observation import Annotations, Readings, Review
+from pipelines.annotations.observation import Annotations, Mark, Readings, Review
 from pipelines.annotations.observed_file import (
     Sidecar,
     digest_recording,
     observed_path,
     read_sidecar,
 )
-from pipelines.annotations.review_table import REVIEWED, STATUS, search_path
+from pipelines.annotations.review_table import (
+    CLASSES,
+    REVIEWED,
+    STATUS,
+    decode_classes,
+    search_path,
+)
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.data.own.event_labels import read_editable, read_rows
@@ -81,8 +86,12 @@ class SearchTable:
 
     def read_corrections(self, name: str) -> Corrections:
         rows = self.rows[name]
-        marks = [row.event for row in rows if row.event.label == NOTHING and row.status == REVIEWED]
-        review = Review(merged(marks), list_events([row for row in rows if row.status]))
+        marks = [
+            Mark(*row.event[:2], decode_classes(row.cells.get(CLASSES, ""), str(self.path)))
+            for row in rows
+            if row.event.label == NOTHING and row.status == REVIEWED
+        ]
+        review = Review(marks, list_events([row for row in rows if row.status]))
         events, proposed = list_events(rows), self.recordings[name].proposed
         return Corrections({*(events if proposed is None else proposed)}, {*events}, review)
 

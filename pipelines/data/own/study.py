@@ -18,6 +18,7 @@ from pipelines.annotations.event_files import STUDY_STEPS
 from pipelines.annotations.intervals import ALWAYS
 from pipelines.annotations.observation import Annotations, Observation, Readings, StudyRecording
 from pipelines.annotations.other_programs import UNNAMED, Unread
+from pipelines.annotations.precedence import keep_reviewed
 from pipelines.annotations.review_table import review_path
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.sheets import EventFile
@@ -175,6 +176,8 @@ def _attach_search(reading: Annotations) -> Iterator[Observation]:
         if reading.search and (observation.is_predicted or not has_predicted):
             is_unedited = digest_events(observation.video, observation.events) in digests
             observation = observation._replace(search=reading.search, is_unedited=is_unedited)
+            if is_unedited and not observation.review:
+                observation = observation.without_behaviours(observation.scheme.added)
         yield observation
 
 
@@ -201,7 +204,7 @@ def _drop_unreviewed(
     """Keep a model's own errors out of its training data."""
     for observation in observations:
         if observation.review and observation.review.intervals:
-            yield observation.clipped(observation.review.intervals)._replace(is_complete=True)
+            yield keep_reviewed(observation, observation.review)
         elif observation.review or observation.is_unedited:
             command = command_line(["motion", "label", observation.file])
             remedy = (

@@ -2,14 +2,14 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import combinations
+from itertools import combinations, pairwise
 from pathlib import Path
 
 from pipelines.annotations.annotation_table import class_key, joined_names
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.coding_passes import name_passes
 from pipelines.annotations.event_files import STUDY_STEPS
-from pipelines.annotations.intervals import ALWAYS, shared
+from pipelines.annotations.intervals import ALWAYS, shared, without
 from pipelines.annotations.observation import (
     Observation,
     Origin,
@@ -18,10 +18,11 @@ from pipelines.annotations.observation import (
     observed_time,
     spellings,
 )
+from pipelines.annotations.precedence import Rank, order_by_rank, rank
 from pipelines.annotations.repeated_observations import remove_repeats
 from pipelines.annotations.study_steps import Observations
 from pipelines.annotations.table_names import recording_name
-from pipelines.annotations.timed_events import NOTHING
+from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.study_time import convert_frames
 from pipelines.io.errors import RECORDING_ERRORS, listed
@@ -40,12 +41,13 @@ def combine_files(
     """
     assumptions += _report_copied_rows(observations)
     by_video, classes_by_file = defaultdict(list), defaultdict[Path, set[str]](set)
-    for observation in _unify_names(observations, splits_modifiers, assumptions):
+    unified = [*_unify_names(observations, splits_modifiers, assumptions)]
+    for observation in _confine_added_classes(unified):
         by_video[observation.video].append(observation)
         classes_by_file[observation.file] |= observation.behaviours
     recordings = {}
     for name, candidates in sorted(by_video.items()):
-        preferred = _prefer_table(candidates, table)
+        preferred = _prefer_table(order_by_rank(candidates), table)
         preferred = _convert_to_one_unit(preferred, paths.get(name), assumptions)
         (reconciled,) = reconcile([preferred], assumptions)
         titles = {observation.title for observation in reconciled}
@@ -61,6 +63,7 @@ def combine_files(
         assumptions += _report_repeats(recordings[name])
     assumptions += _extend_passes([*recordings.values()], classes_by_file)
     assumptions += _report_other_folders(observations, paths)
+    assumptions += _report_doubtful_bouts([*recordings.values()])
     assumptions += _report_unlabelled([*recordings.values()])
     return recordings
 
@@ -77,7 +80,6 @@ def reconcile(
 def drop_lookalikes(observations: Observations, assumptions: list[Assumption]) -> Observations:
     """Drop tables that may list zones or stimuli, and share no class with the other files.
 
-    >>> from pipelines.annotations.timed_events import Event
     >>> coded = Observation("a.mp4", [Event(1, 2, "groom")], file=Path("a.boris"))
     >>> zones = Observation("a.mp4", [Event(1, 9, "corner")], file=Path("a.csv"), is_guessed=True)
     >>> drop_lookalikes([coded, zones], []) == [coded]
@@ -145,13 +147,24 @@ def _unify_names(
         assumptions.append(Assumption("class", text))
 
 
+def _confine_added_classes(observations: Observations) -> Iterator[Observation]:
+    """Leave a class that only reviewers know unlabelled in the files that declare no classes."""
+    added = set().union(*(part.scheme.added for part in observations))
+    if added:
+        added = added.difference(*(part.behaviours - part.scheme.added for part in observations))
+    for observation in observations:
+        yield observation.without_behaviours(added - observation.scheme.added)
+
+
 def _prefer_table(observations: Observations, table: Path) -> Observations:
     """Return those of the study's own table, or else of any annotations.csv, or else all."""
     of_table = [observation for observation in observations if observation.file == table]
     of_usual_name = [
         observation for observation in observations if observation.file.name == USUAL_TABLE
     ]
-    return of_table or of_usual_name or observations
+    preferred = of_table or of_usual_name or observations
+    is_by_model = all(part.is_detected and rank(part) < Rank.PERSON for part in preferred)
+    return observations if is_by_model and Rank.PERSON in map(rank, observations) else preferred
 
 
 def _convert_to_one_unit(
@@ -177,7 +190,6 @@ def _drop_corrected(
 ) -> list[Observation]:
     """Drop detections that a preferred file corrects; otherwise deleted events would return.
 
-    >>> from pipelines.annotations.timed_events import Event
     >>> events = [Event(1, 2, "groom"), Event(5, 6, "rear")]
     >>> detected = Observation("a.mp4", events, file=Path("events.csv"), is_predicted=True)
     >>> corrected = Observation("a.mp4", events[:1], file=Path("a.boris"))
@@ -187,7 +199,8 @@ def _drop_corrected(
     """
 
     def corrects(later: Observation, detected: Observation) -> bool:
-        if later.file == detected.file or not detected.is_predicted:
+        # A review states its time, so `remove_repeats` replaces exactly that.
+        if later.file == detected.file or later.review or not detected.is_predicted:
             return False
         times = {event[:2] for event in detected.events}
         if 2 * len(times & {event[:2] for event in later.events}) > len(times):
@@ -196,11 +209,16 @@ def _drop_corrected(
         is_related = later_classes & classes_by_file[detected.file] or not later_classes
         return bool(is_related) and not later.is_predicted
 
-    return [
-        observation
-        for index, observation in enumerate(observations)
-        if not any(corrects(later, observation) for later in observations[index + 1 :])
-    ]
+    remaining = []
+    for index, observation in enumerate(observations):
+        corrections = [later for later in observations[index + 1 :] if corrects(later, observation)]
+        if not corrections:
+            remaining.append(observation)
+        elif observation.review:
+            corrected_time = observed_time(corrections, None, None)
+            if reviewed := without(observation.review.intervals, corrected_time):
+                remaining.append(observation.clipped(reviewed))
+    return remaining
 
 
 def _extend_passes(
@@ -220,7 +238,7 @@ def _extend_passes(
         for observation in recording.observations:
             coding_pass = pass_of_file[observation.file]
             coded[coding_pass] |= classes_by_file[observation.file]
-            if len(recording.files) > 1:
+            if len(recording.files) > 1 and not observation.review:
                 gaps = observation.unobserved
                 delegated[coding_pass] |= {label for label in gaps if ALWAYS in gaps[label]}
     for coding_pass, labels in delegated.items():
@@ -279,6 +297,31 @@ def _report_copied_rows(observations: Iterable[Observation]) -> Iterator[Assumpt
             yield Assumption("repeated coding", text, str(observation.file))
 
 
+def _report_doubtful_bouts(recordings: Sequence[StudyRecording]) -> Iterator[Assumption]:
+    """Report overlapping bouts of one animal and behaviour, and point events among bouts."""
+    events = defaultdict[tuple[str, str, str], set[Event]](set)
+    for recording in recordings:
+        for event in (event for part in recording.observations for event in part.events):
+            if event.label != NOTHING:
+                events[event.label, recording.name, event.subject].add(event)
+    states = {event.label for same in events.values() for event in same if event.start < event.end}
+    for (label, name, _), of_animal in sorted(events.items()):
+        bouts = sorted(event for event in of_animal if event.start < event.end)
+        overlaps = (bout for before, bout in pairwise(bouts) if before.end - bout.start > 1e-6)
+        if overlap := next(overlaps, None):
+            text = (
+                f"bouts of {label} overlap. Each counts as a bout, and their time counts once. If "
+                "they are of one animal, join them, as --min-gap 0.001 does (`min_gap` in Python)"
+            )
+            yield Assumption("repeated coding", text, f"{name} at {overlap.start:g}")
+        if label in states and (points := of_animal.difference(bouts)):
+            text = (
+                f"{label} has both bouts and point events. These count as bouts of 0 s, with any "
+                "bout criterion. Give them an end, or delete them"
+            )
+            yield Assumption("class", text, f"{name} at {min(points).start:g}")
+
+
 def _report_unlabelled(recordings: Sequence[StudyRecording]) -> Iterator[Assumption]:
     labels = {
         event.label
@@ -306,8 +349,8 @@ def _report_repeats(recording: StudyRecording) -> Iterator[Assumption]:
         )
     if recording.unused_files:
         yield report(
-            f"{listed([*map(str, recording.unused_files)])} is not used, since {USUAL_TABLE} or a "
-            f"newer file is preferred: {listed([*map(str, recording.files)])}"
+            f"{listed([*map(str, recording.unused_files)])} is not used, since {USUAL_TABLE}, a "
+            f"person's work or a newer file is preferred: {listed([*map(str, recording.files)])}"
         )
     for first, second in combinations(recording.observations, 2):
         labels = first.coded_behaviours & second.coded_behaviours

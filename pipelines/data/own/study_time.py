@@ -101,12 +101,28 @@ def place_on_timeline(
         if duration:
             name, _, seconds, fps, gaps = duration
             assumptions += check_times(events, seconds, name)
+            observation = _limit_to_search(observation, duration, assumptions)
             # Times are rounded, so an event may start just after the video's end.
             observation = observation.retimed(lambda time: min(time, duration.seconds))
             observation = observation.clipped(without([(0.0, seconds)], gaps))
             observation = observation._replace(video=name, seconds=seconds, fps=fps)
         placed.append(observation)
     return placed
+
+
+def _limit_to_search(
+    observation: Observation, duration: Duration, assumptions: list[Assumption]
+) -> Observation:
+    """Leave out what a recording has gained since its search, unless that was reviewed."""
+    if not (observation.is_detected and 0 < observation.seconds < duration.seconds - SLACK_SECONDS):
+        return observation
+    text = (
+        f"it lasts {duration.seconds:.0f} s, but only {observation.seconds:.0f} s were searched. "
+        "The rest counts only where it was reviewed; search it again"
+    )
+    assumptions.append(Assumption("time", text, duration.name))
+    reviewed = observation.review.intervals if observation.review else []
+    return observation.clipped(merged([(0.0, observation.seconds), *reviewed]))
 
 
 def _report_partly_annotated(observation: Observation, duration: Duration) -> Iterator[Assumption]:

@@ -90,7 +90,9 @@ def test_exports_show_subject_and_confidence(tmp_path):
 
 def test_a_time_budget_beside_recordings_is_not_read_as_annotations(tmp_path):
     searched = [Searched("day.mp4", 20.0, 25.0, FOUND)]
-    rows = budget_rows([Detections(searched).observations()], ["wave"], bin_seconds=5)
+    rows = budget_rows(
+        Detections(searched, ["wave"]).to_budget().recordings, ["wave"], bin_seconds=5
+    )
     (tmp_path / "budget.csv").write_bytes(budget_bytes(rows))
     assert not is_event_file(tmp_path / "budget.csv")
     assert why_not_read(tmp_path / "budget.csv") is None

@@ -11,6 +11,7 @@ from pipelines.annotations.timed_events import Event
 from pipelines.io.colours import assign_colours
 from pipelines.io.errors import ConfigError
 from pipelines.observations.labelled_video import write_labelled_video
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.video.video_files import find_video_files
 from tests.films import greys, write_film
 
@@ -26,7 +27,7 @@ def recording(tmp_path, monkeypatch):
 
 
 def labelled(events=EVENTS, video="day9.mp4", out=OUT):
-    write_labelled_video(out, [Observation(video, events)], CLASSES)
+    write_labelled_video(out, ScoredRecording.of([Observation(video, events)], CLASSES), CLASSES)
     with av.open(str(out)) as file:
         return {round(f.time, 3): f.to_ndarray(format="rgb24") for f in file.decode(video=0)}
 
@@ -115,7 +116,9 @@ def test_memory_does_not_grow_with_the_videos_length():
     def peak_bytes(num_frames):
         write_film(Path("long.mp4"), greys(num_frames, step=0))
         tracemalloc.start()
-        write_labelled_video(OUT, [Observation("long.mp4", EVENTS)], CLASSES)
+        write_labelled_video(
+            OUT, ScoredRecording.of([Observation("long.mp4", EVENTS)], CLASSES), CLASSES
+        )
         peak = tracemalloc.get_traced_memory()[1]
         tracemalloc.stop()
         return peak

@@ -387,7 +387,7 @@ def test_the_budget_of_a_written_file_is_that_of_the_search(tmp_path, ending, se
                     DetectedEvent(start, start if label == "call" else end, label, 0.9, subject)
                 )
         searched.append(Searched(str(video), 6.0, 10.0, events, subjects))
-    recordings = [[one] for one in Detections(searched).observations()]
+    recordings = Detections(searched, classes).to_budget().recordings
     Path("of_search.csv").write_bytes(budget_bytes(budget_rows(recordings, classes, 2.0)))
 
     (path, *_) = write_events(

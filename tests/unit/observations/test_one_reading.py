@@ -14,7 +14,6 @@ from hypothesis import strategies as st
 import pipelines
 from pipelines.annotations import intervals
 from pipelines.annotations.event_files import FORMATS, format_of
-from pipelines.annotations.observation import observed_time
 from pipelines.annotations.sheets import EventFile
 from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.recording_summary import annotations_beside_clips
@@ -203,9 +202,8 @@ def read(root, day=1):
         for label in classes
     }
     budget = read_observations(StudySource(root, frame_rate=FPS))[0][day - 1]
-    counted = [event for part in budget for event in part.events]
     assert trained == {
-        name: as_text(counted, name, observed_time(budget, None, name)) for name in classes
+        name: as_text(budget.events, name, budget.observed.time(label=name)) for name in classes
     }
     return trained
 

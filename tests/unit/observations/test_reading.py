@@ -10,6 +10,7 @@ from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.io.errors import PipelineError
 from pipelines.observations.compare_observers import compare, read_pairs
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import time_budget
 from tests.annotation_files import sources
 from tests.unit.labelling.conftest import write_clip
@@ -56,7 +57,7 @@ def test_a_folder_of_files_counts_as_one_file(tmp_path):
 
 def test_shares_refer_to_the_time_that_was_observed():
     observation = Observation("", [Event(12, 14, "a")], [(10, 24)], seconds=30)
-    rows = time_budget([observation], ["a"], bin_seconds=10)
+    rows = time_budget(ScoredRecording.of([observation], ["a"]), ["a"], bin_seconds=10)
 
     assert [(row.bin, row.observed, round(row.percent)) for row in rows] == [
         (0, 14, 14),

@@ -17,6 +17,7 @@ from pipelines import PipelineError, agreement, time_budget
 from pipelines.annotations.bouts import BoutCriterion
 from pipelines.annotations.search_record import Validity
 from pipelines.annotations.timed_events import Event
+from pipelines.evaluation.intervals import estimate_icc
 from pipelines.features.step_source import video_digest
 from pipelines.observations.compare_observers import Pair
 from pipelines.observations.totals import PairedTotal, compare_totals, pair_totals
@@ -89,6 +90,7 @@ def test_the_intervals_cover_the_truth(num_recordings):
         ([10, 20, 30, 40, 50], [30, 50, 10, 20, 40], "unreliable"),
         ([10, 20, 30, 40, 50], [18, 12, 38, 32, 50], "inconclusive"),
         ([2] * 5, [2] * 5, "inconclusive"),
+        ([30, 34, 28, 33, 29] + [0] * 5, [33, 30, 31, 34, 27] + [0] * 5, "inconclusive"),
     ],
 )
 def test_verdicts(first, second, verdict):
@@ -105,6 +107,21 @@ def test_any_totals_can_be_plotted(values):
 
     assert len(ElementTree.fromstring(svg).findall("{*}circle")) == len(values)
     assert "nan" not in svg
+
+
+@pytest.mark.parametrize("num_animals", [3, 6])
+def test_the_iccs_interval_holds_for_repeated_recordings(num_animals):
+    """Both an animal's value and each observer's error on it persist over six days."""
+    rng, true_icc = np.random.default_rng(0), 9 / (9 + 1 + 0.1**2)
+    animals = rng.normal(0, 3, (300, num_animals, 1)) + rng.normal(0, 1, (300, num_animals, 2))
+    studies = rng.normal(animals.repeat(6, axis=1), 0.1)
+
+    def coverage(num_clusters):
+        _, low, high = np.transpose([estimate_icc(ratings, num_clusters) for ratings in studies])
+        return np.mean((low <= true_icc) & (true_icc <= high))
+
+    assert coverage(num_animals) > 0.9
+    assert coverage(6 * num_animals) < 0.7
 
 
 def test_recordings_of_different_lengths_make_no_total_reliable():

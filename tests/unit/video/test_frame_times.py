@@ -71,9 +71,9 @@ def feral_labels(frames):
 def test_frame_numbers_count_the_frames_that_are_there(video, caplog, name, text, num_warnings):
     video.with_name(name).write_text(text)
 
-    ((observation,),) = read_observations(StudySource(video.with_name(name))).recordings
+    (recording,) = read_observations(StudySource(video.with_name(name))).recordings
 
-    assert observation.events[0][:2] == pytest.approx((7, 9))
+    assert recording.events[0][:2] == pytest.approx((7, 9))
     assert len(caplog.records) == 1 + num_warnings  # One is about the pause.
 
 

@@ -14,7 +14,6 @@ from hypothesis import strategies as st
 import pipelines
 from pipelines.annotations import intervals
 from pipelines.annotations.assumptions import Assumption, describe_assumptions
-from pipelines.annotations.observation import observed_time
 from pipelines.annotations.timed_events import Event
 from pipelines.cli.label import label_here
 from pipelines.cli.train import read_dataset_options
@@ -138,11 +137,11 @@ def for_training(root):
 
 def for_budget(path, **options):
     return {
-        Path(parts[0].video).resolve(): (
-            rounded(event for part in parts for event in part.events),
-            rounded(observed_time(parts, None, "groom")),
+        Path(recording.video).resolve(): (
+            rounded(recording.events),
+            rounded(recording.observed.time(label="groom")),
         )
-        for parts in read_observations(StudySource(Path(path), **options)).recordings
+        for recording in read_observations(StudySource(Path(path), **options)).recordings
     }
 
 

@@ -294,9 +294,9 @@ def _on_participants(
         ]
         if foreign:
             yield (
-                f"{subject} has no tier like {listed(foreign, 3)}, but counts as observed for its "
-                f"classes. If such a tier is about {subject}, set its participant in ELAN. To omit "
-                f"it, {_SELECT}"
+                f"{subject} has no tier like {listed(foreign, 3)}, but gets zeros for those of its "
+                f"classes that other participants have. If such a tier is about {subject}, set its "
+                f"participant in ELAN. To omit it, {_SELECT}"
             )
 
 

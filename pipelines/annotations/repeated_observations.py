@@ -116,7 +116,7 @@ def _repeats(first: Observation, second: Observation) -> bool:
         return False
     coded = [within(one.events, common_time) for one in (first, second)]
     behaviours = [_behaviours(first), _behaviours(second)]
-    if second.review:  # It also covers the behaviours whose events were all deleted.
+    if second.review and first.is_detected:  # The reviewer may have deleted all events of a class.
         behaviours[1] |= behaviours[0]
     extents = [[*one.chapter.extents] for one in (first, second)]
     if not all(extents):

@@ -23,6 +23,7 @@ class Validity(NamedTuple):
     verdict: Verdict
     bias_percent: float | None
     icc: float | None
+    n_independent: int = 0  # recordings or groups; legacy (0.9): not stored
 
 
 class SearchRecord(msgspec.Struct, frozen=True):

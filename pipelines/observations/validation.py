@@ -21,7 +21,14 @@ class Validation(msgspec.Struct, frozen=True):
     def summarise(self, criterion: BoutCriterion = NO_CRITERION) -> tuple[Validity, ...]:
         paired = totals.pair_totals([pair.apply_criterion(criterion) for pair in self.pairs])
         return tuple(
-            Validity(row.label, row.measure, row.verdict, _round(row.bias_percent), _round(row.icc))
+            Validity(
+                row.label,
+                row.measure,
+                row.verdict,
+                _round(row.bias_percent),
+                _round(row.icc),
+                row.n_independent,
+            )
             for row in totals.compare_totals(paired)
         )
 
@@ -62,6 +69,11 @@ def describe_validation(rows: Sequence[Validity]) -> list[str]:
     for verdict in ("inconclusive", "reliable"):
         if names := by_verdict[verdict]:
             lines.append(f"{verdict.capitalize()} in cross-validation: {', '.join(names)}.")
+    if counts := sorted(
+        {row.n_independent for row in rows if row.verdict != "not validated"} - {0}
+    ):
+        number = f"{counts[0]} to {counts[-1]}" if len(counts) > 1 else counts[0]
+        lines.append(f"These verdicts rest on {number} independent recordings or groups.")
     return lines
 
 

@@ -42,7 +42,7 @@ def combine_files(
     assumptions += _report_copied_rows(observations)
     by_video, classes_by_file = defaultdict(list), defaultdict[Path, set[str]](set)
     unified = [*_unify_names(observations, splits_modifiers, assumptions)]
-    for observation in _confine_added_classes(unified):
+    for observation in _confine_classes(unified):
         by_video[observation.video].append(observation)
         classes_by_file[observation.file] |= observation.behaviours
     recordings = {}
@@ -147,13 +147,25 @@ def _unify_names(
         assumptions.append(Assumption("class", text))
 
 
-def _confine_added_classes(observations: Observations) -> Iterator[Observation]:
-    """Leave a class that only reviewers know unlabelled in the files that declare no classes."""
-    added = set().union(*(part.scheme.added for part in observations))
-    if added:
-        added = added.difference(*(part.behaviours - part.scheme.added for part in observations))
-    for observation in observations:
-        yield observation.without_behaviours(added - observation.scheme.added)
+def _confine_classes(observations: Observations) -> Iterator[Observation]:
+    """Leave a class that only a model or its reviewer knows unlabelled in the other files.
+
+    A table without any class says that nothing happened, so it covers all.
+    """
+    annotated, detected, added, files_with_classes = set[str](), set[str](), set[str](), set[Path]()
+    for part in observations:
+        added |= part.scheme.added
+        if part.is_predicted or part.search:
+            detected |= part.behaviours - part.scheme.added
+        else:
+            annotated |= part.behaviours - part.scheme.added
+        if part.behaviours:
+            files_with_classes.add(part.file)
+    for part in observations:
+        unknown = added - detected if part.is_detected else added | detected
+        yield part.without_behaviours(
+            unknown - annotated - part.behaviours if part.file in files_with_classes else ()
+        )
 
 
 def _prefer_table(observations: Observations, table: Path) -> Observations:

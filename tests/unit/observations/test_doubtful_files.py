@@ -45,7 +45,7 @@ def test_a_new_elan_file_may_not_be_coded_yet(caplog):
 def test_a_tier_without_a_participant_is_no_further_animal(caplog):
     eaf("day1", tier("posture", "sit", "Rex"), tier("light", "on"))
 
-    assert counts() == {"day1 Rex sit": 1, "day1 Rex on": 0, "day1 on": 1}
+    assert counts() == {"day1 Rex sit": 1, "day1 on": 1}
     assert "no tier like light" in caplog.text
 
 

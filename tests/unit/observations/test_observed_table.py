@@ -18,6 +18,7 @@ from pipelines.labelling.review import open_review
 from pipelines.settings.datasets import CsvOptions
 from tests.searches import SECONDS, searched, write_search
 from tests.unit.labelling.conftest import write_clip
+from tests.unit.observations.test_observed_time import observation, project
 
 HEADER = "video,start,end,label,subject"
 MODEL_CLASSES = encode_classes(["groom", "rear"])
@@ -132,6 +133,29 @@ def test_a_marker_of_boris_is_no_animal_and_no_animals_behaviour():
     assert budget("export.csv", "door", "subject", "events") == [("a.avi", "", 1), ("b.avi", "", 0)]
 
 
+def test_a_marker_does_not_extend_focal_samples():
+    project(
+        first=observation(("male", "groom", 1, 2), ("", "call", 0), interval=(0, 20)),
+        second=observation(("female", "groom", 31, 32), ("", "call", 30), interval=(30, 60)),
+    )
+
+    assert [row[1:] for row in budget(".", "groom", "subject", "observed")] == [
+        ("female", 30),
+        ("male", 20),
+    ]
+
+
+@pytest.mark.parametrize("subject", ["", "hen"])
+def test_a_file_of_markers_changes_no_other_row(subject):
+    write("t.csv", f"c.avi,1,2,groom,{subject}", f"d.avi,1,2,rear,{subject}")
+    review("events", mark("a.avi", 0, 2))
+    before = time_budget(".").to_csv(index=False)
+
+    write("markers.csv", *(f"{name}.avi,1,1,door," for name in "acde"))
+
+    assert time_budget(".").query("label != 'door'").to_csv(index=False) == before
+
+
 def test_an_event_without_its_subject_gives_no_zeros(caplog):
     write("t.csv", "a.avi,1,2,feed,hen", "a.avi,3,4,feed,", "b.avi,1,2,rear,hen")
 
@@ -233,7 +257,17 @@ def test_a_person_outranks_a_model_whichever_is_newer(make_detections):
     for files in permutations([make_detections("events"), write("anna.csv", "a.avi,2,9,groom,")]):
         set_order(files)
         assert budget(".", "groom", "total") == [("a.avi", 7), ("b.avi", 3)]
+        assert budget(".", "rear", "total") == [("b.avi", 0)]
         assert [event[:2] for event in trained_on()["a"].events] == [(2, 9)]
+
+
+def test_a_reviews_copy_keeps_an_older_pass_of_another_behaviour():
+    rows = "a.avi,0,20,nothing,,reviewed", "a.avi,1,2,groom,,"
+    set_order(
+        [write("t.csv", "a.avi,5,6,dig,"), write("copy.csv", *rows, header=f"{HEADER},{STATUS}")]
+    )
+
+    assert [event.label for event in trained_on()["a"].events] == ["groom", "dig"]
 
 
 def test_two_reviews_combine_and_cut_no_bout():

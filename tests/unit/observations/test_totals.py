@@ -188,6 +188,7 @@ def test_a_models_validation_follows_the_criterion():
     validation = Validation([Pair(annotated, [Event(1, 3, "rear")], [(0, 9)])])
 
     assert validation.summarise()[1].bias_percent == -50
+    assert validation.summarise()[1].n_independent == 1
     assert validation.summarise(BoutCriterion(0.3))[1].bias_percent == 0
 
 

@@ -120,7 +120,8 @@ class Editor:
     def _list_classes(self) -> Response:
         with self._lock:
             keys = self._read_keys()
-        colours = assign_colours(keys.by_class().keys() - {NOTHING})
+        model_classes = self._playlist.classes if self._playlist.is_review else ()
+        colours = assign_colours(keys.by_class().keys() - {NOTHING}, model_classes)
         return as_json(
             [
                 {

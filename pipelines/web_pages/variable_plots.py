@@ -12,6 +12,7 @@ import numpy as np
 from pipelines.annotations.skipped import name_animal
 from pipelines.evaluation.intervals import estimate_mean
 from pipelines.observations.budget_table import StudyBudget
+from pipelines.observations.independence import find_units
 from pipelines.observations.time_budget import Budget, time_budget
 from pipelines.observations.totals import MEASURES
 from pipelines.observations.variables import find_variable
@@ -24,7 +25,7 @@ MAX_LEVELS = 12  # of a variable that is plotted unasked
 MAX_LENGTH_RATIO = 1.01
 PERCENT, COUNT = "% of the time", "number of bouts"
 CAPTION = "Points: an animal in a recording. Bars: mean and 95 % confidence interval."
-CLUSTER_CAPTION = " In brackets: independent recordings or groups."
+CLUSTER_CAPTION = " In brackets: independent animals, recordings or groups."
 
 
 class Animal(NamedTuple):
@@ -114,9 +115,9 @@ def _measure(rows: Sequence[Budget], measure: str) -> tuple[str, Sequence[float 
 def _make_strip(values: Mapping[Animal, float]) -> Strip:
     if not values:
         return Strip({})
-    clusters = [animal.group or animal.video for animal in values]
-    if len({*clusters}) == 1:  # The column `group` may be the treatment itself.
-        clusters = [animal.video for animal in values]
+    _, clusters = find_units(
+        [(animal.video, animal.row.subject, animal.group) for animal in values]
+    )
     by_name = {name_animal(animal.video, animal.row.subject): values[animal] for animal in values}
     estimate = estimate_mean(np.array([*values.values()], float), clusters)
     return Strip(by_name, len({*clusters}), *estimate)

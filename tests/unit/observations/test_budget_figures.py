@@ -61,7 +61,7 @@ def test_a_review_shows_its_unreviewed_time_and_keeps_the_models_colours():
     added = {
         "start": [0, 4],
         "end": 5,
-        "label": ["nothing", "sniff"],
+        "label": ["nothing", "dig"],
         "review_status": ["reviewed", "added"],
     }
     rows = [pd.read_csv("events_reviewed.csv"), pd.DataFrame({"video": "a.avi"} | added)]
@@ -71,7 +71,7 @@ def test_a_review_shows_its_unreviewed_time_and_keeps_the_models_colours():
 
     (rear,), (dig,) = (bar_widths(figure, colour) for colour in PALETTE[:2])
     assert rear / dig == pytest.approx(2, rel=0.01)
-    assert bar_widths(figure, UNREVIEWED_COLOUR)[-1] / dig == pytest.approx(15, rel=0.01)
+    assert bar_widths(figure, UNREVIEWED_COLOUR) == pytest.approx([15 * dig], rel=0.01)
 
 
 @pytest.mark.parametrize("options", [{}, {"by": "dose"}])
@@ -88,8 +88,9 @@ def test_long_names_keep_their_size(options):
     ("groups", "percents", "size"),
     [("abcd", [10, 20, 40, 70], "n = 4"), ("aabb", [15, 55], "n = 4 (2)")],
 )
-def test_the_interval_is_students_over_independent_groups(panels, groups, percents, size):
-    figure = draw(study([10] * 4, end=[1, 2, 4, 7], dose="high", group=[*groups]), by="dose")
+@pytest.mark.parametrize("column", ["group", "subject"])
+def test_the_interval_is_students_over_independent_units(panels, column, groups, percents, size):
+    figure = draw(study([10] * 4, end=[1, 2, 4, 7], dose="high", **{column: [*groups]}), by="dose")
 
     strip = panels[0].strips["high"]
     expected = stats.ttest_1samp(percents, 0).confidence_interval()

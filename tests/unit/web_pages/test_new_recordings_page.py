@@ -30,7 +30,12 @@ def test_the_page_shows_ethogram_budget_and_the_least_confident_event_first(tmp_
                 f"[...document.querySelectorAll('{selector}')].map(e => e.innerText)"
             )
 
-        assert texts(".row > span")[:2] == [f"hen: {label}", "cock: peck"]
+        assert texts(".row > span")[:4] == [
+            f"hen: {label}",
+            "hen: peck",
+            f"cock: {label}",
+            "cock: peck",
+        ]
         assert "<i>night</i>.avi: truncated" in texts(".note")[0]
         assert texts("footer") == [written_by()]
         assert "30 %" in texts("figcaption")[0]

@@ -396,7 +396,7 @@ def _in_shared_memory(collate: Callable[[Any], Item], items: Item | list[Item]) 
         batch = collate(items)
         for value in batch.values():
             if isinstance(value, torch.Tensor):
-                value.share_memory_()
+                value.share_memory_()  # type: ignore[no-untyped-call]
     except RuntimeError as error:
         if "</torch_" not in str(error):  # PyTorch's name of a file in shared memory.
             raise

@@ -253,7 +253,8 @@ def _channel_axis(network: nn.Module, run: Trace, index: int) -> int | None:
     noise = torch.randn(*run.calls[index].output_shape, generator=torch.Generator().manual_seed(0))
     # An in-place activation changes the noise, as it changes the map that a hook has returned.
     expected = _predict_changed(network, run, index, lambda _: noise)
-    for pool, axis in itertools.product((torch.mean, torch.amax), (1, 4, 2)):
+    poolings: list[Callable[..., Tensor]] = [torch.mean, torch.amax]
+    for pool, axis in itertools.product(poolings, (1, 4, 2)):
         pooled = pool(noise, [other for other in (1, 2, 3, 4) if other != axis], keepdim=True)
         if _is_close(_predict_changed(network, run, index, pooled.expand_as), expected):
             return axis

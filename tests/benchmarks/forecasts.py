@@ -5,16 +5,18 @@ In an empty folder, with the clone on PYTHONPATH and a simulated GPU:
     python -m tests.simulated_cuda.machines "RTX 4090" python -m tests.benchmarks.forecasts
 
 It writes forecasts.csv: the steps of docs/table5.md on 16 cores, each without the jobs of earlier
-steps, and then the totals of each paper.
+steps, the checks of docs/checks.md, and the totals of each paper.
 """
 
 import json
 import multiprocessing
+import shutil
 import sys
 from pathlib import Path
 
 import msgspec
 import pandas as pd
+import yaml
 
 from pipelines.costs import estimates, forecast
 from pipelines.costs.build_plan import Paper
@@ -23,6 +25,7 @@ from pipelines.runner import snakemake_run, start
 from tests.benchmarks.sleeping_jobs import WORKFLOW, pretend_full_size, write_datasets
 
 NUM_CORES = 16
+EXAMPLES = WORKFLOW.parent / "docs/examples"
 PROFILE = "--workflow-profile", str(WORKFLOW / "profiles/1_gpu")
 MAIN = {"methods": ["random", "motionfit"]}
 STEPS = {
@@ -47,7 +50,7 @@ def dry_run(target, *options):
     start.run_snakemake()
 
 
-def forecast_step(name, target, done):
+def forecast_step(name, config, done, table="ucf101_table5"):
     def waiting_jobs(session):
         jobs = all_jobs(session)
         waiting = dict.fromkeys(job for job in jobs if job.outputs[0] not in finished)
@@ -65,8 +68,8 @@ def forecast_step(name, target, done):
     all_jobs, finished = snakemake_run.SnakemakeRun._waiting_jobs, {*done}
     snakemake_run.SnakemakeRun._waiting_jobs = waiting_jobs
     forecast.dry_run_lines = lines
-    Path("step.yaml").write_text(json.dumps({"targets": {"ucf101": target}}))
-    dry_run("results/ucf101_table5.csv", *PROFILE, "--configfile", "step.yaml")
+    Path("step.yaml").write_text(json.dumps(config))
+    dry_run(f"results/{table}.csv", *PROFILE, "--configfile", "step.yaml")
 
 
 def forecast_papers(*options):
@@ -95,8 +98,14 @@ def main():
     write_datasets(1.0)
     done = multiprocessing.Manager().list()
     for name, target in STEPS.items():
-        run(forecast_step, name, target, done)
+        run(forecast_step, name, {"targets": {"ucf101": target}}, done)
     run(forecast_step, "all rows at once", {}, [])
+    shutil.copytree(EXAMPLES / "tables", "tables")
+    Path("data/weights").mkdir()
+    Path("data/weights/maclr.pyth").touch()
+    checks = yaml.safe_load((EXAMPLES / "checks.yaml").read_text())
+    for path in sorted(Path("tables").iterdir()):
+        run(forecast_step, f"check_{path.stem}", checks, [], f"check_{path.stem}")
     run(forecast_papers)
     run(forecast_papers, *PROFILE)
     pd.read_json("rows.jsonl", lines=True).round(1).to_csv("forecasts.csv", index=False)

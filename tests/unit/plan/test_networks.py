@@ -1,13 +1,10 @@
 """Which trainings an edit repeats, and which stride published weights get."""
 
-import shutil
 from pathlib import Path
 
 import pytest
 
-from pipelines.plan import evaluation, networks, tables, training
-from pipelines.plan.stage import ADDRESS
-from tests.papers import ROOT, papers_plan
+from pipelines.plan import evaluation, networks, training
 
 METHODS = ("random", "appearance", "supervised", "vcop", "mers", "mars", "motionfit")
 
@@ -64,25 +61,6 @@ def test_published_weights_keep_their_stride(make_plan, backbone):
     for method, name in expected.items():
         address = evaluation.finetune(plan, "smoke", method, "split1", 0)
         assert plan.stages[address].settings["backbone"] == name
-
-
-def test_the_example_probes_modists_checkpoint_without_kinetics(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    Path("tables").mkdir()
-    shutil.copy(ROOT / "docs/examples/modist_checkpoint.yaml", "tables")
-    plan = papers_plan(tmp_path, set="targets.ucf101.source=[ucf101]")
-    shutil.rmtree("data/kinetics400")
-    Path("data/weights/maclr.pyth").touch()
-
-    table = tables.build_table(plan, "ucf101", "modist_checkpoint").settings
-
-    (row,) = table["rows"]
-    probe = plan.stages[ADDRESS.findall(row["runs"][0]["model"])[0]].settings
-    assert probe["backbone"] == row["backbone"] == "modist-r50"
-    assert probe["recipe"]["trainable"] == "linear_probe"
-    assert probe["recipe"]["optimizer"]["learning_rate"] == 32
-    assert probe["clips"]["resized_crop"]
-    assert "91.5" in str(row["published"])
 
 
 @pytest.mark.parametrize(

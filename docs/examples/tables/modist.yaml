@@ -1,6 +1,3 @@
-# The linear probe of MoDist's Table 2 on its authors' checkpoint. It needs no Kinetics and no pretraining.
-# Copy this file into your project's tables/, and run:
-#   motion make results/ucf101_modist_checkpoint.csv --config 'set=targets.ucf101.source=[ucf101]'
 title: linear probe of the official checkpoint (MoDist, Table 2)
 base: modist_table2
 rows:

@@ -114,6 +114,7 @@ if __name__ == "__main__":
             page.open(folder, WIDTH_PX)
             page.ask("document.documentElement.style.overflow = 'hidden'")  # no scroll bar
             save(page, "table5_report", end="#flow")
+            save(page, "table5_headline", end=".bars tbody tr:nth-child(4)")
         else:
             clips_tutorial(page, folder)
             recordings_tutorial(page, folder)

@@ -1,8 +1,11 @@
-"""The files of `motion find`, from given detections."""
+"""The files of `motion find`, from given detections, and the commands that use them."""
 
 from pathlib import Path
 
+import pytest
+
 from pipelines.annotations.search_record import SearchRecord
+from pipelines.cli.main import build_parser, main
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
@@ -22,3 +25,17 @@ def searched(video, *events, misses=(), **more):
 def write_search(out, *recordings, classes=("groom", "rear"), **record):
     write_events(Path(out), Detections(recordings, classes).finish(SearchRecord(**record)))
     return Path(out)
+
+
+def motion(line):
+    """Run a command in this process; return the handlers that it would serve."""
+
+    def serve(handlers, *texts):
+        raise StopIteration(handlers)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("pipelines.labelling.local_server.serve", serve)
+        try:
+            return main(build_parser().parse_args(line.split()))
+        except StopIteration as stop:
+            return stop.value

@@ -9,12 +9,12 @@ import pandas as pd
 import pytest
 
 from pipelines import PipelineError, time_budget
-from pipelines.cli.main import build_parser, main
+from pipelines.cli.main import build_parser
 from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.data.own.event_labels import Entry
 from pipelines.labelling.review import open_review
 from pipelines.settings.datasets import CsvOptions
-from tests.searches import searched, write_search
+from tests.searches import motion, searched, write_search
 from tests.unit.labelling.conftest import write_clip
 
 EVENTS, REVIEW, VIDEO = Path("events.csv"), Path("events_reviewed.csv"), "new/a.avi"
@@ -28,23 +28,6 @@ def study(tmp_path, monkeypatch):
     write_clip(Path("train/old.avi"), "right", 5)
     Path("train/annotations.csv").write_text("video,start,end,label\nold,1,2,groom\nold,3,4,rear\n")
     write_search(EVENTS, searched(VIDEO, *DETECTED))
-
-
-@pytest.fixture
-def motion(monkeypatch):
-    """Run a command; return the handlers that it would serve."""
-
-    def serve(handlers, *texts):
-        raise StopIteration(handlers)
-
-    def run(line):
-        try:
-            return main(build_parser().parse_args(line.split()))
-        except StopIteration as stop:
-            return stop.value
-
-    monkeypatch.setattr("pipelines.labelling.local_server.serve", serve)
-    return run
 
 
 def edit(path, removed=(), added=()):
@@ -88,7 +71,7 @@ def as_release_09():
 
 
 @pytest.mark.parametrize("table", ["ben.csv", "ben/ben.csv"])
-def test_a_second_person_has_their_own_review(motion, table):
+def test_a_second_person_has_their_own_review(table):
     correct()
     first = REVIEW.read_bytes()
 
@@ -104,12 +87,12 @@ def test_a_second_person_has_their_own_review(motion, table):
 
 
 @pytest.mark.parametrize("table", ["events.csv", "train/annotations.csv", "train", "ben.xlsx"])
-def test_no_other_file_becomes_a_review(motion, table):
+def test_no_other_file_becomes_a_review(table):
     with pytest.raises(PipelineError):
         motion(f"label events.csv --table {table}")
 
 
-def test_reviews_of_other_people_are_not_continued(motion):
+def test_reviews_of_other_people_are_not_continued():
     motion("label events.csv --table ben_reviewed.csv")
     correct("ben_reviewed.csv")
     open_review(search_again())
@@ -124,7 +107,7 @@ def test_reviews_of_other_people_are_not_continued(motion):
 
 @pytest.mark.parametrize("is_legacy", [False, True])
 @pytest.mark.parametrize("name", ["round2", "week2/round2"])
-def test_a_later_round_keeps_corrections_and_replaces_them_in_training(motion, name, is_legacy):
+def test_a_later_round_keeps_corrections_and_replaces_them_in_training(name, is_legacy):
     correct()
     motion("label events.csv --into train")
     if is_legacy:
@@ -143,7 +126,7 @@ def test_a_later_round_keeps_corrections_and_replaces_them_in_training(motion, n
     assert trained_on() == ([(0, 20)], [*events, (14, 15, "rear")])
 
 
-def test_an_edited_training_table_is_not_replaced(motion):
+def test_an_edited_training_table_is_not_replaced():
     correct()
     motion("label events.csv --into train")
     table = Path("train/from_events_reviewed.csv")
@@ -236,7 +219,7 @@ def test_a_search_in_a_subfolder_needs_no_assumption():
 
 
 @pytest.mark.parametrize("path", ["ketamine.csv", "ketamine"])
-def test_blinding_hides_names_and_order(motion, path, caplog):
+def test_blinding_hides_names_and_order(path, caplog):
     caplog.set_level("INFO", "pipelines")  # restores the level afterwards
     Path("ketamine").mkdir()
     videos = [shutil.copy(VIDEO, f"ketamine/ketamine{number}.avi") for number in range(8)]
@@ -280,7 +263,7 @@ def test_blinding_hides_names_and_order(motion, path, caplog):
         ("budget events.csv --bin 5s", "--bin 10s"),
     ],
 )
-def test_an_option_without_effect_is_named(motion, caplog, command, option):
+def test_an_option_without_effect_is_named(caplog, command, option):
     correct()
     motion(command)
     assert option.split()[0] not in caplog.text

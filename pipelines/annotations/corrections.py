@@ -6,6 +6,7 @@ difference shows deletions, and also edits in a spreadsheet.
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cache
 from typing import NamedTuple
 
 from pipelines.annotations.intervals import ALWAYS, Span, merged, seconds, shared, within, without
@@ -26,7 +27,8 @@ class Corrections(NamedTuple):
     @property
     def confirmed(self) -> set[Event]:
         """The events that a person has made, checked, or seen in reviewed time."""
-        seen = {event for event in self.events if _overlaps(event, self.review.intervals)}
+        reviewed = cache(self.review.time)
+        seen = {event for event in self.events if _overlaps(event, reviewed(event.label))}
         return seen | {*self.review.checked} | (self.events - self.proposed)
 
     def list_decisions(self) -> Iterator[tuple[Event, Decision]]:
@@ -57,7 +59,8 @@ class Corrections(NamedTuple):
         """Map the detections of a later search to their pieces that still need a review."""
         confirmed = self.confirmed
         confirmed_time, rejected_time = _index_time(confirmed), _index_time(self.rejected)
-        unreviewed, pieces = without([ALWAYS], self.review.intervals), {}
+        unreviewed = cache(lambda label: without([ALWAYS], self.review.time(label)))
+        pieces = {}
         for event in detections:
             key = event.label, event.subject
             if event in self.events and event not in confirmed:
@@ -65,7 +68,7 @@ class Corrections(NamedTuple):
             elif _overlaps(event, confirmed_time[key]) or _is_mostly_in(event, rejected_time[key]):
                 pieces[event] = []
             else:
-                pieces[event] = within([event], unreviewed)
+                pieces[event] = within([event], unreviewed(event.label))
         return pieces
 
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pipelines.annotations.corrections import Corrections
 from pipelines.annotations.observed_file import Sidecar, observed_path
-from pipelines.annotations.review_table import REVIEWED, STATUS, review_path
+from pipelines.annotations.review_table import CLASSES, REVIEWED, STATUS, review_path
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
@@ -106,7 +106,9 @@ def _merge_recording(
     has_shrunk = now.seconds < before.seconds - TOLERANCE_SECONDS
     is_other_file = before.digest and now.digest and before.digest != now.digest
     if has_shrunk or (is_other_file and not has_grown):
-        return _restart_recording(search, review, name, old)
+        return _restart_recording(search, review, name, old, "the recording has changed")
+    if old.review.identity != search.identity:
+        old.review.freeze_classes(old.name)
     corrections = old.review.read_corrections(old.name)
     message = f"the corrections of {old.review.path} are kept; the rest is now from {search.path}"
     if before.proposed is None and old.review is review and review.identity == search.identity:
@@ -117,15 +119,16 @@ def _merge_recording(
     if has_grown:
         message += ". The recording is longer now: check that they still fit its beginning"
 
+    new_subjects = {*now.subjects} - {*before.subjects}
+    if new_subjects and {*before.subjects} - {*now.subjects}:
+        return _restart_recording(search, review, name, old, "the animals' names have changed")
+
     kept_events, pieces = corrections.confirmed, corrections.find_undecided(detections)
     rows = [row for row in old_rows if row.event in kept_events or row.event.label == NOTHING]
-    new_classes, new_subjects = _list_new_names(search, name, old)
-    if corrections.review.intervals and (new_classes or new_subjects):
+    if corrections.review.marks and new_subjects:  # A mark covers all animals.
         rows = _withdraw_marks(rows)
-        for event in detections:
-            if event.label in new_classes or event.subject in new_subjects:
-                pieces[event] = [event]
-        new_names = listed(sorted(new_classes | new_subjects))
+        pieces |= {event: [event] for event in detections if event.subject in new_subjects}
+        new_names = listed(sorted(new_subjects))
         message += f". Nobody has looked for {new_names} there, so mark the reviewed time again"
     undecided = _list_undecided(search.rows[name], old_rows, pieces)
     spelling = {"video": old_rows[0].cells["video"] if old.review is review and old_rows else name}
@@ -139,24 +142,15 @@ def _merge_recording(
 
 
 def _restart_recording(
-    search: SearchTable, review: SearchTable, name: str, old: ReviewedRecording
+    search: SearchTable, review: SearchTable, name: str, old: ReviewedRecording, reason: str
 ) -> str:
-    """Start a replaced recording from its new detections, unless that deletes corrections."""
-    problem = f"the recording has changed since its review in {old.review.path}"
+    """Start a recording from its new detections, unless that deletes corrections."""
+    problem = f"{reason} since its review in {old.review.path}"
     if old.review is review and review.rows[name] and old.has_corrections:
         return f"{problem}, which stays. To review the new detections, delete its rows there"
     review.rows[name] = []
     _copy_recording(search, review, name)
     return f"{problem}, so it starts from the detections of {search.path}"
-
-
-def _list_new_names(
-    search: SearchTable, name: str, old: ReviewedRecording
-) -> tuple[set[str], set[str]]:
-    """Return the searched classes and animals that the earlier reviewer was not offered."""
-    classes = {*search.sidecar.states, *search.sidecar.points} - old.review.classes
-    subjects = {*search.recordings[name].subjects} - {*old.review.recordings[old.name].subjects}
-    return classes, subjects
 
 
 def _withdraw_marks(rows: Sequence[Row]) -> list[Row]:
@@ -187,7 +181,7 @@ def _keep_variables(rows: list[Row], *sources: Sequence[Row]) -> list[Row]:
     """Repeat values such as a group, which a dropped row alone may have had. Later sources win."""
     for source in sources:
         columns = {*chain(*(row.cells for row in source))}
-        columns -= {"video", "probability", STATUS, *Event._fields}
+        columns -= {"video", "probability", STATUS, CLASSES, *Event._fields}
         table = Table([], [CsvRow(0, {**row.cells}) for row in source], Form())
         for by_subject in read_variable_columns(Path(), table, sorted(columns))[0].values():
             for subject, values in by_subject.items():

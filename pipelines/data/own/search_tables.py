@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.corrections import Corrections
+from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Annotations, Mark, Readings, Review
 from pipelines.annotations.observed_file import (
     Sidecar,
@@ -21,6 +22,7 @@ from pipelines.annotations.review_table import (
     REVIEWED,
     STATUS,
     decode_classes,
+    encode_classes,
     search_path,
 )
 from pipelines.annotations.search_record import digest_events
@@ -39,6 +41,10 @@ class Row(NamedTuple):
     @property
     def status(self) -> str:
         return self.cells.get(STATUS, "").casefold()
+
+    @property
+    def is_mark(self) -> bool:
+        return self.event.label == NOTHING and self.status == REVIEWED
 
 
 def list_events(rows: Sequence[Row]) -> list[Event]:
@@ -89,11 +95,22 @@ class SearchTable:
         marks = [
             Mark(*row.event[:2], decode_classes(row.cells.get(CLASSES, ""), str(self.path)))
             for row in rows
-            if row.event.label == NOTHING and row.status == REVIEWED
+            if row.is_mark
         ]
         review = Review(marks, list_events([row for row in rows if row.status]))
         events, proposed = list_events(rows), self.recordings[name].proposed
         return Corrections({*(events if proposed is None else proposed)}, {*events}, review)
+
+    def freeze_classes(self, name: str) -> None:
+        """List the classes of a recording's marks, so that they don't cover another model's."""
+        rows, searched = self.rows[name], {*self.sidecar.states, *self.sidecar.points}
+        added = [event for event in list_events(rows) if event.label not in searched]
+        for index, row in enumerate(rows):
+            if row.is_mark:
+                classes = decode_classes(row.cells.get(CLASSES, "")) or self.classes
+                inside = (event.label for event in within(added, [row.event[:2]]))
+                cell = encode_classes({*classes, *inside} - {NOTHING})
+                rows[index] = Row(row.event, {**row.cells, CLASSES: cell})
 
     def read_search(self) -> "SearchTable | None":
         """Return the search of a review, unless it is gone or unreadable."""
@@ -132,7 +149,7 @@ class SearchTable:
             return []
         command = command_line(["motion", "label", search.path, "--table", self.path])
         return [
-            f"{self.path}: {listed(names, 3)} changed in {search.path} since the review began. "
+            f"{self.path}: {search.path} has changed for {listed(names, 3)}. "
             f"To take that over and keep your corrections: {command}"
         ]
 

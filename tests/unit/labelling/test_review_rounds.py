@@ -145,7 +145,18 @@ def test_a_new_class_is_not_reviewed_in_the_earlier_time():
 
     budget = time_budget("round2_reviewed.csv").set_index("label")
     assert budget["events"].to_dict() == {"groom": 1, "jump": 1, "rear": 2}
-    assert budget["reviewed"]["jump"] == 0
+    assert budget["reviewed"].to_dict() == {"groom": 8, "jump": 0, "rear": 8}
+
+
+@pytest.mark.parametrize(("subjects", "num_events"), [(("", "pup"), 4), (("dam", "pup"), 1)])
+def test_a_new_animal_is_not_reviewed_in_the_earlier_time(subjects, num_events):
+    correct()
+    recording = searched(VIDEO, (2, 3, "rear", 0.9, "pup"), subjects=subjects)
+    open_review(write_search("round2.csv", recording, model="retrained"))
+
+    budget = time_budget("round2_reviewed.csv")
+    assert budget["events"].sum() == num_events
+    assert not budget["reviewed"].any()
 
 
 def test_spreadsheet_edits_of_the_search_reach_the_review():

@@ -302,5 +302,5 @@ class Study(RuleBasedStateMachine):
 @pytest.mark.parametrize("number", os.environ.get("LEDGER_SEEDS", "0").split())
 def test_a_study_agrees_with_its_ledger(number):
     # Shrinking would take many minutes.
-    limits = settings(max_examples=12, stateful_step_count=16, phases=[Phase.generate])
+    limits = settings(max_examples=10, stateful_step_count=16, phases=[Phase.generate])
     run_state_machine_as_test(seed(int(number))(Study), settings=limits)

@@ -1,9 +1,10 @@
 """The editor with 10,000 detections, all on its timeline, beside itself with 100."""
 
+import atexit
 import shutil
 import threading
 import time
-from contextlib import chdir
+from contextlib import ExitStack, chdir
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -16,32 +17,44 @@ from tests.browser import Browser
 from tests.editor import EditorPage
 from tests.searches import SECONDS, searched, write_search
 
-NUM_PRESSES = 20
+NUM_PRESSES = 10
 
 
-def seconds_per_press(num_events):
-    """Return the mean time until an accepted event is saved and the next is drawn."""
+def cpu_seconds(browser):
+    """Return the CPU time of the server and of the page's main thread."""
+    metrics = browser.tell("Performance.getMetrics")["metrics"]
+    return time.process_time() + next(
+        row["value"] for row in metrics if row["name"] == "ThreadTime"
+    )
+
+
+def seconds_per_press(browser, num_events):
+    """Return the mean CPU time until an accepted event is saved and the next is drawn."""
     step = SECONDS / num_events
     events = [(n * step, (n + 0.5) * step, "rear", 0.5) for n in range(num_events)]
     with TemporaryDirectory(ignore_cleanup_errors=True) as folder, chdir(folder):
         playlist = open_review(write_search("events.csv", searched("day.avi", *events)))
         server = local_server(Editor(playlist, "day").list_handlers(), "token")
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        with Browser(Path(folder, "profile")) as browser:
-            page = EditorPage(browser, f"http://127.0.0.1:{server.port}/token/")
-            page.press("ArrowDown")
-            started = time.perf_counter()
-            for _ in range(NUM_PRESSES):
-                page.press("Enter")
-            seconds = time.perf_counter() - started
+        page = EditorPage(browser, f"http://127.0.0.1:{server.port}/token/")
+        page.press("ArrowDown")
+        started = cpu_seconds(browser)
+        for _ in range(NUM_PRESSES):
+            page.press("Enter")
+        seconds = cpu_seconds(browser) - started
+        browser.open_address("about:blank", 800)
         server.shutdown()
     return seconds / NUM_PRESSES
 
 
 if shutil.which("chromium"):
 
-    @benchmark("accept one of 10,000 events", "s", "one of 100")
+    @benchmark("accept one of 10,000 events", "CPU s", "one of 100")
     def accepting():
-        return Contest(
-            partial(seconds_per_press, 10_000), partial(seconds_per_press, 100), 3, False
-        )
+        stack = ExitStack()
+        atexit.register(stack.close)
+        profile = stack.enter_context(TemporaryDirectory(ignore_cleanup_errors=True))
+        browser = stack.enter_context(Browser(Path(profile)))
+        browser.tell("Performance.enable")
+        measure = partial(seconds_per_press, browser)
+        return Contest(partial(measure, 10_000), partial(measure, 100), 3, False)

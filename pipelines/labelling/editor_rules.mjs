@@ -153,13 +153,16 @@ function endBout(draft, bout) {
 
 function addEvent(draft, event) {
   const added = putEvent(draft, correct(draft, { ...event, cells: {} }));
-  const unwatched = listUnwatched(draft, {
-    start: added.start,
-    end: Math.min(added.end, draft.playedFrom ?? Infinity),
-  });
-  const warning = unwatched.length ? `, of which ${duration(unwatched)} were never played` : "";
   draft.selected = undefined;
-  notify(draft, `Added ${describe(draft, added)}${warning}.`);
+  report(draft, "Added", added);
+}
+
+function report(draft, verb, event) {
+  // What lies ahead of the frame on screen is about to be played.
+  const end = Math.min(event.end, (isPlayingOn(draft) && draft.playedFrom) || Infinity);
+  const unwatched = listUnwatched(draft, { start: event.start, end });
+  const warning = unwatched.length ? `, of which ${duration(unwatched)} were never played` : "";
+  notify(draft, `${verb} ${describe(draft, event)}${warning}.`);
 }
 
 function change(draft, entry, changes) {
@@ -227,6 +230,7 @@ function accept(draft) {
   const isSelected = entry === draft.selected;
   if (isMiss(entry)) change(draft, entry, {});
   else if (!statusOf(entry)) acceptDetection(draft, entry);
+  report(draft, "Accepted", entry);
   if (isSelected) proceed(draft);
 }
 

@@ -105,6 +105,11 @@ test("played time is marked without a question, also during playback", () => {
   assert.equal(perform(review(), ..."+++ ", 2, MARK, 6, MARK, 9, "Shift-M").edits.length, 2);
 });
 
+test("accepting an event early says how much of it was not played", () => {
+  const editor = perform(review("1 8 rear", "9 10 rear"), "ArrowDown", 2, "Enter");
+  assert.match(editor.view.message, /\b6\.0 s/);
+});
+
 test("a question does not outlast its recording", () => {
   assert.deepEqual(perform(review(), "Shift-W", "PageDown", "y", "Shift-W").edits, []);
 });

@@ -210,7 +210,7 @@ def test_jobs_get_the_partition_time_limit_and_cores_that_fit(finished):
     assert {job["rule"]: [*map(job.get, fields)] for job in finished.jobs}.items() >= {
         "finetune": ["accel", "1-00:00:00", "2"],
         "test_model": ["accel", "12:00:00", "2"],
-        "extract_steps": ["batch", "4:00:00", "1"],
+        "extract_steps": ["batch", "04:00:00", "1"],
     }.items()
 
 

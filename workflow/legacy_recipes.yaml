@@ -2,7 +2,7 @@
 # setups in tables/setups/legacy/.
 presets:
   modist: {backbones: {appearance: slow-r50}}
-protocols:
+protocols: # The preset demo and those based on it always have these values, with which they were tuned.
   modist_linear: &updated {evaluation: {finetuning: {frozen_statistics: updated}}}
   modist_linear_8x8: *updated
   modist_ssv2_linear: *updated

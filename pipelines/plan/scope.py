@@ -98,7 +98,8 @@ def _hardware_remark(original: Section, edited: Section, path: str) -> str:
         return ""
     if key == "precision":
         return f"precision {at_path(edited, path)}"
-    if key in ("batch_size", "grad_accum_steps"):
+    # Elsewhere, another batch size switches off the setups whose `from` names the original one.
+    if key in ("batch_size", "grad_accum_steps") and training.startswith("pretraining."):
         before, after = at_path(original, training), at_path(edited, training)
         if _effective_batch_size(before) == _effective_batch_size(after):
             return f"{training} accumulates the paper's batch in parts of {after['batch_size']}"

@@ -55,6 +55,11 @@ def _is_former_recipe(settings: Section) -> bool:
     optimizer, clips = recipe.get("optimizer"), settings.get("clips") or recipe.get("clips")
     if not optimizer or not clips or "nesterov" in optimizer:  # That key came after 0.9.
         return False
-    # Results don't name their preset. All small presets have AdamW and their own scale of flow.
-    is_small = optimizer["name"] == "adamw" and clips["flow_scale_px"] != ClipConfig().flow_scale_px
-    return not is_small
+    # Results don't name their preset. The papers' presets have none of these traits, and a user may
+    # have edited one.
+    small_traits = (
+        optimizer["name"] == "adamw",
+        clips["flow_scale_px"] != ClipConfig().flow_scale_px,
+        settings.get("backbone") in ("tiny3d", "r2plus1d-tiny"),
+    )
+    return sum(small_traits) < 2

@@ -114,9 +114,10 @@ def read_settings(config: Section, folder: Path) -> Settings:
     # Protocols get no defaults, since a protocol changes only the keys that it names.
     protocols = raw_settings["protocols"]
     full_size = files[DEFAULT_BASE][0].pop("full_size")
+    legacy = _read(folder / "legacy_recipes.yaml")
+    small_protocols = merged(merged(protocols, legacy["protocols"]), config.get("protocols", {}))
     if file["legacy_recipes"]:
-        legacy, full_size = _read(folder / "legacy_recipes.yaml"), {}
-        protocols = merged(merged(protocols, legacy["protocols"]), config.get("protocols", {}))
+        protocols, full_size = small_protocols, {}
         files |= {name: [*files[name], raw] for name, raw in legacy["presets"].items()}
     for name, raw in file["presets"].items():
         files.setdefault(name, []).append(raw)
@@ -139,7 +140,9 @@ def read_settings(config: Section, folder: Path) -> Settings:
         ),
     )
     changes = {present_path(path, Preset, "set", objectives): changes[path] for path in changes}
-    _resolve_presets(settings, files, full_size, protocols, changes, edited=file["presets"])
+    _resolve_presets(
+        settings, files, full_size, protocols, small_protocols, changes, edited=file["presets"]
+    )
     if not is_known(config, "datasets.kinetics400_val.root"):
         _locate_kinetics_val(settings)
     _resolve_views(settings)
@@ -159,7 +162,8 @@ def _resolve_presets(
     settings: Settings,
     files: Mapping[str, list[Section]],
     full_size: Section,
-    protocols: Mapping[str, Section],
+    full_size_protocols: Mapping[str, Section],
+    small_protocols: Mapping[str, Section],
     changes: Section,
     edited: Container[str],
 ) -> None:
@@ -172,6 +176,7 @@ def _resolve_presets(
     # Resolve bases first, so that an error names the preset that caused it.
     for name in sorted(files, key=lambda name: len(settings.bases_of(name))):
         chain, key_path = [*reversed(settings.bases_of(name)), name], f"presets.{name}"
+        protocols = small_protocols if SMALL_BASE in chain else full_size_protocols
         layers = [layer for base in chain for layer in _layers(base, files[base], protocols)]
         if SMALL_BASE not in chain:
             layers.insert(1, full_size)  # After paper.yaml, and before the user's overrides of it.
@@ -181,7 +186,7 @@ def _resolve_presets(
             if changes:
                 check_keys(preset, changes, "set")
                 preset = resolved([*layers, nested(changes)], key_path)
-            presets.add(name, preset)
+            presets.add(name, preset, protocols)
         except ConfigError as error:
             if preset is None and name in edited:
                 raise
@@ -409,7 +414,9 @@ def _expand(
     target = settings.targets[sweep["target"]]
     common = f"{name}-base-00"
     overrides = present(sweep["overrides"], "overrides")
-    presets.add(common, presets.overridden(target["preset"], overrides, common))
+    common_preset = presets.overridden(target["preset"], overrides, common)
+    protocols = presets.protocols_of[target["preset"]]
+    presets.add(common, common_preset, protocols)
     settings.bases[common] = target["preset"]
     for method, grid in sweep["grids"].items():
         check_one_of(f"{key_path}.grids", method, settings.methods(common))
@@ -419,7 +426,7 @@ def _expand(
         for number, values in enumerate(itertools.product(*(grid[path] for path in paths))):
             overrides = dict(zip(paths, values, strict=True))
             derived = f"{name}-{method}-{number:02d}"
-            presets.add(derived, presets.overridden(common, overrides, derived))
+            presets.add(derived, presets.overridden(common, overrides, derived), protocols)
             settings.bases[derived] = common
             if presets[derived]["validation"]["fraction"] == 0:
                 raise ConfigError(

@@ -221,12 +221,14 @@ class Presets(KnownNames[Section]):
         super().__init__("presets", {})
         self._variants: dict[str, Variant] = {}
         self._protocols = protocols
+        # By preset, since a few values differ for the scaled-down ones.
+        self.protocols_of: dict[str, Mapping[str, Section]] = {}
         # Presets as returned by `resolved`, before `checked` completes them.
         self._unvalidated: dict[str, Section] = {}
         # Many tables use the same variants.
         self._build_cached = functools.lru_cache(MAX_CACHED_VARIANTS)(self._build)
 
-    def add(self, name: str, preset: Section) -> None:
+    def add(self, name: str, preset: Section, protocols: Mapping[str, Section]) -> None:
         """Validate and store a preset. Its `tables` must name existing settings and protocols."""
         complete = checked(preset, f"presets.{name}")
         key_path = f"presets.{name}.tables"
@@ -238,6 +240,7 @@ class Presets(KnownNames[Section]):
                 _check_key(complete, path, f"{key_path}.protocols.{protocol}")
         self[name] = complete
         self._unvalidated[name] = preset
+        self.protocols_of[name] = protocols
 
     def _merged(self, name: str) -> Section:
         # Looking up an invalid or unknown preset raises its error.
@@ -273,7 +276,7 @@ class Presets(KnownNames[Section]):
             differing = dict(changes)
         if not differing and not protocol:
             return root
-        identity = [differing, protocol and self._protocols[protocol]["evaluation"]]
+        identity = [differing, protocol and self.protocols_of[root][protocol]["evaluation"]]
         digest = hashlib.sha256(canonical(identity).encode()).hexdigest()[:DIGEST_LETTERS]
         derived = f"{root}-{digest}"
         self._variants[derived] = Variant(root, differing, protocol)
@@ -302,7 +305,7 @@ class Presets(KnownNames[Section]):
         preset = self._merged(root)
         if protocol:
             tables = self[root]["tables"]
-            evaluation = self._protocols[protocol]["evaluation"]
+            evaluation = self.protocols_of[root][protocol]["evaluation"]
             evaluation = functools.reduce(without, tables["fixed"], evaluation)
             preset = changed(preset, {"evaluation": evaluation})
             tuned = absolute(tables["protocols"].get(protocol, {}), self[root])

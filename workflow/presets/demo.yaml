@@ -108,9 +108,4 @@ evaluation:
     mers: {schedule: {length: 1000}}
     mars: {schedule: {length: 1000}}
   detection: {recipe: {schedule: {warmup_start: null}}}
-tables:
-  protocols: # as in SlowFast's probes
-    modist_linear: &updated {evaluation.finetuning.frozen_statistics: updated}
-    modist_linear_8x8: *updated
-    modist_ssv2_linear: *updated
 figures: {motion: {rows: [frames, difference, flow, edges, trajectories, people]}}

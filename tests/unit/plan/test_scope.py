@@ -10,6 +10,7 @@ from pipelines.tables.scope import ONE_SEED, Coverage, Scope, qualify
 from tests.workflow.workspace import REPOSITORY, write_ucf101
 
 WHOLE = Coverage(2, 2, 2)
+HALF_BATCHES = {"batch_size": 4, "grad_accum_steps": 2}
 
 
 def row(**changes):
@@ -45,6 +46,7 @@ def test_shortened_lists_and_subsets_count_against_the_official_size(scope_of):
         ({"preset": "cpu"}, {}, "cpu"),
         ({}, {"set": "clustering.kmeans.num_clusters=7"}, "num_clusters"),
         ({}, {"set": "pretraining.mosi.batch_size=7"}, "batch_size"),
+        ({}, {"presets": {"paper": {"evaluation": {"finetuning": HALF_BATCHES}}}}, "batch_size"),
         ({"splits": ["split2"]}, {}, "split2"),
     ],
 )

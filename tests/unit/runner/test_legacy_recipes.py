@@ -6,7 +6,8 @@ import pytest
 from pipelines.plan import evaluation, tables
 from pipelines.plan.stage import ADDRESS, hashed_settings
 from pipelines.runner.legacy_recipes import keeps_former_recipes
-from tests.papers import papers_plan
+from pipelines.settings.load import read_settings
+from tests.papers import ROOT, papers_plan
 
 # The hash of each row's predictions, as planned by release 0.9.
 RELEASED = {
@@ -27,10 +28,31 @@ def test_the_former_recipes_have_their_released_hashes(tmp_path, monkeypatch):
         assert ADDRESS.findall(row["runs"][0]["predictions"]) == [address]
 
 
-@pytest.mark.parametrize("preset", ["paper", "modist", "laptop", "gpu"])
-def test_only_an_earlier_training_at_full_size_keeps_them(tmp_path, monkeypatch, preset):
+@pytest.mark.parametrize(("base", "statistics"), [("laptop", "updated"), ("modist", "kept")])
+def test_only_full_size_probes_freeze_batch_norm_unless_the_protocol_is_edited(base, statistics):
+    edit = {"evaluation": {"finetuning": {"frozen_statistics": "kept"}}}
+    config = {
+        "presets": {"probe": {"base": base, "protocol": "modist_linear"}},
+        "protocols": {"modist_linear_8x8": edit},
+    }
+    presets = read_settings(config, ROOT / "workflow").presets
+
+    def statistics_of(name):
+        return presets[name]["evaluation"]["finetuning"]["frozen_statistics"]
+
+    assert statistics_of("probe") == statistics
+    assert statistics_of(presets.name(base, {}, "modist_linear")) == statistics
+    assert statistics_of(presets.name(base, {}, "modist_linear_8x8")) == "kept"
+
+
+@pytest.mark.parametrize(
+    ("preset", "optimizer"),
+    [("paper", "adamw"), ("modist", "sgd"), ("laptop", "sgd"), ("gpu", "adamw")],
+)
+def test_only_an_earlier_training_at_full_size_keeps_them(tmp_path, monkeypatch, preset, optimizer):
     monkeypatch.chdir(tmp_path)
-    plan = papers_plan(tmp_path, targets={"ucf101": {"preset": preset}})
+    edit = f"evaluation.finetuning.optimizer.name={optimizer}"
+    plan = papers_plan(tmp_path, targets={"ucf101": {"preset": preset}}, set=edit)
     address = evaluation.finetune(plan, "ucf101", "random", "split1", 0)
     plan.stages.save(address)
     stage = plan.stages[address]

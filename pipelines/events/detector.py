@@ -4,7 +4,7 @@ Detection: a kernel regression on each feature set, a temporal network if there 
 data, and the video network if it was asked for, score every time step. The weighted sum is decoded
 into events, by Viterbi decoding for states and by peak picking for point events. Classification:
 each event is then scored as a whole, and re-scored on a motion crop if the model has a classifier
-for that.
+for that. With matched decoding, an event keeps its decoded class.
 
 Shapes: T steps, K classes, V scorers, E events.
 """
@@ -22,7 +22,6 @@ from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
 from pipelines.events.feature_sets import FEATURE_SETS, KEYPOINTS, LOOKS, MOTION, FeatureSet
 from pipelines.events.kernel_ridge import KernelRidge
-from pipelines.events.tcn import RECEPTIVE_STEPS
 from pipelines.events.temporal_scorer import TemporalScorer, mean_scores
 from pipelines.events.video_scorer import VideoInputs, VideoScorer, with_probabilities
 from pipelines.events.viterbi import NOTHING, OnlineViterbi, Run, runs
@@ -33,7 +32,7 @@ from pipelines.features.step_settings import StepSettings
 from pipelines.features.step_source import StepSource
 from pipelines.features.step_store import StoredSteps
 from pipelines.features.track_use import TrainingTracks
-from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
+from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray, below
 
 # A function from (start, end) in seconds to that interval's flow histograms, see `event_volumes`.
 VolumeReader = Callable[[float, float], FloatArray | None]
@@ -72,6 +71,31 @@ class Smoothing(NamedTuple):
     threshold: float
     cost: float
     gap: int = 0  # minimum distance between point events, in steps; 0 for states
+    # With `matched_decoding`, these replace `threshold` and `cost`, for each class of the tier.
+    class_thresholds: tuple[float, ...] = ()
+    bout_costs: tuple[float, ...] = ()
+
+    @property
+    def is_matched(self) -> bool:
+        return bool(self.class_thresholds)
+
+    def by_class(self, thresholds: DoubleArray, costs: DoubleArray) -> Self:
+        return self._replace(
+            class_thresholds=tuple(thresholds.tolist()), bout_costs=tuple(costs.tolist())
+        )
+
+    def with_sensitivity(self, factor: float) -> Self:
+        thresholds = tuple(threshold / factor for threshold in self.class_thresholds)
+        return self._replace(threshold=self.threshold / factor, class_thresholds=thresholds)
+
+    def evidence(self, scores: FloatArray) -> FloatArray:
+        """Return the values (T, K) that the thresholds apply to, from a tier's scores."""
+        return scores if self.is_matched else with_class_agnostic(scores)
+
+    def decoder(self, num_classes: int) -> OnlineViterbi:
+        if self.is_matched:
+            return OnlineViterbi(self.class_thresholds, (0.0, *self.bout_costs), num_classes)
+        return OnlineViterbi(self.threshold, self.cost, num_classes)
 
 
 class PlattScaling(NamedTuple):
@@ -147,7 +171,7 @@ class EventDetector:
     classes: Sequence[str]  # class names, in the order of the score columns
     # Groups of mutually exclusive classes, as indices. Each tier is decoded separately.
     tiers: Sequence[Sequence[int]]
-    # One per feature set, starting with motion, or else with keypoints. A fast model has none.
+    # One per feature set, starting with motion, or else with keypoints. A network alone has none.
     scorers: Sequence[Scorer]
     smoothings: Sequence[Smoothing]  # decoding parameters, one per entry of `tiers`
     # Optional second classifier of events, applied to a crop around the region with most motion.
@@ -176,10 +200,15 @@ class EventDetector:
     @property
     def context(self) -> int:
         """The number of steps on each side that affect a step's scores."""
-        return max(CONTEXT, RECEPTIVE_STEPS) if self.temporal_network else CONTEXT
+        return max(CONTEXT, self.temporal_network.context) if self.temporal_network else CONTEXT
 
     def uses(self, feature_set: FeatureSet) -> bool:
         return any(feature_set in scorer.feature_sets for scorer in self.ensemble)
+
+    @property
+    def is_fast(self) -> bool:
+        """Whether the video network is the only scorer."""
+        return not self.scorers and not self.temporal_network
 
     @property
     def uses_appearance(self) -> bool:
@@ -194,7 +223,7 @@ class EventDetector:
 
     def sources_of(self, source: StepSource) -> list[StepSource]:
         """Return what a search extracts: the step features, the video network's inputs, or both."""
-        sources = [source] if self.scorers else []
+        sources = [] if self.is_fast else [source]
         if self.video_network:
             sources.append(source.for_video_network(self.video_network.has_timed_pairs))
         return sources
@@ -214,7 +243,7 @@ class EventDetector:
 
     def with_sensitivity(self, factor: float) -> Self:
         """Return a copy with thresholds divided by `factor`: above 1, it detects more events."""
-        smoothings = [one._replace(threshold=one.threshold / factor) for one in self.smoothings]
+        smoothings = [smoothing.with_sensitivity(factor) for smoothing in self.smoothings]
         return replace(self, smoothings=smoothings)
 
     def scores_by_set(self, features: StepFeatures, steps: IntArray) -> FloatArray:
@@ -247,11 +276,16 @@ class EventDetector:
         tier_of = {index: number for number, tier in enumerate(self.tiers) for index in tier}
         arrays: dict[str, NDArray[np.generic]] = {
             "tier": np.array([tier_of[index] for index in range(len(self.classes))]),
-            "smoothing": np.array(self.smoothings),
+            "smoothing": np.array([smoothing[:3] for smoothing in self.smoothings]),
             "sureness": np.array(self.calibration),
             "longest_steps": np.array([self.longest_steps]),
             "step_settings": np.frombuffer(msgspec.json.encode(self.step_settings), np.uint8),
         }
+        for number, smoothing in enumerate(self.smoothings):
+            if smoothing.is_matched:
+                arrays[f"matched.{number}"] = np.array(
+                    [smoothing.class_thresholds, smoothing.bout_costs]
+                )
         if self.min_side_px:
             arrays["footage"] = np.array([self.min_side_px, self.max_flicker])
         if self.frame_rates:
@@ -279,8 +313,13 @@ class EventDetector:
         # Legacy (0.2): one smoothing for all tiers, and no `shares` or `longest_steps` arrays.
         tier_of = arrays["tier"]
         tiers = [np.flatnonzero(tier_of == number).tolist() for number in np.unique(tier_of)]
-        smoothings = np.atleast_2d(arrays["smoothing"]).tolist()
+        smoothings = [
+            Smoothing(threshold, cost, int(gap[0]) if gap else 0)
+            for threshold, cost, *gap in np.atleast_2d(arrays["smoothing"]).tolist()
+        ]
         smoothings = smoothings * (len(tiers) if len(smoothings) == 1 else 1)
+        for number, parameters in below("matched.", arrays).items():
+            smoothings[int(number)] = smoothings[int(number)].by_class(*parameters)
         scorers = [
             Scorer(
                 feature_set,
@@ -298,7 +337,7 @@ class EventDetector:
             classes,
             tiers,
             scorers,
-            [Smoothing(*values[:2], *map(int, values[2:])) for values in smoothings],
+            smoothings,
             SimilarityClassifier.restore(rescorer_arrays, len(classes))
             if rescorer_arrays
             else None,
@@ -354,7 +393,7 @@ class StreamingDetector:
                 Run(run.first - self._first, run.end - self._first, run.label)
                 for run in tier.add(new_scores, is_last)
             ]
-            events += tier.joined(self._classified(features, tier.indices, ended_runs), is_last)
+            events += tier.joined(self._classified(features, tier, ended_runs), is_last)
         self._keep_unfinished(features)
         return events
 
@@ -378,11 +417,11 @@ class StreamingDetector:
         self._features, self._scores = features[num_dropped:], self._scores[:, num_dropped:]
 
     def _classified(
-        self, features: StepFeatures, indices: Sequence[int], events: Sequence[Run]
+        self, features: StepFeatures, tier: "_Tier | _PointTier", events: Sequence[Run]
     ) -> Iterator[DetectedEvent]:
         if not events:
             return
-        detector, scorers = self._detector, self._detector.ensemble
+        detector, scorers, indices = self._detector, self._detector.ensemble, tier.indices
         by_set = [
             scorer.event_scores(features, scores, events)[:, indices]
             for scorer, scores in zip(scorers, self._scores, strict=True)
@@ -398,15 +437,16 @@ class StreamingDetector:
                 round((self._first + step) * detector.step_settings.step_seconds, 3)
                 for step in (event.first, event.end)
             )
-            score, shares = float(scores.max()), scores
+            best = event.label if tier.smoothing.is_matched else int(scores.argmax())
+            score = float(scores[best])
             volume = self._volume_of(start, end) if self._volume_of and rescorer else None
             if rescorer and volume is not None:
                 both = np.stack([scores, rescorer.score(volume).probabilities[indices]]).clip(1e-6)
                 shares = weighted(
                     both / both.sum(axis=1, keepdims=True), [1 - rescore_weight, rescore_weight]
                 )
-                score *= float(shares.max())
-            label = detector.classes[indices[int(shares.argmax())]]
+                best, score = int(shares.argmax()), score * float(shares.max())
+            label = detector.classes[indices[best]]
             yield DetectedEvent(start, end, label, detector.calibration(score))
 
 
@@ -418,15 +458,15 @@ class _Tier:
     """Streaming decoder for a group of mutually exclusive states."""
 
     def __init__(self, indices: Sequence[int], smoothing: Smoothing, longest_steps: int) -> None:
-        self.indices, self._longest_steps = indices, longest_steps
+        self.indices, self.smoothing, self._longest_steps = indices, smoothing, longest_steps
         self.first = 0  # first step that may belong to an unfinished event
-        self._path = OnlineViterbi(smoothing.threshold, smoothing.cost, len(indices))
+        self._path = smoothing.decoder(len(indices))
         self._waiting = np.zeros(0, np.int8)
         self._last: DetectedEvent | None = None
 
     def add(self, scores: FloatArray, is_last: bool) -> list[Run]:
         """Consume the scores of the next steps; return the events that have ended."""
-        parts = [self._waiting, self._path.add(with_class_agnostic(scores[:, self.indices]))]
+        parts = [self._waiting, self._path.add(self.smoothing.evidence(scores[:, self.indices]))]
         if is_last:
             parts.append(self._path.finish())
         path = np.concatenate(parts)
@@ -464,7 +504,7 @@ class _PointTier:
     def __init__(self, indices: Sequence[int], smoothing: Smoothing) -> None:
         self.indices = indices
         self.first = 0
-        self._smoothing = smoothing
+        self.smoothing = smoothing
         self._waiting = np.zeros(0, np.float32)
         self._num_searched = 0  # steps of `_waiting` that were already searched for peaks
 
@@ -472,7 +512,7 @@ class _PointTier:
         """Consume the scores of the next steps; return a short window around each peak."""
         best = with_class_agnostic(scores[:, self.indices]).max(axis=1)
         waiting = self._waiting = np.concatenate([self._waiting, best])
-        gap = self._smoothing.gap
+        gap = self.smoothing.gap
         end = len(waiting) if is_last else max(self._num_searched, len(waiting) - gap)
         windows = [
             Run(
@@ -481,7 +521,7 @@ class _PointTier:
                 0,
             )
             for step in peaks(waiting, gap).tolist()
-            if self._num_searched <= step < end and waiting[step] >= self._smoothing.threshold
+            if self._num_searched <= step < end and waiting[step] >= self.smoothing.threshold
         ]
         done = max(0, end - gap - POINT_CONTEXT_STEPS)
         self.first, self._waiting, self._num_searched = (

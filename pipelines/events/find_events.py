@@ -186,7 +186,7 @@ def _on_footage(detector: EventDetector, stored: StoredSteps, source: StepSource
     video, network = Path(source.video), detector.video_network
     yield from on_small_frames(video, detector.min_side_px)
     rates = sampled_frame_rates(video, stored.blocks(stored.subjects[0]), source.steps.step_seconds)
-    has_only_timed_pairs = bool(network and network.has_timed_pairs and not detector.scorers)
+    has_only_timed_pairs = bool(network and network.has_timed_pairs and detector.is_fast)
     yield from on_frame_rate(video, rates, detector.frame_rates, has_only_timed_pairs)
     level = flicker(chain.from_iterable(map(stored.blocks, stored.subjects)))
     if level > FLICKER_FACTOR * detector.max_flicker + FLICKER_LEVELS:

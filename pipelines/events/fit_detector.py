@@ -14,14 +14,19 @@ from pipelines.classifiers.motion_similarity import SimilarityClassifier
 from pipelines.events import detector
 from pipelines.events.feature_sets import feature_sets_of
 from pipelines.events.fit_kernel_ridge import SetTrainer
-from pipelines.events.fit_temporal_network import fit_temporal_network
+from pipelines.events.fit_temporal_network import (
+    NUM_TEMPORAL_FOLDS,
+    fit_keypoint_network,
+    fit_temporal_network,
+)
+from pipelines.events.matched_decoding import match_totals
 from pipelines.events.model_selection import (
     best_smoothings,
     classification_weights,
     detection_weights,
 )
 from pipelines.events.novelty import training_scenes
-from pipelines.events.training_recordings import AnnotatedRecording
+from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.events.training_set import TrainingSet
 from pipelines.io.arrays import FloatArray
 
@@ -41,18 +46,68 @@ class Fitted(NamedTuple):
 
 
 def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.EventDetector:
-    return fit(recordings, seed).detector
+    return fit(recordings, seed, suits_network_alone(recordings)).detector
 
 
-def fit(recordings: Sequence[AnnotatedRecording], seed: int) -> Fitted:
-    """Fit a detector.
+def suits_network_alone(recordings: Sequence[AnnotatedRecording]) -> bool:
+    """Return whether these are poses without video, with many events, and some in every fold.
+
+    Ask this of the whole dataset, so that cross-validation tests the model's kind of detector.
+    """
+    return (
+        not recordings[0].step_settings.uses_video
+        and _has_many_events(recordings)
+        and _count_folds_with_events(recordings) == NUM_TEMPORAL_FOLDS
+    )
+
+
+def _has_many_events(recordings: Sequence[AnnotatedRecording]) -> bool:
+    return sum(len(recording.events) for recording in recordings) >= MIN_TEMPORAL_EVENTS
+
+
+def _count_folds_with_events(recordings: Sequence[AnnotatedRecording]) -> int:
+    folds = held_out_folds(recordings, NUM_TEMPORAL_FOLDS)
+    return sum(any(recordings[index].events for index in fold) for fold in folds)
+
+
+def fit(
+    recordings: Sequence[AnnotatedRecording], seed: int, is_network_alone: bool = False
+) -> Fitted:
+    training = TrainingSet(recordings, seed)
+    if is_network_alone and _count_folds_with_events(training.recordings) > 1:
+        return _fit_network_alone(training)
+    return _fit_ensemble(training, seed)
+
+
+def _fit_network_alone(training: TrainingSet) -> Fitted:
+    """Fit a temporal network on keypoints, with matched decoding where that improves the totals."""
+    network, scores = fit_keypoint_network(training)
+    shared, quality = best_smoothings(training, scores)
+    smoothings = [
+        match_totals(training, scores, tier, smoothing)
+        for tier, smoothing in zip(training.tiers, shared, strict=True)
+    ]
+    log.info("temporal network alone; quality %.1f; %s", quality, smoothings)
+    fitted = detector.EventDetector(
+        training.classes,
+        training.tiers,
+        [],
+        smoothings,
+        step_settings=training.recordings[0].step_settings,
+        temporal_network=network,
+    )
+    return Fitted(fitted, training, scores)
+
+
+def _fit_ensemble(training: TrainingSet, seed: int) -> Fitted:
+    """Fit a detector with kernel regressions.
 
     Inner cross-validation selects mirror augmentation, the weights of the feature sets and the
     decoding parameters, and with many events the weight of a temporal network. A detector without
     one gets a re-scoring classifier if the events have motion volumes. Without video, the
     keypoints replace the motion features.
     """
-    training = TrainingSet(recordings, seed)
+    recordings = training.recordings
     trainers = [
         SetTrainer(feature_set, training) for feature_set in feature_sets_of(recordings[0].features)
     ]
@@ -74,7 +129,7 @@ def fit(recordings: Sequence[AnnotatedRecording], seed: int) -> Fitted:
         for number in plain.steps
     }
     temporal_network, rescorer = None, None
-    if scores and sum(len(one.events) for one in training.recordings) >= MIN_TEMPORAL_EVENTS:
+    if scores and _has_many_events(recordings):
         temporal_network, scores = fit_temporal_network(
             [one.feature_set for one in scorers], training, scores
         )

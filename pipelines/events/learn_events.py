@@ -21,7 +21,7 @@ from pipelines.events.calibration import fit_calibration, observed_detections
 from pipelines.events.detector import DEFAULT_CALIBRATION, ENCODER, DetectedEvent, EventDetector
 from pipelines.events.event_volumes import with_event_volumes
 from pipelines.events.feature_sets import KEYPOINTS
-from pipelines.events.fit_detector import fit
+from pipelines.events.fit_detector import fit, suits_network_alone
 from pipelines.events.fit_with_video_network import (
     FoldVideoNetwork,
     alone,
@@ -273,7 +273,8 @@ def main(args: LearnEvents) -> None:
     video_networks = [*map(FoldVideoNetwork.read, args.networks)]
     if video_networks:
         annotated = [with_out_of_fold(one, video_networks) for one in annotated]
-    results = learn_and_test(annotated, partial(_detectors, args, video_networks))
+    learn = partial(_detectors, args, video_networks, suits_network_alone(annotated))
+    results = learn_and_test(annotated, learn)
     *_, (detector, detected) = results.values()
     tested, variants = [*_tested(read, iter(detected))], []
     if video_networks:
@@ -333,12 +334,13 @@ def main(args: LearnEvents) -> None:
 def _detectors(
     args: LearnEvents,
     video_networks: Sequence[FoldVideoNetwork],
+    is_network_alone: bool,
     recordings: Sequence[AnnotatedRecording],
 ) -> dict[str, EventDetector]:
     """Return the detectors to compare, by name. The last is the model."""
     if args.is_fast:
         return {FAST: alone(recordings, video_networks)}
-    fitted = fit(recordings, args.seed)
+    fitted = fit(recordings, args.seed, is_network_alone)
     detectors = {WITHOUT_VIDEO_NETWORK: fitted.detector}
     if video_networks:
         detectors[COMBINED] = combined(fitted, video_networks)

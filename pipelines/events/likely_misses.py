@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events.detector import DetectedEvent, EventDetector, with_class_agnostic
+from pipelines.events.detector import DetectedEvent, EventDetector
 from pipelines.events.smoothing import steps_in
 from pipelines.io.arrays import FloatArray
 
@@ -21,10 +21,14 @@ def find_likely_misses(
     step_seconds, misses = detector.step_settings.step_seconds, []
     for tier, smoothing in zip(detector.tiers, detector.smoothings, strict=True):
         labels, of_tier = [detector.classes[index] for index in tier], scores[:, tier]
-        best = with_class_agnostic(of_tier).max(axis=1)
+        threshold = smoothing.threshold
+        if smoothing.is_matched:
+            floors = THRESHOLD_FRACTION * np.array(smoothing.class_thresholds)
+            of_tier, threshold = of_tier * (of_tier > floors), min(smoothing.class_thresholds)
+        best = smoothing.evidence(of_tier).max(axis=1)
         events = with_length(event for event in detected if event.label in labels)
         is_detected = steps_in(events, len(best), step_seconds)
-        is_candidate = (best > THRESHOLD_FRACTION * smoothing.threshold) & ~is_detected
+        is_candidate = (best > THRESHOLD_FRACTION * threshold) & ~is_detected
         edges = np.flatnonzero(np.diff(is_candidate, prepend=False, append=False))
         for first, end in edges.reshape(-1, 2).tolist():
             peak = first + int(best[first:end].argmax())

@@ -75,7 +75,10 @@ def seconds_apart(recordings: Sequence[AnnotatedRecording], labels: Container[st
 
 
 def per_step_targets(
-    recording: AnnotatedRecording, classes: Sequence[str], apart: DoubleArray
+    recording: AnnotatedRecording,
+    classes: Sequence[str],
+    apart: DoubleArray,
+    border_steps: float = BORDER,
 ) -> FloatArray:
     """Return per-step targets (T, K): 1 inside an event, 0 outside, NaN where unknown.
 
@@ -107,7 +110,7 @@ def per_step_targets(
         else:
             targets[between(start, end), index] = 1
             borders |= {start, end}
-    margin = BORDER * step_seconds
+    margin = border_steps * step_seconds
     is_unclear = smoothing.steps_in(
         ((time - margin, time + margin) for time in borders), num, step_seconds
     )

@@ -34,7 +34,10 @@ def predict(parameters: Parameters, features: FloatArray) -> FloatArray:
 
 
 def train(
-    features: Sequence[FloatArray], targets: Sequence[FloatArray], rng: np.random.Generator
+    features: Sequence[FloatArray],
+    targets: Sequence[FloatArray],
+    rng: np.random.Generator,
+    max_updates: int = MAX_UPDATES,
 ) -> Parameters:
     """Fit sequences (T, F) to targets (T, K) by AdamW on the cross-entropy; NaN is unannotated."""
     crops = _Crops(features, targets, rng)
@@ -43,7 +46,7 @@ def train(
     num_rows = CROP_STEPS * BATCH_SIZE
     # Slices of one large mask, because drawing random numbers costs more than the layer.
     masks = _dropout_mask((8 * num_rows, NUM_CHANNELS), DROPOUT, rng)
-    num_updates = min(MAX_UPDATES, -(-NUM_EPOCHS * crops.num_annotated // num_rows))
+    num_updates = min(max_updates, -(-NUM_EPOCHS * crops.num_annotated // num_rows))
     for update in range(1, num_updates + 1):
         offsets = rng.integers(len(masks) - num_rows, size=NUM_LAYERS)
         dropout = [masks[offset : offset + num_rows] for offset in offsets]

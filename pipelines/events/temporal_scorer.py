@@ -1,6 +1,7 @@
 """Step scores from temporal convolutional networks, which gain from many annotations.
 
-The input of the networks is the leading principal components of some feature sets.
+The input of the networks is the leading principal components of some feature sets, or without
+video the standardised keypoint features.
 
 Shapes: T steps, K classes, E events, C columns of a feature set, A principal components.
 """
@@ -9,6 +10,7 @@ from collections.abc import Sequence
 from typing import NamedTuple, Self
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 
 from pipelines.events import tcn
 from pipelines.events.feature_sets import FEATURE_SETS, MOTION, FeatureSet
@@ -20,7 +22,7 @@ from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
 
 class Projection(NamedTuple):
-    """Principal component analysis of a feature set's columns."""
+    """An affine map of a feature set's columns."""
 
     feature_set: FeatureSet
     mean: FloatArray  # (C,)
@@ -28,7 +30,7 @@ class Projection(NamedTuple):
 
     @classmethod
     def fit(cls, feature_set: FeatureSet, sample: StepFeatures) -> Self:
-        """Fit on a sample of steps. Components are half whitened, to a mean variance of 1."""
+        """Fit PCA on a sample of steps. Components are half whitened, to a mean variance of 1."""
         columns = _columns(feature_set, sample)
         mean, scale = columns.mean(axis=0), column_scale(columns, feature_set.is_standardised)
         scaled = (columns - mean) * scale
@@ -37,6 +39,11 @@ class Projection(NamedTuple):
         deviations = np.sqrt(variances[leading].clip(1e-4 * variances[-1] + 1e-6))
         whitened = scale[:, None] * axes[:, leading] / np.sqrt(deviations * deviations.mean())
         return cls(feature_set, mean, np.ascontiguousarray(whitened, np.float32))
+
+    @classmethod
+    def standardising(cls, feature_set: FeatureSet, sample: StepFeatures) -> Self:
+        columns = _columns(feature_set, sample)
+        return cls(feature_set, columns.mean(axis=0), np.diag(column_scale(columns, True)))
 
     def __call__(self, features: StepFeatures) -> FloatArray:
         return np.asarray(
@@ -63,6 +70,11 @@ class TemporalScorer(NamedTuple):
     networks: Sequence[tcn.Parameters]
     detection_weight: float = 1.0
     classification_weight: float = 1.0
+    sharpening_steps: int = 0  # the radius of `sharpened`
+
+    @property
+    def context(self) -> int:
+        return tcn.RECEPTIVE_STEPS + self.sharpening_steps
 
     @property
     def name(self) -> str:
@@ -83,11 +95,11 @@ class TemporalScorer(NamedTuple):
     ) -> FloatArray:
         """Return the class probabilities (N, K) of N > 0 sorted steps."""
         del by_motion
-        first = max(0, steps[0] - tcn.RECEPTIVE_STEPS)
-        inputs = temporal_inputs(
-            self.projections, features[first : steps[-1] + tcn.RECEPTIVE_STEPS + 1]
-        )
+        first = max(0, steps[0] - self.context)
+        inputs = temporal_inputs(self.projections, features[first : steps[-1] + self.context + 1])
         scores = np.mean([tcn.predict(network, inputs) for network in self.networks], axis=0)
+        if self.sharpening_steps:
+            scores = sharpened(scores, self.sharpening_steps)
         return scores[steps - first] * ~absent_steps(features)[steps, None]
 
     def event_scores(
@@ -99,6 +111,8 @@ class TemporalScorer(NamedTuple):
 
     def arrays(self) -> Arrays:
         arrays = {"shares": np.array([self.detection_weight, self.classification_weight])}
+        if self.sharpening_steps:
+            arrays["sharpening_steps"] = np.array([self.sharpening_steps])
         for feature_set, mean, axes in self.projections:
             arrays |= {f"{feature_set.name}.mean": mean, f"{feature_set.name}.axes": axes}
         return arrays | {
@@ -119,7 +133,19 @@ class TemporalScorer(NamedTuple):
             dict(zip(stacked, network, strict=True))
             for network in zip(*stacked.values(), strict=True)
         ]
-        return cls(projections, networks, *map(float, arrays["shares"]))
+        detection_weight, classification_weight = map(float, arrays["shares"])
+        (sharpening_steps,) = map(int, arrays.get("sharpening_steps", (0,)))
+        return cls(projections, networks, detection_weight, classification_weight, sharpening_steps)
+
+
+def sharpened(scores: FloatArray, radius: int) -> FloatArray:
+    """Double the difference of scores (T, K) from their moving average (unsharp masking).
+
+    A network blurs short bouts and pauses, so that even decoding without costs gives too few bouts.
+    """
+    padded = np.pad(scores, ((radius, radius), (0, 0)), "edge")
+    average = sliding_window_view(padded, 2 * radius + 1, axis=0).mean(axis=2)
+    return np.asarray((2 * scores - average).clip(0, 1), np.float32)
 
 
 def mean_scores(scores: FloatArray, events: Sequence[Run]) -> FloatArray:

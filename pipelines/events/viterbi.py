@@ -2,11 +2,12 @@
 
 A step earns its class's score minus a threshold, background earns 0, and every transition has a
 fixed cost. An event therefore survives only if it earns more than its two transitions cost, so
-short events need higher scores.
+short events need higher scores. Thresholds may differ by class, and costs by the entered state.
 
 Shapes: T steps, K classes, G parameter settings decoded in parallel.
 """
 
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -36,6 +37,8 @@ def viterbi_paths(scores: FloatArray, thresholds: FloatArray, costs: FloatArray)
     `thresholds` and the transition `costs` have shape (G,).
     """
     start = np.zeros((len(costs), scores.shape[1] + 1), np.float32)
+    thresholds = np.repeat(thresholds[:, None], scores.shape[1], axis=1)
+    costs = np.repeat(costs[:, None], start.shape[1], axis=1)
     value, came_from = _forward(start, scores, thresholds, costs)
     return _back(came_from, value.argmax(axis=1)) - 1
 
@@ -44,11 +47,16 @@ class OnlineViterbi:
     """Online Viterbi decoding with one setting, for scores that arrive in blocks.
 
     Later scores can change the end of the path, so steps are emitted only once all survivor paths
-    agree on them.
+    agree on them. `threshold` may have shape (K,), and `cost` (K + 1,), background first.
     """
 
-    def __init__(self, threshold: float, cost: float, num_classes: int) -> None:
-        self._settings = np.array([threshold], np.float32), np.array([cost], np.float32)
+    def __init__(
+        self, threshold: float | Sequence[float], cost: float | Sequence[float], num_classes: int
+    ) -> None:
+        self._settings = (
+            np.full((1, num_classes), threshold, np.float32),
+            np.full((1, num_classes + 1), cost, np.float32),
+        )
         self._value = np.zeros((1, num_classes + 1), np.float32)
         self._waiting = np.empty((0, 1, num_classes + 1), np.int8)
 
@@ -67,6 +75,11 @@ class OnlineViterbi:
 
     def finish(self) -> Path:
         return _back(self._waiting, self._value.argmax(axis=1))[0] - 1
+
+    def decode(self, scores: FloatArray) -> Path:
+        """Return the path of a whole recording, faster than `add` and `finish` do."""
+        value, came_from = _forward(self._value, scores, *self._settings)
+        return _back(came_from, value.argmax(axis=1))[0] - 1
 
 
 def _forward(
@@ -91,12 +104,13 @@ def _advance(
         value = values[setting]
         for step in range(len(scores)):
             best = value.argmax()
-            changed, highest = value[best] - costs[setting], np.float32(-np.inf)
+            best_value, highest = value[best], np.float32(-np.inf)
             for state in range(len(value)):
+                changed = best_value - costs[setting, state]
                 came_from[step, setting, state] = best if changed > value[state] else state
                 value[state] = max(value[state], changed)
                 if state:
-                    value[state] += scores[step, state - 1] - thresholds[setting]
+                    value[state] += scores[step, state - 1] - thresholds[setting, state - 1]
                 highest = max(highest, value[state])
             # Renormalise: float32 sums over days of video would lose precision.
             for state in range(len(value)):

@@ -59,7 +59,7 @@ class Events(Member):
                 "this model was trained on keypoints without video, so it can't classify clips; "
                 "give their track files to `motion find`"
             )
-        if not self.detector.scorers:
+        if self.detector.is_fast:
             raise ConfigError(
                 "this fast model only searches recordings, with `motion find`; to classify clips, "
                 "use the model whose name ends in _model"

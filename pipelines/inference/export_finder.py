@@ -67,7 +67,7 @@ def main(args: ExportFinder) -> None:
         args.model.name,
         tested,
         "".join(f"- {fact}\n" for fact in facts),
-        detector.step_settings.uses_video and bool(detector.scorers),
+        detector.step_settings.uses_video and not detector.is_fast,
     )
     validation = read_validation(args.tested)
     validities = validation.summarise()
@@ -121,13 +121,16 @@ def _facts(finder: EventDetector, member: EventsConfig, licence: str) -> Iterato
         for one in finder.ensemble
         if one.detection_weight
     )
-    yield f"**Feature weights for detection:** {', '.join(shares)}."
+    yield (
+        f"**Feature weights for detection:** {', '.join(shares)}. Any other features under Methods "
+        "classify the events, or are a network's input."
+    )
     uses_position = any(
         PLACES in one.feature_sets and one.detection_weight for one in finder.ensemble
     )
     if (uses_position or finder.video_network) and member.cutting == "whole":
         yield "**Expects** the camera positions of its training data: it uses image position."
-    if not finder.scorers:
+    if finder.is_fast:
         yield "**Fast:** it computes no optical flow and no DINOv2, and can't classify clips."
     if finder.rescorer:
         yield "**Re-scores** each event on the video, which makes searching again slower."

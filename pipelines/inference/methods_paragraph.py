@@ -66,6 +66,11 @@ def describe_detector(detector: EventDetector, config: EventsConfig) -> str:
         sentences.append("All tracked animals were analysed together.")
     if len(detector.point_classes) < len(detector.classes):
         sentences.append("The scores were segmented into bouts by Viterbi decoding.")
+    if any(smoothing.is_matched for smoothing in detector.smoothings):
+        sentences.append(
+            "Each detectable behaviour's threshold and cost per bout were fitted to its annotated "
+            "time and number of bouts, within the training folds."
+        )
     if detector.point_classes:
         sentences.append("Point events were the local maxima of the scores above a threshold.")
     has_choice = any(len(tier) > 1 for tier in detector.tiers)

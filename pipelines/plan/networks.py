@@ -3,6 +3,7 @@
 import functools
 from pathlib import Path
 
+from pipelines.io.provenance import project_folder
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, FORMER_NAMES, Stage
 from pipelines.settings.checks import as_plain, converted
@@ -60,7 +61,7 @@ def _unread(stage: Stage, built_in_clips: Section) -> Section:
 def _built_in_clips(plan: Plan, preset: str) -> Section:
     root = plan.settings.presets.root_of(preset)
     chain = *reversed(plan.settings.bases_of(root)), root
-    return _merged_clips(plan.tables_folder.with_name("presets"), chain)
+    return _merged_clips(project_folder() / "workflow/presets", chain)
 
 
 @functools.cache

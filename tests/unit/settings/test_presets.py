@@ -109,7 +109,7 @@ def test_a_protocol_is_part_of_the_variant_where_it_changes_anything(variants):
     both = variants.name("paper", {"clips.num_frames": 8}, "linear_probe")
     clips = variants.name("paper", {"clips.num_frames": 8})
 
-    assert variants.name("paper", {}, "motionfit_finetuning") == "paper"
+    assert variants.name("demo", {}, "full") == "demo"
     assert len({"paper", probed, both, clips}) == 4
     assert variants[both]["evaluation"]["methods"]["random"]["trainable"] == "linear_probe"
     with pytest.raises(ConfigError, match="did you mean 'full'"):

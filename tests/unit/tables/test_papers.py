@@ -70,9 +70,9 @@ def test_modist_normalises_eight_clips_together(settings):
         assert recipes[name]["batch_size"] / recipes[name]["options"]["num_groups"] == 8
 
 
-def test_modist_is_fine_tuned_as_one_of_slowfasts_files_says(rows):
-    # BASE_LR, WEIGHT_DECAY and DROPOUT_RATE of finetune_ucf_Slow_R50_syn0 and _syn8.
-    official = {(0.005, 0.0001, 0.5), (0.01, 0.0, 0.8)}
+def test_modist_is_fine_tuned_as_its_official_configuration_says(rows):
+    # BASE_LR, WEIGHT_DECAY and DROPOUT_RATE of configs/UCF101/SLOW_32x8_R50.yaml.
+    official = {(0.01, 0.0001, 0.5)}
     tuned = [
         preset["evaluation"]["methods"][row.method]
         for row, preset in rows("modist_table[26]")
@@ -83,8 +83,7 @@ def test_modist_is_fine_tuned_as_one_of_slowfasts_files_says(rows):
         for one in tuned
     }
 
-    assert len(found) == 1
-    assert found <= official
+    assert found == official
 
 
 def test_recipes_of_the_demo_are_fine_tuned_as_random_weights_are(settings):

@@ -85,7 +85,12 @@ class Smoothing(NamedTuple):
         )
 
     def with_sensitivity(self, factor: float) -> Self:
-        thresholds = tuple(threshold / factor for threshold in self.class_thresholds)
+        # A matched threshold of 0.85, divided by 0.8, would exceed every probability. Dividing its
+        # odds by the factor's square keeps it below 1, and has about the same effect near 0.5.
+        thresholds = tuple(
+            threshold / (threshold + (1 - threshold) * factor * factor)
+            for threshold in self.class_thresholds
+        )
         return self._replace(threshold=self.threshold / factor, class_thresholds=thresholds)
 
     def evidence(self, scores: FloatArray) -> FloatArray:
@@ -242,7 +247,7 @@ class EventDetector:
         return [self.classes[index] for tier, smoothing in tiers if smoothing.gap for index in tier]
 
     def with_sensitivity(self, factor: float) -> Self:
-        """Return a copy with thresholds divided by `factor`: above 1, it detects more events."""
+        """Return a copy with scaled thresholds: a `factor` above 1 detects more events."""
         smoothings = [smoothing.with_sensitivity(factor) for smoothing in self.smoothings]
         return replace(self, smoothings=smoothings)
 

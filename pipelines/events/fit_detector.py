@@ -35,6 +35,9 @@ log = logging.getLogger(__name__)
 # The temporal network is tried if at least this many events are annotated. With about 50, adding it
 # made most datasets worse.
 MIN_TEMPORAL_EVENTS = 150
+# The network alone needs folds with at most this share of the events. Otherwise its thresholds are
+# matched to the scores of a network that had little training data, unlike the others.
+MAX_FOLD_SHARE = 2 / 3
 
 
 class Fitted(NamedTuple):
@@ -50,31 +53,32 @@ def learn(recordings: Sequence[AnnotatedRecording], seed: int = 0) -> detector.E
 
 
 def suits_network_alone(recordings: Sequence[AnnotatedRecording]) -> bool:
-    """Return whether these are poses without video, with many events, and some in every fold.
+    """Return whether these are poses without video, with many events spread over the folds.
 
     Ask this of the whole dataset, so that cross-validation tests the model's kind of detector.
     """
-    return (
-        not recordings[0].step_settings.uses_video
-        and _has_many_events(recordings)
-        and _count_folds_with_events(recordings) == NUM_TEMPORAL_FOLDS
-    )
+    if recordings[0].step_settings.uses_video or not _has_many_events(recordings):
+        return False
+    counts = _count_events_by_fold(recordings)
+    return len(counts) == NUM_TEMPORAL_FOLDS and max(counts) <= MAX_FOLD_SHARE * sum(counts)
 
 
 def _has_many_events(recordings: Sequence[AnnotatedRecording]) -> bool:
     return sum(len(recording.events) for recording in recordings) >= MIN_TEMPORAL_EVENTS
 
 
-def _count_folds_with_events(recordings: Sequence[AnnotatedRecording]) -> int:
+def _count_events_by_fold(recordings: Sequence[AnnotatedRecording]) -> list[int]:
+    """Return the number of events in each of the network's folds that has any."""
     folds = held_out_folds(recordings, NUM_TEMPORAL_FOLDS)
-    return sum(any(recordings[index].events for index in fold) for fold in folds)
+    counts = (sum(len(recordings[index].events) for index in fold) for fold in folds)
+    return [count for count in counts if count]
 
 
 def fit(
     recordings: Sequence[AnnotatedRecording], seed: int, is_network_alone: bool = False
 ) -> Fitted:
     training = TrainingSet(recordings, seed)
-    if is_network_alone and _count_folds_with_events(training.recordings) > 1:
+    if is_network_alone and len(_count_events_by_fold(training.recordings)) > 1:
         return _fit_network_alone(training)
     return _fit_ensemble(training, seed)
 

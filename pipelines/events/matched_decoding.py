@@ -17,6 +17,7 @@ from pipelines.events.detector import Smoothing
 from pipelines.events.smoothing import steps_in
 from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.events.training_set import TrainingSet
+from pipelines.features.step_features import absent_steps
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 
 # A class is matched if it has this many bouts, and its matched steps have this Cohen's kappa.
@@ -29,11 +30,16 @@ NUM_ITERATIONS, INITIAL_RATE = 50, 2.0
 
 
 class _Animal(NamedTuple):
-    """The scores and annotations of one animal in one recording."""
+    """The scores and annotations of one animal in one recording.
+
+    Time and bouts in which the tracker lost the animal are left out. They can't be detected, so
+    matching would replace them with false positives elsewhere.
+    """
 
     scores: FloatArray  # (T, K)
     is_evaluated: BoolArray  # (K, T)
     is_true: BoolArray  # (K, T)
+    is_tracked: BoolArray  # (T,)
     totals: DoubleArray
 
     @classmethod
@@ -41,13 +47,17 @@ class _Animal(NamedTuple):
         step_seconds = recording.step_settings.step_seconds
         is_evaluated, is_true = np.zeros((2, len(labels), len(scores)), bool)
         totals = np.zeros((2, len(labels)))
+        is_tracked = ~absent_steps(recording.features)
+        edges = np.flatnonzero(np.diff(is_tracked, prepend=False, append=False)) * step_seconds
+        tracked = [(start, end) for start, end in edges.reshape(-1, 2).tolist()]
         for index, label in enumerate(labels):
             evaluated = without(recording.annotated, recording.unobserved.get(label, ()))
             bouts = within([event for event in recording.events if event.label == label], evaluated)
             is_evaluated[index] = steps_in(evaluated, len(scores), step_seconds)
             is_true[index] = steps_in(bouts, len(scores), step_seconds)
-            totals[:, index] = is_true[index].sum(), len(bouts)
-        return cls(scores, is_evaluated, is_true, totals)
+            num_bouts = sum(bool(within([bout], tracked)) for bout in bouts)
+            totals[:, index] = is_true[index].sum(where=is_tracked), num_bouts
+        return cls(scores, is_evaluated, is_true, is_tracked, totals)
 
     def decode(self, smoothing: Smoothing) -> BoolArray:
         """Return a mask (K, T) of the evaluated steps at which each class is detected."""
@@ -58,7 +68,8 @@ class _Animal(NamedTuple):
     def detected_totals(self, smoothing: Smoothing) -> DoubleArray:
         is_detected = self.decode(smoothing)
         is_onset = np.diff(is_detected, prepend=False) & is_detected
-        return np.array([is_detected.sum(axis=1), is_onset.sum(axis=1)], np.float64)
+        num_steps = is_detected.sum(axis=1, where=self.is_tracked)
+        return np.array([num_steps, is_onset.sum(axis=1)], np.float64)
 
 
 def match_totals(
@@ -111,7 +122,7 @@ def _kappas(animals: Sequence[_Animal], smoothing: Smoothing) -> DoubleArray:
     for animal in animals:
         is_detected = animal.decode(smoothing)
         masks = animal.is_evaluated, animal.is_true, is_detected, animal.is_true != is_detected
-        counts.append([mask.sum(axis=1, dtype=np.float64) for mask in masks])
+        counts.append([mask[:, animal.is_tracked].sum(axis=1, dtype=np.float64) for mask in masks])
     num_steps, num_true, num_detected, num_errors = np.sum(counts, axis=0)
     errors_by_chance = num_true + num_detected - 2 * num_true * num_detected / num_steps.clip(1)
     return np.asarray(1 - num_errors / errors_by_chance.clip(1))

@@ -83,6 +83,31 @@ def test_time_that_was_not_labelled_does_not_count_as_background():
     assert largest_bias(match([partly_labelled(animal(seed)) for seed in range(9)])) < 10
 
 
+def test_bouts_without_tracks_are_not_replaced_with_false_positives():
+    def partly_tracked(recording):
+        absent = np.zeros((len(recording.features), 1), bool)
+        absent[300:550] = True
+        features = step_features(keypoints=scores_of(recording) * ~absent, absent=absent)
+        return recording._replace(features=features)
+
+    assert largest_bias(match([partly_tracked(animal(seed)) for seed in range(9)])) < 10
+
+
+def test_a_lower_sensitivity_keeps_the_certain_bouts_of_a_class_with_a_high_threshold():
+    matched = SHARED.by_class(np.array([0.85, 0.5]), np.full(2, 0.1))
+    scores = np.zeros((90, 2), np.float32)
+    scores[10:30, 0], scores[50:70, 0] = 0.99, 0.88
+
+    assert len(decode(matched, scores)) == 2
+    assert decode(matched.with_sensitivity(0.7), scores) == [Event(10, 30, "a")]
+
+
+def test_one_animal_with_most_events_keeps_the_kernel_regressions():
+    animals = [animal(0, num_runs=480), animal(1, num_runs=12), animal(2, num_runs=12)]
+
+    assert not fit_detector.suits_network_alone(animals)
+
+
 def test_an_undetectable_class_is_not_filled_with_false_positives(monkeypatch):
     *animals, unseen = (animal(seed, signal=(0.3, 0)) for seed in range(5))
 

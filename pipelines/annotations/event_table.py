@@ -144,6 +144,8 @@ def on_merged(path: Path, table: Table) -> list[str]:
             row.line
             for row, video, cell in zip(table.rows, videos, cells, strict=True)
             if not cell and (video in named) == (column == "subject")
+            # A mark without a subject is of all animals.
+            if column == "group" or row.values.get("label", "").casefold() != NOTHING
         ]
         has_repeats = any(cell and cell == after for cell, after in pairwise(cells))
         if lines and cells[0] and not has_repeats:

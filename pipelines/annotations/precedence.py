@@ -13,7 +13,8 @@ from pipelines.annotations.timed_events import NOTHING, Event
 class Rank(IntEnum):
     MODEL = 0
     PARTLY_CHECKED = 1
-    PERSON = 2
+    EDITED = 2  # in another program, so it is unknown how much was checked
+    PERSON = 3
 
 
 def order_by_rank(observations: Sequence[Observation]) -> list[Observation]:
@@ -28,7 +29,7 @@ def order_by_rank(observations: Sequence[Observation]) -> list[Observation]:
 
 
 def rank(observation: Observation, has_review: bool = False) -> Rank:
-    """Rank an observation. Edited detections count as annotations, unless a review competes."""
+    """Rank an observation. `has_review` says whether its recording has reviewed time."""
     if not observation.is_detected:
         return Rank.MODEL if observation.is_blank else Rank.PERSON
     search, review = observation.search, observation.review
@@ -38,7 +39,7 @@ def rank(observation: Observation, has_review: bool = False) -> Rank:
     if review:
         return Rank.PARTLY_CHECKED if review.checked or is_edited else Rank.MODEL
     if is_edited:
-        return Rank.PARTLY_CHECKED if has_review else Rank.PERSON
+        return Rank.PARTLY_CHECKED if has_review else Rank.EDITED
     return Rank.MODEL
 
 

@@ -22,9 +22,9 @@ from pathlib import Path
 import msgspec
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.intervals import Span, within
+from pipelines.annotations.intervals import ALWAYS, Span, within
 from pipelines.annotations.observation import Annotations, CodingScheme, Mark, Observation, Review
-from pipelines.annotations.observed_file import Sidecar, observed_path
+from pipelines.annotations.observed_file import Sidecar, list_hashed_recordings, observed_path
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import CsvRow, Table
@@ -90,6 +90,9 @@ def read_review(path: Path, observation: Observation, rows: Sequence[CsvRow]) ->
 def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annotations:
     """Restrict the classes that the model doesn't know to the time that was reviewed for them."""
     added, renamed = _find_new_classes(table, reading.observations)
+    added |= (absent := _find_absent_classes(reading.observations))
+    # Legacy (0.9): its reviews count all events, and its searches have no checksums.
+    is_legacy = observed_path(path).exists() and not list_hashed_recordings(path)
     observations, remarks = [], [*reading.remarks]
     doubtful: dict[str, list[str]] = {label: [] for label in sorted(added)}
     for observation in reading.observations:
@@ -100,10 +103,14 @@ def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annot
         for label, videos in doubtful.items():
             of_label = [event for event in events if event.label == label]
             remedy = "The model doesn't know this class, so mark the time that you checked for it"
+            if is_legacy and _list_outside(of_label, spans[label]):
+                spans[label] = [ALWAYS]
+                remarks.append(f"{path}: {label} counts in all of {observation.video}. {remedy}")
             remarks += _report_outside(path, observation.video, of_label, spans[label], remedy)
             if any(not (mark.classes or within(of_label, [mark[:2]])) for mark in review.marks):
                 videos.append(observation.video)
-        scheme = observation.scheme._replace(added=added)
+        behaviours = observation.scheme.behaviours | absent
+        scheme = observation.scheme._replace(behaviours=behaviours, added=added)
         observations.append(observation._replace(review=review, scheme=scheme).limited(spans))
     remarks += [
         f"{path}: {label} was added in the review, and counts as absent in reviewed time of "
@@ -112,6 +119,15 @@ def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annot
         if videos
     ]
     return reading._replace(observations=observations, remarks=remarks)
+
+
+def _find_absent_classes(observations: Sequence[Observation]) -> frozenset[str]:
+    """Return the classes that a reviewer added and looked for, but never saw."""
+    closed = [part for part in observations if part.scheme.is_closed]
+    keys = {class_key(label) for part in closed for label in part.behaviours}
+    marks = (mark for part in closed if part.review for mark in part.review.marks)
+    labels = {label for mark in marks for label in mark.classes or ()}
+    return frozenset(label for label in labels if class_key(label) not in keys)
 
 
 def _find_new_classes(
@@ -193,10 +209,14 @@ def _limit(
     return Annotations([observation], remarks)
 
 
+def _list_outside(events: Iterable[Event], spans: Sequence[Span]) -> list[Event]:
+    return [event for event in events if within([event], spans, True) != [event]]
+
+
 def _report_outside(
     path: Path, video: str, events: Iterable[Event], spans: Sequence[Span], remedy: str
 ) -> Iterator[str]:
-    if outside := [event for event in events if within([event], spans, True) != [event]]:
+    if outside := _list_outside(events, spans):
         yield (
             f"{path}: {len(outside)} events of {video} are left out or cut, since they are outside "
             f"the observed time, such as {outside[0].label} at {outside[0].start:g}. {remedy}"

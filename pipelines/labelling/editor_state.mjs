@@ -79,6 +79,14 @@ export const listBehaviours = (state) =>
     .filter((name) => name !== BACKGROUND)
     .sort();
 
+function covers(mark, label) {
+  try {
+    return JSON.parse(mark.cells[CLASSES]).includes(label);
+  } catch {
+    return true; // A mark without a list holds for all.
+  }
+}
+
 // Derive what is drawn and stepped through from a recording's rows.
 export function indexTable(entries, misses, isReview) {
   const events = entries.filter(isBehaviour);
@@ -87,8 +95,11 @@ export function indexTable(entries, misses, isReview) {
     if (isBehaviour(entry) || entry.start === entry.end) return false;
     return isReview ? statusOf(entry) === "reviewed" : statusOf(entry) !== "dismissed";
   });
-  const marked = union(marks);
-  const isMarked = (entry) => marked.some((interval) => contains(interval, entry));
+  const marked = new Map();
+  for (const { label } of [...events, ...misses]) {
+    if (!marked.has(label)) marked.set(label, union(marks.filter((mark) => covers(mark, label))));
+  }
+  const isMarked = (entry) => marked.get(entry.label).some((interval) => contains(interval, entry));
   const corrections = [
     ...events.filter((event) => !["", "accepted"].includes(statusOf(event))),
     ...dismissed,
@@ -110,13 +121,9 @@ export function indexTable(entries, misses, isReview) {
 // Return the marks that hold for all classes: one that was added later has not been looked for.
 export function listCompleteMarks(state) {
   const behaviours = listBehaviours(state);
-  return recordingOf(state).table.marks.filter(({ cells }) => {
-    try {
-      return behaviours.every((name) => JSON.parse(cells[CLASSES]).includes(name));
-    } catch {
-      return true; // A mark without a list holds for all.
-    }
-  });
+  return recordingOf(state).table.marks.filter((mark) =>
+    behaviours.every((name) => covers(mark, name)),
+  );
 }
 
 // Return the parts of an interval that were neither played nor marked.

@@ -11,6 +11,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from pipelines.annotations.corrections import Corrections
+from pipelines.annotations.observation import Variables
 from pipelines.annotations.observed_file import Sidecar, observed_path
 from pipelines.annotations.review_table import CLASSES, REVIEWED, STATUS, review_path
 from pipelines.annotations.sheets import EventFile
@@ -76,7 +77,22 @@ def _read_review(search: SearchTable, path: Path, is_named: bool) -> SearchTable
             "--table"
         )
     review.recover_proposed(review.read_search() or search)
+    _check_renamed_classes(search, review)
     return review
+
+
+def _check_renamed_classes(search: SearchTable, review: SearchTable) -> None:
+    """Refuse a merge that would give the checked events twice, under both names."""
+    searched = {*review.sidecar.states, *review.sidecar.points}
+    if not (former := searched.intersection(search.former_classes)):
+        return
+    for name in review.recordings:
+        if labels := former & {event.label for event in review.read_corrections(name).confirmed}:
+            raise ConfigError(
+                f"{review.path}: expected the classes of {search.path}, found "
+                f"{listed(sorted(labels))}, which was renamed there. Replace that name in all "
+                "columns of the review too, or give the review alone to continue it as it is"
+            )
 
 
 def _copy_recording(search: SearchTable, review: SearchTable, name: str) -> None:
@@ -120,8 +136,11 @@ def _merge_recording(
         message += ". The recording is longer now: check that they still fit its beginning"
 
     new_subjects = {*now.subjects} - {*before.subjects}
-    if new_subjects and {*before.subjects} - {*now.subjects}:
-        return _restart_recording(search, review, name, old, "the animals' names have changed")
+    if new_subjects and (former_subjects := {*before.subjects} - {*now.subjects}):
+        used = {event.subject for event in corrections.events}
+        if used & former_subjects or not used & new_subjects:
+            return _restart_recording(search, review, name, old, "the animals' names have changed")
+        new_subjects -= used  # They were renamed in both tables.
 
     kept_events, pieces = corrections.confirmed, corrections.find_undecided(detections)
     rows = [row for row in old_rows if row.event in kept_events or row.event.label == NOTHING]
@@ -135,6 +154,8 @@ def _merge_recording(
     rows = [Row(event, {**cells, **spelling}) for event, cells in rows + undecided]
     rows.sort(key=lambda row: row.event)
     review.rows[name] = _keep_variables(rows, old_rows, search.rows[name])
+    if columns := _list_replaced_variables(old_rows, search.rows[name]):
+        message += f". The two differ in {listed(columns)}, and the values of {search.path} count"
     _record_search(search, review, name, _list_proposed(corrections, undecided))
     if old.review is not review:
         _record_earlier(review, old.review)
@@ -180,20 +201,35 @@ def _list_proposed(corrections: Corrections, undecided: Sequence[Row]) -> list[E
 def _keep_variables(rows: list[Row], *sources: Sequence[Row]) -> list[Row]:
     """Repeat values such as a group, which a dropped row alone may have had. Later sources win."""
     for source in sources:
-        columns = {*chain(*(row.cells for row in source))}
-        columns -= {"video", "probability", STATUS, CLASSES, *Event._fields}
-        table = Table([], [CsvRow(0, {**row.cells}) for row in source], Form())
-        for by_subject in read_variable_columns(Path(), table, sorted(columns))[0].values():
-            for subject, values in by_subject.items():
-                if not any(row.event.subject == subject for row in rows):
-                    cells = {"video": source[0].cells["video"], "label": NOTHING}
-                    cells |= {"start": "0", "subject": subject}
-                    rows.append(Row(Event(0, 0, NOTHING, subject), cells))
-                rows = [
-                    Row(row.event, {**row.cells, **values}) if row.event.subject == subject else row
-                    for row in rows
-                ]
+        for subject, values in _read_variables(source).items():
+            if not any(row.event.subject == subject for row in rows):
+                cells = {"video": source[0].cells["video"], "label": NOTHING}
+                cells |= {"start": "0", "subject": subject}
+                rows.append(Row(Event(0, 0, NOTHING, subject), cells))
+            rows = [
+                Row(row.event, {**row.cells, **values}) if row.event.subject == subject else row
+                for row in rows
+            ]
     return rows
+
+
+def _read_variables(rows: Sequence[Row]) -> Variables:
+    columns = {*chain(*(row.cells for row in rows))}
+    columns -= {"video", "probability", STATUS, CLASSES, *Event._fields}
+    table = Table([], [CsvRow(0, {**row.cells}) for row in rows], Form())
+    by_video, _ = read_variable_columns(Path(), table, sorted(columns))
+    return dict(chain(*(variables.items() for variables in by_video.values())))
+
+
+def _list_replaced_variables(old_rows: Sequence[Row], new_rows: Sequence[Row]) -> list[str]:
+    before = _read_variables(old_rows)
+    columns = {
+        column
+        for subject, values in _read_variables(new_rows).items()
+        for column, value in values.items()
+        if before.get(subject, {}).get(column, value) != value
+    }
+    return sorted(columns)
 
 
 def _record_earlier(review: SearchTable, earlier: SearchTable) -> None:

@@ -36,6 +36,7 @@ from pipelines.observations.subjects import (
     add_subjects,
     find_markers,
     find_subjectless,
+    report_marker_subjects,
     score_animals,
 )
 from pipelines.video.video_names import are_in_sibling_folders, matching_names
@@ -292,6 +293,7 @@ def _score_sides(
     """Tabulate both sides of each recording, for the animals that either side's budget has."""
     studies = [[sides[index] for _, sides in recordings] for index in (0, 1)]
     markers = find_markers(studies[0] + studies[1])
+    assumptions += report_marker_subjects(studies[0] + studies[1])
     labels = sorted({event.label for part in chain(*chain(*studies)) for event in part.events})
     labels = labels or [NOTHING]  # Observers may agree that there was no event.
     completed = (add_subjects(study, "companions", []) for study in studies)

@@ -22,6 +22,7 @@ from pipelines.observations.subjects import (
     add_subjects,
     find_markers,
     find_subjectless,
+    report_marker_subjects,
     score_animals,
 )
 from pipelines.tracks.settings_review import review_settings
@@ -73,6 +74,7 @@ def _score(
     assumptions: list[Assumption],
 ) -> list[ScoredRecording]:
     scored, markers = [], find_markers(recordings)
+    assumptions += report_marker_subjects(recordings)
     for observations in add_subjects(recordings, zeros, assumptions):
         animals = list_subjects(observations)
         subjectless = find_subjectless(observations, markers, assumptions)

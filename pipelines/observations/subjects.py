@@ -36,6 +36,23 @@ def find_markers(recordings: Sequence[Sequence[Observation]]) -> set[str]:
     return (among_animals | (labels - states)) - with_subject
 
 
+def report_marker_subjects(recordings: Sequence[Sequence[Observation]]) -> Iterator[Assumption]:
+    """Report a subject such as "experimenter", which has only point events of its own classes."""
+    events = [event for part in chain(*recordings) for event in part.events]
+    with_bouts = {event.subject for event in events if event.start < event.end}
+    behaviours = {event.label for event in events if event.subject in with_bouts}
+    animals = {event.subject for event in events if event.label in behaviours}
+    animals.update(*(part.subjects for part in chain(*recordings) if part.is_detected))
+    text = (
+        "counts as an animal, with zeros for the others' behaviours. If its events are markers, "
+        "such as a trial's start, leave their subject empty"
+    )
+    for subject in (
+        sorted({event.subject for event in events} - animals - {""}) if with_bouts else ()
+    ):
+        yield Assumption("subject", text, subject)
+
+
 def score_animals(
     observations: Sequence[Observation],
     labels: Sequence[str],

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.corrections import Corrections
+from pipelines.annotations.edited_names import Names, current_classes, current_subjects
 from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Annotations, Mark, Readings, Review
 from pipelines.annotations.observed_file import (
@@ -73,7 +74,42 @@ class SearchTable:
         for entry, cells in read_rows(path, self.table):
             self.rows[respelt.get(cells["video"], cells["video"])].append(Row(entry.event, cells))
         labels = {row.event.label for rows in self.rows.values() for row in rows}
+        self.former_classes: list[str] = []
+        if self.sidecar.with_events.get("label"):  # A review has none.
+            self._follow_classes()
+            self._follow_subjects()
         self.classes = {*self.sidecar.states, *self.sidecar.points, *labels}
+
+    def _follow_classes(self) -> None:
+        """Adopt the classes that were renamed in a spreadsheet, as a budget does."""
+        sidecar = self.sidecar
+        events = [event for rows in self.rows.values() for event in list_events(rows)]
+        searched = [*sidecar.states, *sidecar.points]
+        names = Names(searched, sidecar.with_events["label"], {event.label for event in events})
+        remaining, _ = current_classes(names)
+        if remaining != searched:
+            self.former_classes = names.gone
+            classes = {*remaining, *names.new}
+            states = {
+                *sidecar.states,
+                *(event.label for event in events if event.start < event.end),
+            }
+            sidecar.states, sidecar.points = sorted(classes & states), sorted(classes - states)
+
+    def _follow_subjects(self) -> None:
+        names = {}
+        for name, recording in self.recordings.items():
+            used = {event.subject for event in list_events(self.rows[name])}
+            names[name] = Names(recording.subjects, recording.with_events, used)
+        for name, subjects in current_subjects(names)[0].items():
+            recording = self.recordings[name]
+            recording.subjects = (*subjects,)
+            # Accepting such a likely miss would bring the former name back.
+            recording.misses = [
+                (start, end, label, score, subject)
+                for start, end, label, score, subject in recording.misses
+                if subject in subjects and label not in self.former_classes
+            ]
 
     @property
     def identity(self) -> str:

@@ -175,8 +175,9 @@ def _prefer_table(observations: Observations, table: Path) -> Observations:
         observation for observation in observations if observation.file.name == USUAL_TABLE
     ]
     preferred = of_table or of_usual_name or observations
-    is_by_model = all(part.is_detected and rank(part) < Rank.PERSON for part in preferred)
-    return observations if is_by_model and Rank.PERSON in map(rank, observations) else preferred
+    is_by_model = all(part.is_detected and rank(part) < Rank.EDITED for part in preferred)
+    has_person = max(map(rank, observations)) >= Rank.EDITED
+    return observations if is_by_model and has_person else preferred
 
 
 def _convert_to_one_unit(

@@ -172,3 +172,11 @@ test("a review resumes at its first unchecked event, past an unreadable recordin
   const { number, time } = perform(editor, "ArrowDown").view;
   assert.deepEqual([number, time], [1, 4.5]);
 });
+
+test("a new class's detection is unchecked inside an earlier round's mark", () => {
+  const cells = { review_status: "reviewed", reviewed_classes: '["groom"]' };
+  const mark = { ...detection(0, 20, "nothing"), cells };
+  const entries = [mark, detection(1, 2, "groom"), detection(5, 6, "rear")];
+  const editor = new HeadlessEditor(true, [{ entries, media }], CLASSES);
+  assert.deepEqual([...editor.state.recordings[0].table.unchecked], [entries[2]]);
+});

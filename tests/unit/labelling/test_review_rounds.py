@@ -286,3 +286,44 @@ def test_a_repeated_list_option_has_all_its_values():
     args = build_parser().parse_args(["budget", "a.csv", "--recordings", "a", "--recordings", "b"])
 
     assert args.recordings == ["a", "b"]
+
+
+def rename(path, old, new):
+    path.write_text(path.read_text().replace(old, new))
+
+
+@pytest.mark.parametrize("name", ["groom", "hen"])
+def test_a_name_that_was_replaced_in_the_search_gets_no_zeros_in_its_review(name):
+    write_search(EVENTS, searched(VIDEO, (1, 4, "groom", 0.9, "hen"), subjects=("cock", "hen")))
+    rename(EVENTS, name, "renamed")
+    open_review(EVENTS)
+
+    columns = ["subject", "label", "events"]
+    assert time_budget(REVIEW)[columns].equals(time_budget(EVENTS)[columns])
+
+
+def test_a_class_that_is_renamed_during_a_review_is_not_counted_twice():
+    correct()
+    rename(EVENTS, "groom", "wash")
+    with pytest.raises(PipelineError, match="groom"):
+        open_review(EVENTS)
+    rename(REVIEW, "groom", "wash")
+    open_review(EVENTS)
+
+    assert time_budget(REVIEW).set_index("label")["events"].to_dict() == {"rear": 3, "wash": 1}
+
+
+def test_a_variable_that_the_search_replaces_is_named(caplog):
+    correct()
+    for path, treatment in (REVIEW, "saline"), (EVENTS, "drug"):
+        pd.read_csv(path).assign(treatment=treatment).to_csv(path, index=False)
+    open_review(EVENTS)
+
+    assert "treatment" in caplog.text
+
+
+def test_a_review_of_release_09_counts_an_added_class_outside_its_marks():
+    edit(EVENTS, added=[(0, 8, "nothing", "reviewed"), (16, 18, "jump", "added")])
+    as_release_09()
+
+    assert time_budget(REVIEW).set_index("label").loc["jump", "total"] == 2

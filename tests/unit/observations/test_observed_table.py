@@ -322,3 +322,28 @@ def test_a_verdict_says_what_it_rests_on(column, names, units, verdict):
     row = attrs["totals"][0]
     assert (row["n_independent"], row["unit"], row["verdict"]) == (*units, verdict)
     assert bool(attrs["notes"]) == (len({*names}) < len(names))
+
+
+def test_a_class_that_was_looked_for_and_never_seen_has_zeros():
+    marked = mark("a.avi", classes=encode_classes(["dig", "groom", "rear"]))
+    anna, ben = review("anna", marked, ("a.avi", 5, 7, "dig", "added")), review("ben", marked)
+
+    assert budget(ben, "dig", "observed", "events") == [("a.avi", 20, 0)]
+    assert agreement(anna, ben).set_index("label").loc["dig", "kappa"] == pytest.approx(0)
+
+
+def test_one_edit_does_not_let_detections_outrank_annotations():
+    with search().open("a") as file:
+        file.write("a.avi,5,7,rear,\n")
+
+    for files in permutations(["events.csv", write("anna.csv", "a.avi,2,9,groom,")]):
+        set_order(files)
+        assert budget(".", "groom", "total") == [("a.avi", 7), ("b.avi", 3)]
+
+
+def test_a_subject_of_markers_is_named_but_a_mark_needs_no_subject(caplog):
+    rows = "a.avi,1,2,groom,hen", "a.avi,0,20,nothing,"
+    time_budget(write("t.csv", *rows))
+    assert not caplog.text
+    time_budget(write("t.csv", *rows, "a.avi,0,0,start,experimenter"))
+    assert "experimenter" in caplog.text

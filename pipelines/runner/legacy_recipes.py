@@ -1,7 +1,6 @@
 """Legacy (0.9): a project that has trained with the former full-size recipes keeps them."""
 
 import json
-import logging
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -12,8 +11,6 @@ from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage, write_if_chan
 from pipelines.runner.legacy import has_records
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.sections import Section
-
-log = logging.getLogger(__name__)
 
 # A run rewrites the settings files by which such a project is recognised, so it leaves this one.
 MARKER = SETTINGS_FOLDER / "legacy_recipes.txt"
@@ -31,9 +28,9 @@ def keeps_former_recipes(config: Section) -> bool:
     return MARKER.exists() or any(map(_is_former_recipe, _stored_settings()))
 
 
-def remember(is_dry: bool) -> None:
-    log.warning(NOTICE)
-    if not is_dry:
+def remember() -> None:
+    """Mark a project by its results alone, since `legacy_recipes` may be set for only one run."""
+    if keeps_former_recipes({}):
         write_if_changed(MARKER, f"{NOTICE}\n")
 
 

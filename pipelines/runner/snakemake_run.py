@@ -154,9 +154,7 @@ class SnakemakeRun:
                 stack.enter_context(recording_times())
             self._check_asked_files()
             defaults = workflow.get_rule(workflow.default_target).input
-            legacy.save_pins(self._configuration.pins, is_dry=output.dryrun)
-            if self._configuration.keeps_former_recipes:
-                legacy_recipes.remember(is_dry=output.dryrun)
+            self._keep_legacy_settings(is_dry=output.dryrun)
             legacy.adopt(plan, self._rules, sorted(self._rules.asked()) or map(str, defaults))
             if output.dryrun:
                 execute()
@@ -306,6 +304,13 @@ class SnakemakeRun:
         failed = [job.jobid for job in _single_jobs(self._workflow.scheduler.failed)]
         if failed and not self._is_child:
             logger.error(self._log.failures.summary(failed))
+
+    def _keep_legacy_settings(self, is_dry: bool) -> None:
+        legacy.save_pins(self._configuration.pins, is_dry)
+        if self._configuration.keeps_former_recipes:
+            logger.warning(legacy_recipes.NOTICE)
+        if self._plan.settings.legacy_recipes and not is_dry:
+            legacy_recipes.remember()
 
     def _check_asked_files(self) -> None:
         plan = self._plan

@@ -19,7 +19,8 @@ class ValidationConfig(Config):
     fraction: Annotated[float, Meta(ge=0, lt=1)] = 0.1  # Fraction to hold out.
     # Hold out whole groups (recordings) of a labelled dataset. The preset `paper` draws single
     # videos instead, like MotionFit: all recordings are then trained on, but validation scores are
-    # optimistic. Pretraining always draws single videos of its source.
+    # optimistic. Pretraining always draws single videos of its source, and action detection always
+    # holds out whole groups.
     by_group: bool = True
 
 

@@ -5,7 +5,7 @@ import pytest
 
 from pipelines.plan import evaluation, tables
 from pipelines.plan.stage import ADDRESS, hashed_settings
-from pipelines.runner.legacy_recipes import keeps_former_recipes
+from pipelines.runner.legacy_recipes import keeps_former_recipes, remember
 from pipelines.settings.load import read_settings
 from tests.papers import ROOT, papers_plan
 
@@ -58,6 +58,7 @@ def test_only_an_earlier_training_at_full_size_keeps_them(tmp_path, monkeypatch,
     stage = plan.stages[address]
     model = Path(stage.folder, "model.pt")
     model.touch()
+    remember()
     assert not keeps_former_recipes({})
 
     released = json.loads(stage.text()) | {"settings": hashed_settings(stage.settings)}
@@ -67,3 +68,8 @@ def test_only_an_earlier_training_at_full_size_keeps_them(tmp_path, monkeypatch,
 
     model.unlink()
     assert not keeps_former_recipes({})
+
+    model.touch()
+    remember()
+    stage.path.write_text(stage.text())
+    assert keeps_former_recipes({}) == (preset in ("paper", "modist"))

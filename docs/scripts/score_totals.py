@@ -62,10 +62,10 @@ def compare_studies() -> Iterator[tuple[str, TotalAgreement]]:
 def format_table() -> str:
     cells: dict[tuple[str, str], dict[str, str]] = {}
     for study, row in compare_studies():
-        _, _, percent, _, icc, _, verdict = format_agreement(row)
+        _, _, percent, _, icc, slope, verdict = format_agreement(row)
         verdict = f"**{verdict}**" if verdict == "reliable" else verdict
         cells.setdefault((study, row.label), {})[row.measure] = (
-            f"{percent} %; {icc or 'none'}; {verdict}"
+            f"{percent} %; {icc or 'none'}; {slope or 'none'}; {verdict}"
         )
     rows = [("data", "behaviour", *MEASURES.values()), ["---"] * (2 + len(MEASURES))]
     rows += [(*key, *(cells[key].get(measure, "") for measure in MEASURES)) for key in cells]

@@ -7,6 +7,7 @@ import pytest
 import safetensors.numpy
 from scipy.ndimage import gaussian_filter1d
 
+from docs.scripts import score_poses
 from pipelines.annotations.timed_events import Event
 from pipelines.events import fit_detector, fit_temporal_network, learn_events, matched_decoding
 from pipelines.events.detector import EventDetector, Smoothing, StreamingDetector
@@ -204,3 +205,9 @@ def test_no_total_is_reliable_if_the_features_are_noise(monkeypatch):
     assert not detector.scorers
     assert "reliable" not in {row.verdict for row in rows}
     assert max(row.bias_percent for row in rows if row.measure == "total") < -90
+
+
+def test_the_manual_follows_from_the_published_scores():
+    assert score_poses.format_table() in (score_poses.SCORES.parents[1] / "animals.md").read_text(
+        "utf-8"
+    )

@@ -1,0 +1,164 @@
+"""Compare detectors of poses with gradient boosting, and print the table of docs/animals.md.
+
+    python -m docs.scripts.score_poses                  # from docs/scores/poses.csv
+    python -m docs.scripts.score_poses mice             # after `motion train mice`: its scores
+    python -m docs.scripts.score_poses mice --baseline  # gradient boosting in the same folds
+
+The recordings must be fully annotated with exclusive states, of one animal or of all together.
+"""
+
+import argparse
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import msgspec
+import numpy as np
+import pandas as pd
+from scipy.ndimage import uniform_filter1d
+from sklearn.ensemble import HistGradientBoostingClassifier
+
+from pipelines.annotations.timed_events import Event
+from pipelines.data.own.recordings import Recording
+from pipelines.evaluation.intervals import estimate_icc
+from pipelines.events import smoothing
+from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
+from pipelines.events.learn_events import MAX_FOLDS, Tested, classes_of, read_tested
+from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
+from pipelines.events.viterbi import NOTHING, runs
+from pipelines.features.step_settings import StepSettings
+from pipelines.features.step_supply import RESULTS, StepSupply
+from pipelines.io.arrays import FloatArray, IntArray
+from pipelines.observations.metrics import tally
+from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
+from pipelines.video.probed_files import read_list
+
+SCORES = Path(__file__).parents[1] / "scores/poses.csv"
+SHORT_WINDOW_STEPS, LONG_WINDOW_STEPS = 5, 21
+TRAINING_STRIDE = 4  # Neighbouring steps are nearly equal.
+
+
+def read_training_data(target: str) -> list[AnnotatedRecording]:
+    settings = Stage.read(SETTINGS_FOLDER / "learn_events" / target / SETTINGS).settings
+    recordings = read_list(Path(settings["recordings"]), Recording)
+    steps = msgspec.convert(settings["steps"], StepSettings)
+    sources = sources_of(Path(settings["root"]), recordings, steps)
+    with StepSupply(sources, None, RESULTS, 1) as supply:
+        read, _ = read_annotated_recordings(recordings, sources, map(supply.parts, sources))
+    return [animal for _, by_subject in read for animal in by_subject.values()]
+
+
+def window_features(recording: AnnotatedRecording) -> FloatArray:
+    """Return each step's features, and their means and standard deviations in two windows."""
+    columns = recording.features["keypoints"].astype(np.float32)
+    parts = [columns]
+    for size in (SHORT_WINDOW_STEPS, LONG_WINDOW_STEPS):
+        mean, square = (uniform_filter1d(values, size, axis=0) for values in (columns, columns**2))
+        parts += [mean, np.sqrt((square - mean**2).clip(0))]
+    return np.hstack(parts)
+
+
+def step_labels(recording: AnnotatedRecording, classes: Sequence[str]) -> IntArray:
+    labels = np.full(len(recording.features), NOTHING)
+    for index, label in enumerate(classes):
+        bouts = [event for event in recording.events if event.label == label]
+        labels[smoothing.steps_in(bouts, len(labels), recording.step_settings.step_seconds)] = index
+    return labels
+
+
+def detect_by_boosting(recordings: Sequence[AnnotatedRecording]) -> dict[str, list[Event]]:
+    """Cross-validate the trees. A fold's decoding maximises F1 on the other folds' scores."""
+    classes = sorted({event.label for recording in recordings for event in recording.events})
+    step_seconds = recordings[0].step_settings.step_seconds
+    inputs = [*map(window_features, recordings)]
+    labels = [step_labels(recording, classes) for recording in recordings]
+    folds, scores, counts = held_out_folds(recordings, MAX_FOLDS), {}, {}
+    for held in folds:
+        training = [index for index in range(len(recordings)) if index not in held]
+        trees = HistGradientBoostingClassifier(
+            max_iter=60, max_leaf_nodes=15, max_bins=32, early_stopping=False
+        )
+        trees.fit(
+            np.concatenate([inputs[index][::TRAINING_STRIDE] for index in training]),
+            np.concatenate([labels[index][::TRAINING_STRIDE] for index in training]),
+        )
+        for index in held:
+            recording = recordings[index]
+            scores[index] = trees.predict_proba(inputs[index])[:, 1:]
+            truth = smoothing.Truth(recording.events, [(0.0, recording.seconds)], step_seconds)
+            counts[index] = smoothing.count_agreement(scores[index], classes, 0, truth, False)
+    detected = {}
+    for held in folds:
+        best, _ = smoothing.best_smoothing(
+            [counts[index] for index in counts if index not in held], penalty=0
+        )
+        for index in held:
+            path = best.decoder(len(classes)).decode(best.evidence(scores[index]))
+            detected[recordings[index].path] = [
+                Event(round(first * step_seconds, 3), round(end * step_seconds, 3), classes[label])
+                for first, end, label in runs(path)
+            ]
+    return detected
+
+
+def count(tested: Sequence[Tested], detected: dict[str, list[Event]]) -> Iterator[pd.DataFrame]:
+    """Yield each recording's annotated, detected and correct seconds and events, by class."""
+    classes = classes_of(tested)
+    for recording in tested:
+        true = [event._replace(subject="") for event in recording.true]
+        events = [event._replace(subject="") for event in detected[recording.path]]
+        counts = tally(true, events, classes, recording.evaluated)._asdict()
+        del counts["background_seconds"], counts["false_positive_seconds"]
+        name = recording.path.partition("DLC")[0].rstrip("_")
+        yield pd.DataFrame({"recording": name, "label": classes, **counts}).round(3)
+
+
+def summarise(scores: pd.DataFrame, unit: str) -> list[str]:
+    """Return F1, and the classes' mean absolute bias, ICC and slope, of "seconds" or "events"."""
+    sides = [f"true_{unit}", f"detected_{unit}"]
+    f1 = 200 * scores[f"right_{unit}"].sum() / scores[sides].to_numpy().sum()
+    by_class = [rows[sides].to_numpy() for _, rows in scores.groupby("label")]
+    bias = np.mean([abs(totals[:, 1].sum() / totals[:, 0].sum() - 1) for totals in by_class])
+    icc = np.mean([estimate_icc(totals)[0] for totals in by_class])
+    slope = np.mean([np.polyfit(totals[:, 0], totals[:, 1], 1)[0] for totals in by_class])
+    return [f"{f1:.1f}", f"{100 * bias:.1f}", f"{icc:.2f}", f"{slope:.2f}"]
+
+
+def format_table() -> str:
+    rows = [["data", "detector", "F1", "bias in %", "ICC", "slope"], ["---"] * 6]
+    for (study, detector), scores in pd.read_csv(SCORES).groupby(["study", "detector"]):
+        cells = zip(summarise(scores, "seconds"), summarise(scores, "events"), strict=True)
+        rows.append([str(study), str(detector), *map(" / ".join, cells)])
+    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
+
+
+def store(
+    study: str, detector: str, tested: Sequence[Tested], detected: dict[str, list[Event]]
+) -> None:
+    new = pd.concat(count(tested, detected)).assign(study=study, detector=detector)
+    old = pd.read_csv(SCORES) if SCORES.exists() else new
+    is_replaced = (old["study"] == study) & (old["detector"] == detector)
+    pd.concat([old[~is_replaced], new]).to_csv(SCORES, index=False)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("targets", nargs="*", help="trained targets of the project in this folder")
+    parser.add_argument("--baseline", action="store_true")
+    args = parser.parse_args()
+    for target in args.targets:
+        tested = read_tested(RESULTS / "events" / target / "tested.parquet")
+        if args.baseline:
+            store(
+                target, "gradient boosting", tested, detect_by_boosting(read_training_data(target))
+            )
+        else:
+            detected = {
+                recording.path: [event.event for event in recording.found] for recording in tested
+            }
+            store(target, "this tool", tested, detected)
+    sys.stdout.write(format_table())
+
+
+if __name__ == "__main__":
+    main()

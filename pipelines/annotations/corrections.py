@@ -5,7 +5,7 @@ difference shows deletions, and also edits in a spreadsheet.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cache
 from typing import NamedTuple
 
@@ -54,6 +54,27 @@ class Corrections(NamedTuple):
         for event in sorted(new_events):
             if not _overlaps(event, rejected_time["", event.subject]):
                 yield event, "added"
+
+    def follow_renaming(
+        self,
+        detections: Iterable[Event],
+        former_classes: Container[str],
+        former_subjects: Container[str],
+    ) -> "Corrections":
+        """Give the proposed events their new names, so that renaming counts as no correction."""
+        by_time = defaultdict(list)
+        for detection in {*detections} - self.proposed:
+            by_time[detection[:2]].append(detection)
+        proposed = self.proposed & self.events
+        for event in self.rejected:
+            renamed = [
+                detection
+                for detection in by_time[event[:2]]
+                if detection.label == event.label or event.label in former_classes
+                if detection.subject == event.subject or event.subject in former_subjects
+            ]
+            proposed.update(renamed or [event])
+        return self._replace(proposed=proposed)
 
     def find_undecided(self, detections: Iterable[Event]) -> dict[Event, list[Event]]:
         """Map the detections of a later search to their pieces that still need a review."""

@@ -82,16 +82,20 @@ def _read_review(search: SearchTable, path: Path, is_named: bool) -> SearchTable
 
 
 def _check_renamed_classes(search: SearchTable, review: SearchTable) -> None:
-    """Refuse a merge that would give the checked events twice, under both names."""
+    """Refuse a merge that would give the checked events twice, or zeros for the former name."""
     searched = {*review.sidecar.states, *review.sidecar.points}
     if not (former := searched.intersection(search.former_classes)):
         return
     for name in review.recordings:
-        if labels := former & {event.label for event in review.read_corrections(name).confirmed}:
+        corrections = review.read_corrections(name)
+        checked = {event.label for event in corrections.confirmed}
+        checked.update(*(mark.classes or () for mark in corrections.review.marks))
+        if labels := former & checked:
             raise ConfigError(
                 f"{review.path}: expected the classes of {search.path}, found "
                 f"{listed(sorted(labels))}, which was renamed there. Replace that name in all "
-                "columns of the review too, or give the review alone to continue it as it is"
+                f"columns of the review too, including {CLASSES}, or give the review alone to "
+                "continue it as it is"
             )
 
 
@@ -136,12 +140,14 @@ def _merge_recording(
         message += ". The recording is longer now: check that they still fit its beginning"
 
     new_subjects = {*now.subjects} - {*before.subjects}
-    if new_subjects and (former_subjects := {*before.subjects} - {*now.subjects}):
+    former_subjects = {*before.subjects} - {*now.subjects}
+    if new_subjects and former_subjects:
         used = {event.subject for event in corrections.events}
         if used & former_subjects or not used & new_subjects:
             return _restart_recording(search, review, name, old, "the animals' names have changed")
         new_subjects -= used  # They were renamed in both tables.
 
+    corrections = corrections.follow_renaming(detections, search.former_classes, former_subjects)
     kept_events, pieces = corrections.confirmed, corrections.find_undecided(detections)
     rows = [row for row in old_rows if row.event in kept_events or row.event.label == NOTHING]
     if corrections.review.marks and new_subjects:  # A mark covers all animals.

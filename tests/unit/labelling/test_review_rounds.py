@@ -327,3 +327,31 @@ def test_a_review_of_release_09_counts_an_added_class_outside_its_marks():
     as_release_09()
 
     assert time_budget(REVIEW).set_index("label").loc["jump", "total"] == 2
+
+
+@pytest.mark.parametrize("name", ["rear", "hen"])
+def test_renaming_in_both_tables_keeps_the_decisions(name):
+    events = [(*event, "hen") for event in DETECTED]
+    write_search(EVENTS, searched(VIDEO, *events, subjects=("cock", "hen")))
+    edit(EVENTS, [(10, 12, "rear", "hen")], [(0, 8, "nothing", "reviewed")])
+    for path in EVENTS, REVIEW:
+        rename(path, name, "renamed")
+    open_review(EVENTS)
+
+    assert time_budget(REVIEW)["events"].sum() == 3
+    assert count_decisions(REVIEW) == [4, 2, 0, 1, 1, 0]
+
+
+def test_a_renamed_class_must_be_renamed_in_the_marks_too():
+    edit(EVENTS, added=[(0, 8, "nothing", "reviewed")])
+    for path in EVENTS, REVIEW:
+        rename(path, "groom", "wash")
+    table = pd.read_csv(REVIEW)
+    table.loc[table["label"] == "nothing", "reviewed_classes"] = '["groom","rear"]'
+    table.to_csv(REVIEW, index=False)
+    with pytest.raises(PipelineError, match="reviewed_classes"):
+        open_review(EVENTS)
+    rename(REVIEW, "groom", "wash")
+    open_review(EVENTS)
+
+    assert time_budget(REVIEW).set_index("label")["reviewed"].to_dict() == {"rear": 8, "wash": 8}

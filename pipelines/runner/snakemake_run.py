@@ -35,6 +35,7 @@ from pipelines.plan.links import link_all
 from pipelines.plan.own_tables import PAGES, check_request
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping
+from pipelines.plan.stage import FORMER_NAMES
 from pipelines.runner import legacy, legacy_recipes, metadata
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
@@ -189,7 +190,7 @@ class SnakemakeRun:
                 self._link()
         is_recording = workflow.execution_settings.keep_metadata and not self._plan.stages.is_frozen
         # In a module, `--touch` would also change the times of the importing workflow's files.
-        if is_recording and legacy.FORMER_NAMES.exists() and not self.is_module:
+        if is_recording and FORMER_NAMES.exists() and not self.is_module:
             metadata.record_migrated(workflow)
         self._plan.stages.remember()
 

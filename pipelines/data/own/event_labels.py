@@ -172,7 +172,8 @@ class EventTable:
         digest = digest_of(self.path.read_bytes()) if self.path.exists() else ""
         if digest == self._digest:
             return
-        self._table = table = read_editable(self.path)
+        table = read_editable(self.path)
+        self._table: Table = table
         self._rows = read_rows(self.path, table)
         marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
         self._decimal_mark = "," if "," in marks else "."

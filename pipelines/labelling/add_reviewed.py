@@ -50,7 +50,7 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
     recordings = _read_review(review, moved_videos)
     out = sibling(_choose_folder(options) / review.name, _name_table(review))
     check_replaceable(out, SIGNATURE)
-    in_training = defaultdict[object, list[Observation]](list)
+    in_training = defaultdict[tuple[str, str], list[Observation]](list)
     for source in dataset.sources.values():
         in_training[_identify(source.name)] += source.observations
     in_review = {_identify(recording.video) for recording in recordings}

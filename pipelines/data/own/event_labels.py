@@ -54,6 +54,8 @@ class EventTable:
     Its recordings are below `root`, as in training, unless it lists those that were `searched`.
     """
 
+    _table: Table  # As last read or written.
+
     def __init__(
         self, path: Path, root: Path, searched: Sequence[str] = (), moved_videos: Sequence[str] = ()
     ) -> None:
@@ -172,8 +174,7 @@ class EventTable:
         digest = digest_of(self.path.read_bytes()) if self.path.exists() else ""
         if digest == self._digest:
             return
-        table = read_editable(self.path)
-        self._table: Table = table
+        self._table = table = read_editable(self.path)
         self._rows = read_rows(self.path, table)
         marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
         self._decimal_mark = "," if "," in marks else "."

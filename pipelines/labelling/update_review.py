@@ -143,6 +143,8 @@ def _merge_recording(
     former_subjects = {*before.subjects} - {*now.subjects}
     if new_subjects and former_subjects:
         used = {event.subject for event in corrections.events}
+        # An animal whose detections were all deleted may still have a row with its variables.
+        used |= {row.event.subject for row in old_rows} - {""}
         if used & former_subjects or not used & new_subjects:
             return _restart_recording(search, review, name, old, "the animals' names have changed")
         new_subjects -= used  # They were renamed in both tables.

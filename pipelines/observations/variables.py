@@ -110,6 +110,14 @@ class VariableTable:
                     )
         return values
 
+    def look_up_shared(self, video: str) -> dict[str, str]:
+        """Return the values on which a recording's rows agree, for events of no animal."""
+        values = defaultdict[str, set[str]](set)
+        for _, cells in self._rows[video]:
+            for name, text in _list_values(self._table, cells, is_subject_key=True):
+                values[name].add(text)
+        return {name: texts.pop() for name, texts in values.items() if len(texts) == 1}
+
 
 def _read_table(file: EventFile) -> Table:
     if file.rows:
@@ -182,10 +190,13 @@ def collect_variables(
     for recording in recordings:
         video = recording.video
         for subject in recording.observed.subjects:
-            animals.append((video, subject))
-            of_table = table.look_up(video, subject) if table else {}
-            if table and not of_table:
-                unlisted.append(name_animal(video, subject))
+            if not subject and any(recording.observed.subjects):  # such as a trial's start
+                of_table = table.look_up_shared(video) if table else {}
+            else:
+                animals.append((video, subject))
+                of_table = table.look_up(video, subject) if table else {}
+                if table and not of_table:
+                    unlisted.append(name_animal(video, subject))
             for name, value in (
                 _read_annotated(recording.observations, subject, spellings) | of_table
             ).items():
@@ -196,12 +207,16 @@ def collect_variables(
         lacking = {name_animal(*animal) for animal in animals if animal not in values} - {*unlisted}
         if lacking:
             log.warning(f"No value of {name} for {listed(sorted(lacking), 5)}")
-        for value, usual in one_spelling(values.values()).items():
-            if value != usual:  # They are not merged: the genotypes Aa and aa differ.
-                log.warning(f"{name}: {value} and {usual} count as different values")
+        _warn_of_spellings(name, values)
     return {
         name: _sort_by_level(values, levels.get(name, [])) for name, values in variables.items()
     }
+
+
+def _warn_of_spellings(name: str, values: Mapping[tuple[str, str], str]) -> None:
+    for value, usual in one_spelling(values.values()).items():
+        if value != usual:  # They are not merged: the genotypes Aa and aa differ.
+            log.warning(f"{name}: {value} and {usual} count as different values")
 
 
 def _sort_by_level(

@@ -355,3 +355,18 @@ def test_a_renamed_class_must_be_renamed_in_the_marks_too():
     open_review(EVENTS)
 
     assert time_budget(REVIEW).set_index("label")["reviewed"].to_dict() == {"rear": 8, "wash": 8}
+
+
+def test_a_renamed_animal_keeps_its_treatment_where_its_detections_were_deleted():
+    write_search(EVENTS, searched(VIDEO, (1, 4, "groom", 0.9, "hen"), subjects=("hen",)))
+    pd.read_csv(EVENTS).assign(treatment="drug").to_csv(EVENTS, index=False)
+    edit(EVENTS, added=[(0, 8, "nothing", "reviewed")])
+    table = pd.read_csv(REVIEW)
+    table.loc[table["label"] == "groom", ["start", "end", "label"]] = 0, 0, "nothing"
+    table.to_csv(REVIEW, index=False)
+    for path in EVENTS, REVIEW:
+        rename(path, "hen", "Berta")
+    open_review(EVENTS)
+
+    rows = time_budget(REVIEW)[["subject", "events", "reviewed", "treatment"]]
+    assert rows.to_numpy().tolist() == [["Berta", 0, 8, "drug"]] * 2

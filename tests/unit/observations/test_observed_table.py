@@ -347,3 +347,13 @@ def test_a_subject_of_markers_is_named_but_a_mark_needs_no_subject(caplog):
     assert not caplog.text
     time_budget(write("t.csv", *rows, "a.avi,0,0,start,experimenter"))
     assert "experimenter" in caplog.text
+
+
+def test_a_marker_gets_the_variables_that_its_recordings_animals_share(caplog):
+    events = write("t.csv", "a.avi,0,0,start,", "a.avi,1,2,groom,hen", "a.avi,3,4,groom,cock")
+    Path("birds.csv").write_text("video,subject,dose,day\na.avi,hen,high,1\na.avi,cock,low,1\n")
+    table = time_budget(events, variables="birds.csv")
+
+    rows = table[["subject", "dose", "day"]].fillna("").to_numpy().tolist()
+    assert rows == [["", "", "1"], ["cock", "low", "1"], ["hen", "high", "1"]]
+    assert not caplog.text

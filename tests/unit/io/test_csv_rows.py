@@ -88,7 +88,7 @@ def test_columns_of_one_name_and_without_any_keep_their_cells(tmp_path):
 
 
 def test_names_stay_text_in_a_spreadsheet_and_are_read_back(tmp_path):
-    names = ["=1+1", "+1", "-1", "@SUM(1)", "'=1", "'", "it's"]
+    names = ["=1+1", "+1+2", "-1-2", "@SUM(1)", "'=1", "'", "it's"]
     write_csv_rows(tmp_path / "x.csv", ["label"], [{"label": name} for name in names])
 
     written = (tmp_path / "x.csv").read_text().splitlines()[1:]

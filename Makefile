@@ -11,10 +11,7 @@ UV := $(BIN)/uv
 BIOME := npx --yes @biomejs/biome@2.6.12
 MKDOCS := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs
 
-PYTEST := $(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder
-# For `make check`: compatibility, planning and the code behind reported numbers. No network is trained.
-QUICK_TESTS := tests/workflow/test_releases.py tests/workflow/test_golden_plans.py tests/architecture \
-	$(addprefix tests/unit/,annotations classifiers costs observations plan settings tables)
+PYTEST := $(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder --durations=20
 
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 # One thread per process: two parallel trainings use two cores best, and busy-waiting threads
@@ -23,10 +20,10 @@ export OMP_NUM_THREADS := 1
 export MKL_NUM_THREADS := 1
 export OMP_WAIT_POLICY := passive
 
-.PHONY: help setup demo check test lint docs bench pins
+.PHONY: help setup demo check test test-slow lint lint-types lint-rest docs bench pins
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "%-10s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-11s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 setup: .venv/.complete ## create .venv with the pinned packages (download, then about two minutes)
 
@@ -58,18 +55,26 @@ demo: setup ## Table 5 and its report, from built-in synthetic clips
 	@$(BIN)/snakemake --cores all results/demo_table5.csv results/demo_table5.html \
 		--configfile docs/examples/demo_table5.yaml
 
-check: lint ## lint and the most important tests, before each commit
-	$(PYTEST) $(QUICK_TESTS)
+test: lint ## lint and the fast tests, before each commit
+	$(PYTEST) -m "not slow"
+	@echo 'The deselected slow tests, such as those on Slurm and a simulated GPU, run with: make test-slow'
 
-test: lint ## all checks and the whole test suite
-	$(PYTEST)
+test-slow: setup ## all other tests
+	$(PYTEST) -m slow
+
+check: test
 
 lint: setup ## ruff, Biome, mypy, import layers, generated docs, snakefmt, snakemake --lint, codespell, the docs site
+	@$(MAKE) --no-print-directory -j 2 lint-types lint-rest
+
+lint-types:
+	$(BIN)/mypy
+
+lint-rest:
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	@if $(BIOME) --version 2> /dev/null; then $(BIOME) check --error-on-warnings pipelines tests docs; \
 		else echo 'Skipped the lint of the JavaScript: Biome needs Node.js, and a download on first use'; fi
-	$(BIN)/mypy
 	$(BIN)/lint-imports
 	$(BIN)/python -m pipelines.settings.write_reference --check
 	$(BIN)/python -m tests.contract.write_artifacts --check

@@ -15,9 +15,15 @@ concurrency:
 
 jobs:
   linux:
-    name: make test
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include: # About twice the time on two slow cores, with the installation.
+          - {target: test, minutes: 30}
+          - {target: test-slow, minutes: 100}
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: ${{ matrix.minutes }}
     steps:
       - name: Free disk space # A runner guarantees 14 GB, and .venv alone takes 8 GB.
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
@@ -27,7 +33,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - run: make test
+      - run: make ${{ matrix.target }}
 
   # The latest versions that pyproject.toml allows, as users get them, instead of the pins.
   small-installation:

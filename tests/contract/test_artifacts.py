@@ -54,6 +54,8 @@ from tests.architecture.test_rules import SHARED_COMMANDS
 from tests.contract.files import FILES, examples, matches, results
 from tests.contract.write_artifacts import File, arrow_type, declarations, field_types, version_of
 
+pytestmark = pytest.mark.slow
+
 BINARY = (".h5", ".parquet", ".pt")
 # Every HDF5 artifact has these attributes.
 COMMON_ATTRIBUTES = {"artifact", "version", "stamp"}

@@ -27,6 +27,8 @@ from pipelines.io.provenance import results_version
 from pipelines.video.frame_store import FrameStore
 from tests.contract.files import FILES, examples
 
+pytestmark = pytest.mark.slow
+
 GOLDEN = Path(__file__).with_name("golden_results.json")
 SKETCH_SIZE = 8
 # Largest relative change of an array's norm, and of its values. Between AVX-512 and kernels without

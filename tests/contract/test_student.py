@@ -21,6 +21,8 @@ from pipelines.student.export_student import inverse_temperature
 from tests.workflow.test_installed import borrow
 from tests.workflow.workspace import REPOSITORY
 
+pytestmark = pytest.mark.slow
+
 STUDENT = "results/smoke_student"
 
 

@@ -23,7 +23,7 @@ from pipelines.training.tasks import Classification
 from tests.compiler import needs_compiler
 from tests.joint_objectives import OBJECTIVES, found_by
 
-pytestmark = pytest.mark.numerics
+pytestmark = [pytest.mark.numerics, pytest.mark.slow]
 
 FLOW = """
 from pipelines.flow.tvl1 import Tvl1Solver

@@ -39,6 +39,7 @@ MISTAKES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES.values(), ids=MISTAKES)
 def test_a_planted_mistake_fails_only_on_the_gpu(mistake):
     mistake(torch.ones(4, 4))

@@ -38,6 +38,7 @@ if torch.cuda.is_available():  # The simulated GPU is no accelerator.
 pytestmark = [
     pytest.mark.gpu,
     pytest.mark.skipif(GPU is None, reason="no GPU in this machine"),
+    pytest.mark.slow,
 ]
 
 

@@ -6,6 +6,7 @@ import torch
 from tests.joint_objectives import OBJECTIVES, found_by
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("objective", OBJECTIVES)
 def test_weights_banks_and_queues_are_those_of_whole_batches(tiny_dataset, baseline, objective):
     whole, split = (

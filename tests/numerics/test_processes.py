@@ -8,6 +8,8 @@ import torch
 from tests.joint_objectives import HELD, NUM_STEPS, OBJECTIVES, VIDEOS
 from tests.two_processes import NUM_PROCESSES, launch
 
+pytestmark = pytest.mark.slow
+
 # Sums over samples are taken in another order; four steps let float32 drift no further.
 TOLERANCE = {"rtol": 2e-4, "atol": 2e-5}
 # What each objective keeps beside its network, equal on all processes after every step.

@@ -11,7 +11,7 @@ from tests.commands import run_command
 from tests.joint_objectives import OBJECTIVES, KilledError, found_by
 from tests.tiny_dataset import RECIPE, SPLIT, TinyDataset
 
-pytestmark = pytest.mark.numerics
+pytestmark = [pytest.mark.numerics, pytest.mark.slow]
 
 OPTIMIZERS = [
     RECIPE["optimizer"],

@@ -6,11 +6,14 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.simulated_cuda.machines import with_gpus
 
 HERE = Path(__file__).parent
 
 
+@pytest.mark.slow
 def test_the_numerics_of_a_gpu_pass_on_the_simulated_one(tmp_path):
     files = HERE / "test_gpu.py", HERE / "test_cuda_errors.py"
     options = "-q", "-p", "no:cacheprovider", "--basetemp", tmp_path

@@ -22,7 +22,7 @@ import pandas as pd
 import psutil
 import pytest
 
-pytestmark = [pytest.mark.portable, pytest.mark.workflow]
+pytestmark = [pytest.mark.portable, pytest.mark.workflow, pytest.mark.slow]
 
 MOTION = shutil.which("motion", path=sysconfig.get_path("scripts"))
 FPS = 10

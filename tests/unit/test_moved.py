@@ -31,6 +31,7 @@ def test_every_module_that_has_another_name_is_there():
             assert importlib.util.find_spec(f"pipelines.{name}"), former
 
 
+@pytest.mark.slow
 def test_commands_run_by_their_former_name():
     command = [sys.executable, "-m", "pipelines.frames.decode_frames", "--help"]
     answer = subprocess.run(command, capture_output=True, text=True, check=True)

@@ -4,9 +4,12 @@ import os
 import time
 
 import pandas as pd
+import pytest
 
 from pipelines.data.manifest import shard_of
 from tests.workflow.conftest import GOOD, MINE_STAGES
+
+pytestmark = pytest.mark.slow
 
 PROBED = {
     "mine/corrupt": "unreadable",

@@ -11,6 +11,8 @@ from pipelines.settings.sections import merged
 from tests.papers import write_papers_datasets
 from tests.workflow.workspace import REPOSITORY, Workspace
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def work(tmp_path_factory):

@@ -6,6 +6,8 @@ import pytest
 from tests.encoders import write_encoder
 from tests.workflow.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 CLIPS = ("hug/a", "hug/b", "hug/c", "kick/d", "kick/e", "kick/f")
 
 

@@ -79,6 +79,7 @@ def test_every_job_keeps_its_address(workspace, make_video, name):
     assert lines == path.read_text().splitlines()
 
 
+@pytest.mark.slow
 def test_thirty_clips_take_ten_jobs_at_most(workspace, make_video):
     work = workspace(
         datasets={"mine": {"root": "clips"}}, targets={"mine": {"final_labels": "all"}}
@@ -92,6 +93,7 @@ def test_thirty_clips_take_ten_jobs_at_most(workspace, make_video):
     assert len(rules) <= 10
 
 
+@pytest.mark.slow
 def test_the_picture_of_the_stages_is_that_of_the_workflow(workspace):
     files = "results/smoke_table5.csv", "results/smoke.html"
     work = workspace(targets={"smoke": {"compare": ["motion_and_looks"]}}, presets={"smoke": LOOKS})

@@ -22,6 +22,8 @@ from tests.workflow.conftest import once
 from tests.workflow.test_recordings import write_days
 from tests.workflow.workspace import REPOSITORY, Workspace, environment
 
+pytestmark = pytest.mark.slow
+
 PROFILE = "--workflow-profile", str(REPOSITORY / "workflow/profiles/1_gpu"), "--cores", "2"
 PROTOCOLS = yaml.safe_load((REPOSITORY / "workflow/protocols.yaml").read_text())
 RECIPES = [*yaml.safe_load((REPOSITORY / "workflow/presets/paper.yaml").read_text())["pretraining"]]

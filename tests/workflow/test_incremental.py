@@ -132,6 +132,7 @@ def test_changing_a_rate_back_trains_nothing_and_the_other_results_can_be_cleane
     assert all(path.exists() for path in work.folder.glob("results/**/*.pt"))
 
 
+@pytest.mark.slow
 def test_a_documented_path_follows_the_settings(mine, tmp_path):
     work, index = mine.copy(tmp_path / "work"), MINE_STAGES[1]
     first = (work.folder / index).resolve()
@@ -145,6 +146,7 @@ def test_a_documented_path_follows_the_settings(mine, tmp_path):
     assert (work.folder / index).resolve() == first
 
 
+@pytest.mark.slow
 def test_clips_that_need_larger_frames_are_cut_from_frames_of_their_own(smoke):
     # The crops are larger than all other stored frames.
     larger = {"frame_size": [64, 80], "crop_px": 56, "num_frames": 8}
@@ -171,6 +173,7 @@ def test_clips_that_need_larger_frames_are_cut_from_frames_of_their_own(smoke):
     assert not {"extract_flow", "train_teacher", "assign_pseudolabels"} & counts.keys()
 
 
+@pytest.mark.slow
 def test_comments_and_key_order_rerun_nothing(smoke, tmp_path):
     # An overlay in which every key of the config stands in reverse order, and no comment.
     config = yaml.safe_load((smoke.folder / "config.yaml").read_text())
@@ -211,6 +214,7 @@ def annotated(mine, tmp_path):
     return work, planned
 
 
+@pytest.mark.slow
 def test_an_edit_of_one_split_trains_nothing_of_another(annotated):
     work, planned = annotated
     teacher = "results/training/teacher/smoke/mine.split1.rgb.seed0/model.pt"
@@ -229,6 +233,7 @@ def test_an_edit_of_one_split_trains_nothing_of_another(annotated):
     assert planned(files, ("jump,g", "run,g")) == [manifest, *repeated]
 
 
+@pytest.mark.slow
 def test_moved_videos_rerun_nothing(mine, tmp_path):
     work = mine.copy(tmp_path / "work")
     (work.folder / "videos").rename(work.folder / "disk")
@@ -236,12 +241,14 @@ def test_moved_videos_rerun_nothing(mine, tmp_path):
     assert work.plan(*MINE_STAGES, overlay={"datasets": {"mine": {"root": "disk"}}}) == []
 
 
+@pytest.mark.slow
 def test_another_spelling_of_a_root_reruns_nothing(mine):
     overlay = {"datasets": {"mine": {"root": f"{mine.folder}/videos//"}}}
 
     assert mine.plan(*MINE_STAGES, overlay=overlay) == []
 
 
+@pytest.mark.slow
 def test_another_release_and_commit_rerun_nothing(smoke, tmp_path):
     code = copied_code(tmp_path / "code")
     with (code / "pipelines/io/version.py").open("a") as file:
@@ -251,6 +258,7 @@ def test_another_release_and_commit_rerun_nothing(smoke, tmp_path):
     assert type(smoke)(smoke.folder, code, smoke.base).plan(TABLE) == []
 
 
+@pytest.mark.slow
 def test_a_raised_version_reruns_its_command_and_what_follows(smoke, tmp_path):
     assert with_raised_version(smoke, tmp_path).counts(TABLE) == CLUSTERED
 
@@ -263,6 +271,7 @@ def with_raised_version(smoke, tmp_path):
     return type(smoke)(smoke.folder, code, smoke.base)
 
 
+@pytest.mark.slow
 def test_a_frozen_run_makes_what_is_missing_and_lists_what_is_stale(smoke, tmp_path):
     edited = with_raised_version(smoke, tmp_path)
     overlay = in_preset("evaluation.methods.mers.dropout", 0.123)

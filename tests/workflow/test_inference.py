@@ -8,6 +8,8 @@ import pytest
 from pipelines import load_model
 from pipelines.evaluation.prediction_store import read_predictions
 
+pytestmark = pytest.mark.slow
+
 RUN = "results/evaluation/smoke/random/split1/seed0"
 TABLE = "results/predictions/smoke/demo_smoke.csv"
 COMPARED = {"targets": {"smoke": {"compare": ["random"]}}}

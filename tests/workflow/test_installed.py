@@ -29,6 +29,8 @@ from tests.encoders import write_encoder
 from tests.unit.inference.conftest import build_parts
 from tests.workflow.workspace import CODE, REPOSITORY
 
+pytestmark = pytest.mark.slow
+
 
 def needed(requirement: str, seen: set[str]) -> Iterator[importlib.metadata.Distribution]:
     """The installed distributions that pip would bring for a requirement; each once."""

@@ -18,6 +18,8 @@ import torch
 from tests.workflow.conftest import once
 from tests.workflow.workspace import Workspace, environment
 
+pytestmark = pytest.mark.slow
+
 TABLE = "results/smoke_table5.csv"
 ROWS = "results/evaluation/smoke"
 # Its job takes long enough to be stopped.

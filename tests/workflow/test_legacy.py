@@ -5,6 +5,8 @@ import pytest
 from tests.releases.make_project import HERE
 from tests.workflow.test_releases import unpacked
 
+pytestmark = pytest.mark.slow
+
 TABLE = "results/smoke_table5.csv"
 MODEL = "results/evaluation/smoke/mers/split1/seed0/model.pt"
 OTHER_RATE = {"presets": {"smoke": {"evaluation": {"methods": {"mers": {"dropout": 0.123}}}}}}

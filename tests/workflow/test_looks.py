@@ -7,6 +7,8 @@ from pipelines.features.appearance import read_encoder
 from tests.encoders import write_encoder
 from tests.workflow.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 CLIPS = ("hug/a", "hug/b", "hug/c", "kick/d", "kick/e", "kick/f")
 METHODS = ["motion_and_looks", "motion_similarity"]
 

@@ -7,6 +7,8 @@ import pytest
 
 from tests.workflow.conftest import MINE_STAGES
 
+pytestmark = pytest.mark.slow
+
 ANOTHER_SIZE = {"presets": {"smoke": {"frames": {"size": [32, 44]}}}}
 TINY = {"num_train_per_class": 1, "num_test_per_class": 1, "num_unlabelled": 0, "num_frames": 2}
 

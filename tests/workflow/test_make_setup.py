@@ -26,7 +26,7 @@ def update(folder, torch_version):
     return {word.partition("==")[0] for word in (folder / "calls").read_text().split()}
 
 
-pytestmark = pytest.mark.skipif(not shutil.which("make"), reason="needs make")
+pytestmark = [pytest.mark.skipif(not shutil.which("make"), reason="needs make"), pytest.mark.slow]
 
 
 def test_the_pinned_pytorch_is_updated(tmp_path):

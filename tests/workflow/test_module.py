@@ -5,7 +5,7 @@ import pytest
 from tests.workflow.forked import REPOSITORY
 from tests.workflow.workspace import Workspace
 
-pytestmark = pytest.mark.workflow
+pytestmark = [pytest.mark.workflow, pytest.mark.slow]
 
 IMPORTING = """
 rule all:

@@ -7,6 +7,8 @@ import pytest
 
 from tests.workflow.workspace import REPOSITORY
 
+pytestmark = pytest.mark.slow
+
 MODEL = "results/evaluation/smoke/random/split1/seed0/model.pt"
 SNAKEMAKE = ("snakemake", "--snakefile", str(REPOSITORY / "workflow/Snakefile"))
 MOTION = ("pipelines.cli.main", "make")

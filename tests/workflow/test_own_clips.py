@@ -7,6 +7,8 @@ import pytest
 
 from tests.films import greys, turn_upside_down, write_film
 
+pytestmark = pytest.mark.slow
+
 CLIPS = {"datasets": {"mine": {"root": "clips"}}}
 POOL = {
     "datasets": CLIPS["datasets"] | {"pool": {"root": "pool", "labels": "none"}},

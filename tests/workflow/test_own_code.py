@@ -15,6 +15,8 @@ from pipelines.training.history_store import read_history
 from tests.own_code import NET, OBJECTIVE
 from tests.workflow.workspace import REPOSITORY, environment
 
+pytestmark = pytest.mark.slow
+
 RUN = "results/evaluation/smoke/mine/split1/seed0"
 PRETRAINED = "results/pretraining/smoke/mine/demo_smoke.split1/seed0/model.pt"
 RECIPE = {"objective": "flow.py:Flow", "reads": ["rgb", "flow"]}

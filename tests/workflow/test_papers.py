@@ -8,6 +8,8 @@ from pipelines.io.command import filled
 from tests.papers import write_papers_datasets
 from tests.workflow.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 KINETICS = 234_619
 
 

@@ -4,10 +4,14 @@ import subprocess
 import sys
 from collections import Counter
 
+import pytest
+
 from pipelines.costs.build_plan import BuildPlan
 from pipelines.costs.estimates import datasets_of, estimate
 from pipelines.io.command import filled
 from tests.workflow.workspace import REPOSITORY, environment, write_ucf101
+
+pytestmark = pytest.mark.slow
 
 # These rules have run by the time a plan is made.
 MANIFESTS = ("generate_demo", "probe_videos", "build_manifest", "select_split")

@@ -15,6 +15,8 @@ from tests.pose_recordings import (
     write_simba_project,
 )
 
+pytestmark = pytest.mark.slow
+
 RATE = f"video,fps\n,{FPS}\n"
 
 

@@ -29,6 +29,7 @@ def shown_commands(program: str) -> list[list[str]]:
     return [command[1:] for command in commands if command[:1] == [program]]
 
 
+@pytest.mark.slow
 def test_snakemake_commands_can_be_given(workspace):
     (demo, *_) = [
         command for command in shown_commands("snakemake") if "results/demo_table5.csv" in command
@@ -40,6 +41,7 @@ def test_snakemake_commands_can_be_given(workspace):
     assert "build_table" in answer.stdout
 
 
+@pytest.mark.slow
 def test_the_demo_measures_every_implemented_row(workspace):
     example = yaml.safe_load((REPOSITORY / "docs/examples/demo_table5.yaml").read_text())
 
@@ -76,6 +78,7 @@ def test_motion_commands_can_be_given():
             build_parser().parse_args(command)
 
 
+@pytest.mark.slow
 @pytest.mark.workflow
 def test_the_python_examples_run(tmp_path):
     """They get smaller videos than the tutorials', under the same names."""

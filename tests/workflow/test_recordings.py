@@ -33,6 +33,7 @@ def write_recording(path, start, end):
         container.mux(stream.encode())
 
 
+@pytest.mark.slow
 def test_a_detector_is_trained_and_finds_events_in_a_new_recording(workspace):
     work = workspace(datasets={"days": {"root": "days", "fully_marked": True}})
     rows = ["video,start,end,label"]
@@ -85,6 +86,20 @@ def write_days(folder):
     return {"datasets": datasets, "presets": {"cpu": {"looks": ""}}}
 
 
+def test_motion_train_and_find_need_no_configuration(workspace):
+    work = workspace()
+    write_days(work.folder)
+
+    for command in "train days", "find results/days_model new -o events.csv":
+        answer = work.execute(["pipelines.cli.main", *command.split()])
+        assert answer.returncode == 0, answer.stdout
+
+    with (work.folder / "events.csv").open() as table:
+        (event,) = csv.DictReader(table)
+    assert (float(event["start"]), float(event["end"])) == pytest.approx((5, 10), abs=0.8)
+
+
+@pytest.mark.slow
 def test_the_workflow_and_motion_find_share_features(tmp_path):
     code = copied_code(tmp_path / "code")
     folder = Workspace.create(tmp_path / "work", {}).folder
@@ -128,6 +143,7 @@ def test_the_workflow_and_motion_find_share_features(tmp_path):
     assert len(stored()) == len(before) + 2
 
 
+@pytest.mark.slow
 def test_reports_and_tables_name_the_recordings_that_they_lack(workspace):
     folder = workspace().folder
     work = workspace(**write_days(folder))
@@ -163,6 +179,7 @@ def test_reports_and_tables_name_the_recordings_that_they_lack(workspace):
     assert not work.counts(table)
 
 
+@pytest.mark.slow
 def test_a_finished_model_keeps_the_time_step_of_its_release_unless_forced(tmp_path):
     earlier, folder = copied_code(tmp_path / "code"), Workspace.create(tmp_path / "work", {}).folder
     with (earlier / "pipelines/features/step_settings.py").open("a") as module:
@@ -175,6 +192,7 @@ def test_a_finished_model_keeps_the_time_step_of_its_release_unless_forced(tmp_p
     assert work.counts(table, "--forcerun", "learn_events")["extract_steps"] == 3
 
 
+@pytest.mark.slow
 def test_forced_training_notices_damaged_features_and_accepts_copies(workspace):
     folder = workspace().folder
     work = workspace(**write_days(folder))
@@ -193,6 +211,7 @@ def test_forced_training_notices_damaged_features_and_accepts_copies(workspace):
     assert intact.stat().st_mtime_ns == time
 
 
+@pytest.mark.slow
 def test_events_after_the_end_are_refused_before_any_job(workspace):
     work = workspace()
     config = write_days(work.folder)
@@ -205,6 +224,7 @@ def test_events_after_the_end_are_refused_before_any_job(workspace):
     assert "400" in answer.stdout
 
 
+@pytest.mark.slow
 def test_planning_names_gaps_and_an_export_that_omits_a_video(workspace):
     work = workspace(datasets={"mine": {"root": "study"}})
     rows = ["Observation id,Media file,Total length,Subject,Behavior,Start (s),Stop (s)"]

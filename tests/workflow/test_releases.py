@@ -16,6 +16,8 @@ from pipelines.io.provenance import NAME
 from tests.releases.make_project import ANSWERS, HERE, reports_and_models
 from tests.workflow.workspace import REPOSITORY, Workspace
 
+pytestmark = pytest.mark.slow
+
 RELEASES = sorted(path.name.removesuffix(".tar.xz") for path in HERE.glob("*.tar.xz"))
 # Probabilities of events are stored with three decimals.
 TOLERANCE = 2e-3

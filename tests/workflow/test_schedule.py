@@ -12,6 +12,8 @@ import yaml
 from tests.simulated_cuda.machines import with_gpus
 from tests.workflow.workspace import REPOSITORY, environment
 
+pytestmark = pytest.mark.slow
+
 RANDOM = "results/evaluation/smoke/random/split1/seed0/model.pt"
 
 

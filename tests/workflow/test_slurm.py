@@ -22,6 +22,8 @@ from tests.workflow.slurm_cluster import obstacle, running_cluster, wait_until
 from tests.workflow.test_recordings import write_days
 from tests.workflow.workspace import REPOSITORY, TIMEOUT_SECONDS, Workspace, environment
 
+pytestmark = pytest.mark.slow
+
 TABLE = "results/smoke_table5.csv"
 EVENTS = "results/events/days/new.csv"
 FINETUNE = "pipelines.training.finetune"
@@ -185,7 +187,6 @@ def has_steps(work):
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_table_is_that_of_the_local_run(finished):
     for name in (TABLE, TABLE.replace(".csv", ".md")):
         ours, wanted = (folder / name for folder in (finished.work, finished.local))
@@ -193,7 +194,6 @@ def test_table_is_that_of_the_local_run(finished):
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_a_training_resumes_after_a_preemption_and_a_dead_node(finished):
     assert finished.states[finished.killed].startswith("down")
     assert "PREEMPTED" in finished.log
@@ -202,7 +202,6 @@ def test_a_training_resumes_after_a_preemption_and_a_dead_node(finished):
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_jobs_get_the_partition_time_limit_and_cores_that_fit(finished):
     fields = "Partition", "TimeLimit", "CPUs/Task"
 
@@ -215,14 +214,12 @@ def test_jobs_get_the_partition_time_limit_and_cores_that_fit(finished):
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_a_refusal_is_told_in_slurms_words(finished):
     assert "Memory specification can not be satisfied" in finished.refused
     assert "is not a file" not in finished.refused  # That is in the log of the run before.
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_a_failed_job_is_told_with_its_part_log_and_reason(finished):
     text = finished.failed["stdout"]
 
@@ -233,7 +230,6 @@ def test_a_failed_job_is_told_with_its_part_log_and_reason(finished):
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_each_recording_is_a_job_and_the_new_one_is_searched(finished):
     folder = finished.recordings
     assert (folder / EVENTS).exists(), finished.searched
@@ -247,7 +243,6 @@ def test_each_recording_is_a_job_and_the_new_one_is_searched(finished):
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_time_limits_use_no_retry_and_no_more_memory_while_a_training_progresses(finished):
     *attempts, _ = finished.limited["jobs"]
 
@@ -257,7 +252,6 @@ def test_time_limits_use_no_retry_and_no_more_memory_while_a_training_progresses
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_a_training_of_one_process_resumes_on_two_nodes(finished):
     state, _, num_nodes, gpus = finished.limited["jobs"][-1]
 
@@ -267,7 +261,6 @@ def test_a_training_of_one_process_resumes_on_two_nodes(finished):
 
 
 @needs_slurm
-@pytest.mark.slow
 def test_a_job_with_an_unusable_gpu_fails_instead_of_taking_the_cpu(finished):
     assert "1 job failed" in finished.unusable
     assert "Tesla V100" in finished.unusable

@@ -14,6 +14,8 @@ from tests.simulated_cuda.machines import with_gpus
 from tests.workflow.test_recordings import write_days
 from tests.workflow.workspace import REPOSITORY, environment, write_ucf101
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = (
     *("--workflow-profile", str(REPOSITORY / "workflow/profiles/slurm")),
     *("--slurm-init-seconds-before-status-checks", "1", "--seconds-between-status-checks", "1"),
@@ -163,7 +165,6 @@ def check_golden(name, rows):
     assert rows == table[name]
 
 
-@pytest.mark.slow
 def test_what_sbatch_receives_for_each_kind_of_job(submit):
     tables = ["table5", "modist_table2", "mosi_table1", "idt_table1"]
     files = [f"results/ucf101_{table}.csv" for table in tables]
@@ -174,7 +175,6 @@ def test_what_sbatch_receives_for_each_kind_of_job(submit):
     check_golden("each kind of job", submit(files, {})[0])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("compute", "login_cores", "login_gpus"),
     [
@@ -195,7 +195,6 @@ def test_requests_follow_compute_and_not_the_login_node(submit, compute, login_c
     check_golden(compute, rows)
 
 
-@pytest.mark.slow
 def test_a_limit_that_cuts_the_loaders_cores_gets_a_warning(submit):
     _, output = submit([MOTIONFIT], {}, "--cores", "2")
 

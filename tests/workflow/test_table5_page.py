@@ -4,6 +4,9 @@ import html
 import re
 
 import pandas as pd
+import pytest
+
+pytestmark = pytest.mark.slow
 
 PAGE = "results/smoke_table5.html"
 

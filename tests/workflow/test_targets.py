@@ -8,6 +8,8 @@ import pytest
 
 from tests.workflow.workspace import REPOSITORY, write_ucf101
 
+pytestmark = pytest.mark.slow
+
 # The table of encoders needs a published encoder; test_encoders.py makes a small one.
 TABLES = sorted(
     path.stem

@@ -1,6 +1,9 @@
 """Snakemake renders a report of the workflow."""
 
+import pytest
 
+
+@pytest.mark.slow
 def test_report_holds_the_table(smoke, tmp_path):
     page = tmp_path / "report.html"
 

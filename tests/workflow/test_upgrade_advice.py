@@ -4,10 +4,13 @@ import json
 import os
 
 import pandas as pd
+import pytest
 
 from pipelines.io.atomic import digest_of
 from tests.pose_recordings import FPS, write_annotated
 from tests.workflow.test_recordings import write_recording
+
+pytestmark = pytest.mark.slow
 
 CLIPS = ("hug/a", "hug/b", "hug/c", "kick/d", "kick/e", "kick/f")
 

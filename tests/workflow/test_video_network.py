@@ -19,6 +19,8 @@ from pipelines.settings.datasets import CsvOptions
 from tests.films import greys, write_film
 from tests.workflow.test_recordings import write_days
 
+pytestmark = pytest.mark.slow
+
 
 def learn_with_a_fixed_weight(monkeypatch):
     monkeypatch.setattr(fit_with_video_network, "WEIGHTS", (0.75,))

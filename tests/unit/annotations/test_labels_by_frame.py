@@ -129,6 +129,7 @@ def read_bouts(path):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", BY_FRAME + LOGS)
 @settings(max_examples=12)
 @given(

@@ -120,6 +120,7 @@ def write_elan(path, session):
     ElementTree.ElementTree(document).write(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "write", "max_videos"),
     [
@@ -154,6 +155,7 @@ def in_frames(session):
         yield session.videos[video], first, max(first + 1, end * FPS // 1000), label
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["a.json", "min.json", "a.csv"])
 def test_label_studio_counts_frames_from_1(tmp_path, name):
     @settings(max_examples=50)

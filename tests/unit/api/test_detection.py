@@ -20,6 +20,7 @@ from tests.systems.test_own_videos import write_video
 pytestmark = pytest.mark.portable
 
 
+@pytest.mark.slow
 def test_the_table_equals_the_file(model):
     events = find_events(load_model(model), [Path("new")], "events.csv")
 
@@ -28,6 +29,7 @@ def test_the_table_equals_the_file(model):
     assert events.attrs["files"] == ["events.csv", "events_budget.csv", "events_budget.html"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["csv", "boris", "eaf", "json"])
 def test_an_unusable_recording_is_named_everywhere_and_counts_nowhere(model, ending, caplog):
     Path("new/broken.avi").write_bytes(b"no video")
@@ -51,6 +53,7 @@ def test_an_unusable_recording_is_named_everywhere_and_counts_nowhere(model, end
         assert "label nothing" not in caplog.text
 
 
+@pytest.mark.slow
 def test_a_skipped_recording_is_not_replaced_by_another_in_a_comparison(model):
     Path("new/b.avi").write_bytes(b"no video")
     observer = pd.DataFrame({"video": ["b.avi"], "start": 1, "end": 2, "label": "jump"})
@@ -59,6 +62,7 @@ def test_a_skipped_recording_is_not_replaced_by_another_in_a_comparison(model):
         agreement(observer, find_events(model, "new"))
 
 
+@pytest.mark.slow
 def test_a_dropout_has_no_events_and_is_not_observed(model, caplog):
     numbers = [*range(40), *range(340, 380)]
     write_moving_square(Path("night.mp4"), numbers, numbers)
@@ -71,6 +75,7 @@ def test_a_dropout_has_no_events_and_is_not_observed(model, caplog):
     assert "pauses.txt" in caplog.text
 
 
+@pytest.mark.slow
 def test_the_same_command_adds_a_repaired_recording(model):
     Path("new/c.avi").write_bytes(b"no video")
     find_events(model, "new", "events.csv")
@@ -82,6 +87,7 @@ def test_the_same_command_adds_a_repaired_recording(model):
     assert ([*budget["events"]], budget.attrs["skipped"]) == ([1, 0, 1], {})
 
 
+@pytest.mark.slow
 def test_unusable_tracks_and_unseen_animals_are_not_counted_as_without_events(model, caplog):
     def write_boxes(name, box_of):
         shutil.copy("new/a.avi", f"cages/{name}.avi")
@@ -111,6 +117,7 @@ def test_unusable_tracks_and_unseen_animals_are_not_counted_as_without_events(mo
     assert agreement(observer, events).attrs["seconds"] == 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["a_boxes.csv", "a_tracks.csv"])
 def test_a_failing_drive_is_not_blamed_on_the_tracks(model, monkeypatch, name):
     Path("new", name).write_text("frame,subject,x,y\n0,ann,30,30\n")
@@ -126,6 +133,7 @@ def test_a_failing_drive_is_not_blamed_on_the_tracks(model, monkeypatch, name):
         find_events(model.with_name("each"), "new")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("out", ["events.csv", "events.eaf"])
 def test_a_recording_counts_once_under_any_name(model, out):
     os.link("new/a.avi", "link.avi")
@@ -137,6 +145,7 @@ def test_a_recording_counts_once_under_any_name(model, out):
     assert len(pd.read_csv("events_budget.csv")) == 2
 
 
+@pytest.mark.slow
 def test_an_event_ends_with_its_video(model):
     noise = np.random.default_rng(0).integers(0, 90, (60, 80, 3), dtype=np.uint8)
     frames = np.repeat(noise[None], 66, axis=0)
@@ -151,6 +160,7 @@ def test_an_event_ends_with_its_video(model):
     assert events["end"].max() == pd.read_csv("events.csv")["end"].max() == 5.5
 
 
+@pytest.mark.slow
 def test_a_small_or_flickering_video_gets_a_warning(model, caplog):
     noise = np.random.default_rng(0).integers(0, 90, (60, 80, 3), dtype=np.uint8)
     write_film(Path("new/c.mp4"), np.stack([noise[:24, :32]] * 20), fps=10)
@@ -174,6 +184,7 @@ def interrupt_at(monkeypatch, video, error):
     monkeypatch.setattr(searching, "search_recording", failing)
 
 
+@pytest.mark.slow
 def test_a_failure_of_the_machine_writes_nothing_and_the_search_resumes(model, monkeypatch):
     with monkeypatch.context() as patch:
         interrupt_at(patch, "b.avi", MachineError("killed"))
@@ -185,6 +196,7 @@ def test_a_failure_of_the_machine_writes_nothing_and_the_search_resumes(model, m
     assert len(find_events(model, "new", "events.csv").attrs["recordings"]) == 2
 
 
+@pytest.mark.slow
 def test_the_journal_of_another_search_does_not_expose_corrections(model, monkeypatch):
     find_events(model, "new", "o.eaf")
     corrected = Path("o_a.eaf").read_bytes().replace(b"jump", b"hop")
@@ -201,6 +213,7 @@ def test_the_journal_of_another_search_does_not_expose_corrections(model, monkey
     assert Path("o_a.eaf").read_bytes() == corrected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["e.csv", "e_budget.csv", "e_budget.html"])
 @pytest.mark.parametrize("when", ["before", "after a search", "during the search"])
 def test_other_and_edited_files_are_not_overwritten(model, monkeypatch, name, when):
@@ -222,6 +235,7 @@ def test_other_and_edited_files_are_not_overwritten(model, monkeypatch, name, wh
     assert path.read_bytes().endswith(b"mine\n")
 
 
+@pytest.mark.slow
 def test_the_events_of_another_search_are_not_overwritten(model):
     find_events(model, "new/a.avi", "e.csv")
     before = Path("e.csv").read_bytes()
@@ -235,6 +249,7 @@ def test_the_events_of_another_search_are_not_overwritten(model):
     assert Path("e.csv").read_bytes() == before
 
 
+@pytest.mark.slow
 def test_a_script_needs_no_main_guard(model):
     Path("script.py").write_text(
         "from pipelines import find_events\n"

@@ -93,6 +93,7 @@ EDITS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("detections", "edit", "expected", "named"), EDITS.values(), ids=EDITS)
 def test_the_budget_follows_the_events(budget_after, caplog, detections, edit, expected, named):
     assert jumps(budget_after(detections, edit)) == expected
@@ -127,6 +128,7 @@ def test_animals_can_be_renamed_in_boris():
     assert jumps(time_budget(path)) == "aM1 aN1 bM1 bN0 cM0 cN0"
 
 
+@pytest.mark.slow
 def test_lost_metadata_are_reported(model, caplog):
     events = events_frame(ALONE)
     events.to_csv("corrected.csv", index=False)

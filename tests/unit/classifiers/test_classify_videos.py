@@ -14,6 +14,7 @@ from pipelines.settings.training import LabelsConfig, ValidationConfig
 FACTS = (0, 1.0, 12.0, 24, 32, 12, 9, "checksum")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("budget", [None, 2])
 def test_clips_beyond_the_budget_are_unlabelled_data_but_copies_of_test_clips_are_not(
     tmp_path, monkeypatch, budget

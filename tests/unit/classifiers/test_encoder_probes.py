@@ -1,4 +1,5 @@
 import numpy as np
+import pytest
 
 from pipelines.classifiers.encoder_probes import AttentiveProbe, LinearProbe
 from pipelines.classifiers.feature_classifier import TrainingVideos
@@ -17,6 +18,7 @@ def videos(num, seed):
     return features.astype(np.float16), labels
 
 
+@pytest.mark.slow
 def test_attention_finds_the_place_that_matters():
     train, labels = videos(120, seed=0)
     test, expected = videos(100, seed=1)

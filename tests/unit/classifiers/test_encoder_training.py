@@ -47,6 +47,7 @@ def moved(first, second):
     }
 
 
+@pytest.mark.slow
 def test_an_encoder_is_continued_on_pseudo_labels_and_fine_tuned(train, encoder, tiny_dataset):
     slow_start = {"optimizer": OPTIMIZER | {"layer_decay": 0.1}}
     labels = {"pseudolabels": tiny_dataset.pseudolabels}

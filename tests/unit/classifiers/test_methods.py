@@ -26,6 +26,7 @@ def volumes_of(directions, per_class=6, seed=0):
     return np.array(volumes, np.float32), np.array(labels), groups
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", sorted([*MOTION_CLASSIFIERS, *PROBES]))
 def test_learns_and_comes_back_from_its_arrays(method):
     volumes, labels, groups = volumes_of([RIGHT, DOWN, LEFT])

@@ -24,6 +24,7 @@ def seen(per_class, moves, looks, seed):
     return volumes, features, labels, [str(number) for number in range(len(labels))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("moves", "looks"), [(True, False), (False, True), (True, True)])
 def test_motion_or_appearance_alone_can_separate_the_classes(moves, looks):
     volumes, features, labels, groups = seen(8, moves, looks, 0)
@@ -108,6 +109,7 @@ def test_a_probe_of_mean_and_deviation_alone_keeps_its_answers():
     np.testing.assert_allclose(score.familiarity, probe.logits(summaries[0]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_any_few_clips_of_any_few_recordings_give_a_model(seed):
     rng = np.random.default_rng(seed)
@@ -134,6 +136,7 @@ def test_looks_that_only_guess_stay_out():
     assert not is_at_chance(better, labels)
 
 
+@pytest.mark.slow
 def test_answers_are_as_sure_as_they_are_right():
     training, asked = seen(20, False, 0.25, 0), seen(60, False, 0.25, 1)
 

@@ -96,6 +96,7 @@ def test_mirror_images_are_told_apart_where_they_are_classes():
     assert accuracy(classifier, *clips(directions, 10, seed=1)) == 1
 
 
+@pytest.mark.slow
 def test_places_that_move_in_all_directions_are_a_class():
     # Wherever they are, and whatever the directions.
     rng = np.random.default_rng(0)
@@ -110,6 +111,7 @@ def test_places_that_move_in_all_directions_are_a_class():
     assert accuracy(SimilarityClassifier.fit(training), volumes[10:], labels[10:]) > 0.95
 
 
+@pytest.mark.slow
 def test_classes_are_told_by_the_moving_part_where_the_whole_picture_says_nothing():
     parts, labels = clips([(RIGHT, UP), (DOWN, DOWN)], 16)
     wholes = np.random.default_rng(1).exponential(1, parts.shape).astype(np.float32)
@@ -169,6 +171,7 @@ def test_known_matches_are_not_computed_again(monkeypatch):
         np.testing.assert_allclose(arrays[name], array, atol=1e-4)
 
 
+@pytest.mark.slow
 def test_unlabelled_clips_help_and_unrelated_ones_do_no_harm():
     volumes, labels = hidden_clips(3, seed=0)
     pool, _ = hidden_clips(20, seed=1)
@@ -200,6 +203,7 @@ def test_unlabelled_clips_may_be_of_one_class_alone():
     assert accuracy(SimilarityClassifier.fit(training), rest, np.zeros(12)) > 0.5
 
 
+@pytest.mark.slow
 def test_unlabelled_clips_are_answered_no_surer_than_new_ones():
     volumes, labels = hidden_clips(3, seed=0)
     pool, new = hidden_clips(15, seed=1)[0], hidden_clips(15, seed=2)[0]
@@ -215,6 +219,7 @@ def test_unlabelled_clips_are_answered_no_surer_than_new_ones():
     assert certainty(self_confirming, pool) > 1.5 * certainty(classifier, new)
 
 
+@pytest.mark.slow
 def test_learning_from_guesses_does_not_make_scores_larger():
     volumes, labels = hidden_clips(3, seed=0)
     pool, new = hidden_clips(15, seed=1)[0], hidden_clips(15, seed=2)[0]
@@ -238,6 +243,7 @@ def test_a_class_of_one_recording_is_not_held_against_the_model():
     assert np.isnan(logits[6]).all()
 
 
+@pytest.mark.slow
 def test_clips_of_another_class_are_unfamiliar_although_unlabelled_ones_show_it():
     directions, foreign = [(RIGHT, UP), (DOWN, DOWN), (UP, LEFT)], [(RIGHT, DOWN)]
     volumes, labels = clips(directions, 8)
@@ -264,6 +270,7 @@ def test_the_first_clips_of_every_class_come_before_the_second_ones():
     assert sorted(labels[places]) == [-1, -1, 0, 0, 0, 2, 2, 2]
 
 
+@pytest.mark.slow
 def test_held_out_clips_are_guessed_where_nothing_tells_classes():
     rng, right = np.random.default_rng(0), []
     truth, groups = np.eye(2)[np.arange(20) % 2], np.array(names(range(20)))

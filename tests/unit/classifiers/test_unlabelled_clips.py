@@ -79,6 +79,7 @@ def test_a_recording_is_known_by_group_pattern_folder_or_scene_whatever_else_is_
     assert {key for key in POOL if not screen([key], *rest).excluded} == KEPT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("selected", ["motion_similarity", "motion_histogram"])
 def test_the_teacher_is_the_selected_model_and_labels_more_clips_than_it_trained_on(selected):
     classify_videos.main(classify_videos.ClassifyVideos(**arguments(method=selected)))

@@ -17,6 +17,7 @@ def test_help_needs_no_pytorch_and_no_numpy():
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
+@pytest.mark.slow
 def test_loading_a_model_needs_no_slow_imports():
     code = "import sys, pipelines.inference.model_folder; print(*sys.modules)"
 

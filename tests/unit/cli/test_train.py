@@ -33,6 +33,7 @@ def read(name):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("folder", "name"),
     [
@@ -203,6 +204,7 @@ def test_offline_training_turns_off_appearance_features_in_the_settings(folders,
     assert yaml.safe_load(Path("clips.yaml").read_text())["presets"] == {"cpu": {"looks": ""}}
 
 
+@pytest.mark.slow
 def test_a_student_whose_network_cannot_be_fetched_is_refused_at_once(folders, monkeypatch):
     def size_to_fetch(name):
         if name.startswith("timm/"):

@@ -37,6 +37,7 @@ def judged(monkeypatch):
     return judged
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--every", "500ms"]])
 @pytest.mark.parametrize("command", ["predict", "embed"])
 def test_an_interrupted_command_resumes(motion, videos, judged, command, options):

@@ -85,6 +85,7 @@ def test_each_operation_is_torchvisions(name, ours, amounts):
     torch.testing.assert_close(found, torch.stack(expected), atol=2e-6, rtol=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [recoloured_per_frame, recoloured_batched])
 @pytest.mark.parametrize("grey_first", [True, False])
 def test_a_batch_is_what_the_loop_gives(change, grey_first):
@@ -153,6 +154,7 @@ def test_a_clip_depends_on_its_own_seed_alone():
     assert torch.equal(whole, single)
 
 
+@pytest.mark.slow
 def test_every_clip_of_a_batch_is_jittered_on_its_own_then_normalised():
     clips = torch.randint(0, 256, (5, 2, 3, 4, 9, 9), dtype=torch.uint8)
 

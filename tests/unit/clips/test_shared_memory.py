@@ -15,6 +15,7 @@ class TooLarge:
         return {"rgb": torch.zeros(10**7, dtype=torch.uint8)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_batched", [False, True])
 def test_a_batch_without_shared_memory_is_an_error(monkeypatch, is_batched):
     monkeypatch.setattr(clip_dataset, "LOADER_TIMEOUT_SECONDS", 60)

@@ -84,6 +84,7 @@ def crops(count, size=(40, 50), scales=SCALES, is_flipping=True):
     return [training_crop(rng, size, config) for _ in range(count)]
 
 
+@pytest.mark.slow
 def test_every_scale_of_the_shorter_side_is_drawn_equally_often():
     sides = [crop.side for crop in crops(3000)]
 

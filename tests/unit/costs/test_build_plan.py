@@ -148,6 +148,7 @@ def test_every_backbone_has_a_time_and_a_size(name):
     assert all([*speeds, measured.get(("model", name, "disk"))]), advice
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["r3d-18", "slow-r50", "s3d-g"])
 def test_operations_are_those_that_pytorch_counts(name):
     counted = giga_operations(build_backbone(name, 3))
@@ -157,6 +158,7 @@ def test_operations_are_those_that_pytorch_counts(name):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["train", "recompute", "evaluate"])
 def test_memory_is_that_on_the_meta_device(kind):
     stored = {name: estimates.measured_throughputs()[kind, name, "memory"] for name in BACKBONES}

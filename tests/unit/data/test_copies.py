@@ -114,6 +114,7 @@ def test_the_right_files_are_used(tmp_path, case):
         assert [video.roles["split1"] for video in result.videos] == ["train", "test"]
 
 
+@pytest.mark.slow
 @settings(max_examples=25)
 @given(
     folder=st.from_regex(r"([a-z0-9 ,()]{1,9}/){0,3}", fullmatch=True),
@@ -214,6 +215,7 @@ def test_unclear_annotations_are_refused(tmp_path, adapter, texts, videos, named
     assert all(map(refusal.match, named))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("replacement", ["", "_"])
 def test_hmdb51_without_special_characters(shared_data, tmp_path, replacement):
     lists = shared_data / "hmdb51" / "testTrainMulti_7030_splits"
@@ -233,6 +235,7 @@ def test_hmdb51_without_special_characters(shared_data, tmp_path, replacement):
     assert len(result.videos) == len({*files.values()}) >= len(files) - 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "folder", ["punching_person_(boxing)", "punching_person_boxing", "Punching_person_-boxing-"]
 )

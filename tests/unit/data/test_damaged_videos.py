@@ -48,6 +48,7 @@ def damaged(content: bytes, rng: np.random.Generator) -> bytes:
     return content[: rng.integers(1, len(content))] if rng.random() < 0.1 else content
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", ["avi", "flv", "mkv", "mov", "mp4", "mpg", "webm", "wmv"])
 def test_a_damaged_file_raises_nothing_else(tmp_path, suffix):
     path = tmp_path / f"x.{suffix}"

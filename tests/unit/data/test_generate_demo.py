@@ -33,6 +33,7 @@ def contents(out: Path) -> dict[str, bytes]:
     return {str(p.relative_to(out)): p.read_bytes() for p in sorted(out.rglob("*.avi"))}
 
 
+@pytest.mark.slow
 def test_same_bytes_from_one_process_or_two(tmp_path):
     alone = contents(generate(tmp_path / "a"))
 
@@ -101,6 +102,7 @@ def test_same_video_same_pixels_and_other_seed_other_pixels():
     assert np.abs(first.astype(int) - other).mean() > 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("share", [0.0, 0.6, 1.0])
 def test_a_share_of_the_sprites_has_the_looks_of_its_class(monkeypatch, share):
     families, sprite = [], generate_demo.draw_sprite(0, np.random.default_rng(0))

@@ -230,6 +230,7 @@ def test_videos_that_no_split_of_hmdb51_uses_can_have_a_role(tmp_path, role):
     assert roles == {"split1": "train", "split2": "test", "split3": role}
 
 
+@pytest.mark.slow
 def test_official_lists_of_hmdb51(shared_data, tmp_path):
     # All videos as empty files: 51 classes, 70 training and 30 test videos each.
     lists = shared_data / "hmdb51" / "testTrainMulti_7030_splits"
@@ -248,6 +249,7 @@ def test_official_lists_of_hmdb51(shared_data, tmp_path):
     assert len(videos) + len(problems) == 6766
 
 
+@pytest.mark.slow
 def test_official_lists_of_ucf101(shared_data):
     videos, problems = listed("ucf101", shared_data / "ucf101")
 

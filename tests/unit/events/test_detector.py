@@ -94,6 +94,7 @@ def test_recordings_without_events_are_background_training_data():
     assert found == [[], []]
 
 
+@pytest.mark.slow
 def test_recordings_of_one_animal_test_each_other():
     days = [marked(seed)._replace(group="hen") for seed in range(3)]
     _, found = cross_validated([*days, recording(8, [])])

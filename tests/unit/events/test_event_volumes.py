@@ -76,6 +76,7 @@ def test_the_sampled_volumes_cover_every_class(recordings, monkeypatch):
     assert [volume is None for _, volume in events].count(True) == 2
 
 
+@pytest.mark.slow
 def test_rescoring_classifies_events():
     """Both classes have the same motion in the recordings."""
     rng = np.random.default_rng(0)

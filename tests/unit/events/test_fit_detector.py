@@ -62,11 +62,13 @@ def test_with_a_fixed_camera_position_is_used(fixed_camera):
     assert shares(fixed_camera, "detection_weight")["places"] > 0.5
 
 
+@pytest.mark.slow
 def test_with_several_cameras_position_is_not_used():
     detector = learn([at_feeder(seed, feeder=seed + 1) for seed in range(3)])
     assert shares(detector, "detection_weight").get("places", 0) < 0.1
 
 
+@pytest.mark.slow
 def test_appearance_separates_equal_motion_and_survives_saving():
     first = LOOKS
     days = [recording(seed, [first], [first + 1], (FEED, OTHER)) for seed in range(4)]
@@ -80,6 +82,7 @@ def test_appearance_separates_equal_motion_and_survives_saving():
     assert shares(detector, "classification_weight")["looks"] > 0.5
 
 
+@pytest.mark.slow
 def test_scores_fall_back_to_motion_on_novel_input():
     """Every feature set fits the training data; the new recording has another camera's noise."""
     changes = [*range(PLACES, LOOKS)]
@@ -110,6 +113,7 @@ def test_sensitivity_trades_false_negatives_for_false_positives(fixed_camera):
     assert seconds(0.2) < seconds(1) < seconds(20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("steps", "num_events"), [(slice(120, 150), 0), (slice(30, 40), 1)])
 def test_neither_a_long_pause_nor_a_long_event_stays_in_memory(fixed_camera, steps, num_events):
     block = np.tile(at_feeder(9).features[steps][-10:], 50)
@@ -168,6 +172,7 @@ def test_confirmed_intervals_merge_with_each_other_but_not_with_annotations():
     assert with_confirmed([FEED], confirmed) == [FEED, Event(12, 16, "feed")]
 
 
+@pytest.mark.slow
 def test_a_negative_answer_removes_a_false_positive():
     """No annotated recording contains the hard negative."""
     place = PLACES

@@ -31,6 +31,7 @@ def asked(monkeypatch):
     return found
 
 
+@pytest.mark.slow
 def test_training_reads_the_given_features_and_writes_only_its_outputs(
     tmp_path, monkeypatch, asked
 ):

@@ -76,12 +76,14 @@ def detector():
         return fit_detector.learn([*map(recording, range(3))])
 
 
+@pytest.mark.slow
 def test_only_the_network_uses_distant_context(detector):
     without_network = fit_detector.learn([*map(recording, range(3))])
     assert without_network.temporal_network is None
     assert event_f1(without_network) < 80 < 95 < event_f1(detector)
 
 
+@pytest.mark.slow
 def test_a_network_survives_saving_and_loading(detector):
     arrays = safetensors.numpy.load(safetensors.numpy.save(detector.arrays()))
     restored, features = EventDetector.restore(arrays, detector.classes), recording(9).features
@@ -89,6 +91,7 @@ def test_a_network_survives_saving_and_loading(detector):
     assert restored.find(features) == detector.find(features)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [30, 500])
 def test_a_recording_in_blocks_has_the_same_events(detector, size):
     features, search = recording(9).features, StreamingDetector(detector)
@@ -99,6 +102,7 @@ def test_a_recording_in_blocks_has_the_same_events(detector, size):
     assert [event[3] for event in events] == pytest.approx([event[3] for event in whole], abs=1e-4)
 
 
+@pytest.mark.slow
 def test_questions_are_ranked_with_the_network(detector):
     unseen, questions = recording(9), Questions(detector, "a", 1.0)
     questions.add("day", "", unseen.features, [])
@@ -108,6 +112,7 @@ def test_questions_are_ranked_with_the_network(detector):
         assert min(abs(event.start - start) for start in starts) < 0.3
 
 
+@pytest.mark.slow
 def test_the_network_detects_point_events(monkeypatch):
     def as_points(one):
         times = [((event.start + event.end) / 2, event.label) for event in one.events]

@@ -44,6 +44,7 @@ def test_an_answer_about_an_animal_does_not_make_it_watched(tmp_path, monkeypatc
     assert [event[:2] for event in cuts["female"].events] == [(1, 3)]
 
 
+@pytest.mark.slow
 def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("pipelines.events.event_volumes.MAX_VOLUMES", 4)
@@ -92,6 +93,7 @@ def test_a_misspelt_subject_stops_the_run_before_it_trains(tmp_path):
         annotated_recordings(CsvOptions(root=str(tmp_path / "flies")))
 
 
+@pytest.mark.slow
 def test_tracks_of_a_copy_with_more_frames_are_refused(tmp_path):
     for seconds in (4, 8):
         draw_dish(tmp_path / "untracked", tmp_path / str(seconds), 1, seconds=seconds)

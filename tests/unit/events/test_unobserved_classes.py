@@ -31,6 +31,7 @@ def test_the_targets_of_an_unobserved_class_are_unknown():
     assert (targets[steps_of(OTHER), 0] == 0).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last", [(FEED, OTHER), (OTHER,)])
 def test_a_class_that_one_recording_labels_is_detected(last):
     detector = learn([*(day(seed, FEED) for seed in range(5)), day(5, *last)])

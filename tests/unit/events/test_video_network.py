@@ -53,6 +53,7 @@ def test_the_maps_are_the_students():
     assert motion_maps(*pair) == pytest.approx(student.motion_maps(frames)[0].numpy(), abs=1e-4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step_seconds", [0.1, 0.2])
 @pytest.mark.parametrize("has_timed_pairs", [False, True])
 def test_inputs_have_the_steps_of_the_features_in_any_parts(
@@ -95,6 +96,7 @@ def test_an_interval_is_read_across_parts_and_features_leave_out_the_maps(tmp_pa
     assert stored.read("").nbytes < whole.nbytes / 20
 
 
+@pytest.mark.slow
 def test_blocks_are_scored_like_the_whole_recording(monkeypatch):
     torch.manual_seed(0)
     network, inputs = video_network.VideoNetwork([[2, 0], [1]], 0.3), VideoInputs(records(150))

@@ -7,6 +7,8 @@ import pytest
 from pipelines.features import flow_histograms
 from pipelines.features.flow_histograms import MIN_EDGE, MIN_SPEED, NUM_COLUMNS, NUM_ROWS
 
+pytestmark = pytest.mark.slow
+
 # The settings of OpenCV's function that `FLOWS` repeats, by the height of the frames.
 OPENCV = {120: (3, 13, 3, 7, 1.5), 60: (1, 7, 2, 5, 1.1)}
 

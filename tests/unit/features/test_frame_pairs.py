@@ -99,11 +99,13 @@ def assert_alike(speeds, expected):
     assert inner == pytest.approx(1, abs=0.3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [(0.2, False), (0.1, True)])
 def test_the_video_network_sees_the_same_speed(original, copy, options):
     assert_alike(network_speeds(copy, *options), network_speeds(original, *options))
 
 
+@pytest.mark.slow
 def test_the_student_and_its_example_see_the_same_speed(original, copy):
     metadata = {"num_pairs": "16", "pair_rate": "15", "timed_pairs": "true"}
     of_example = classify_stream.sample_pairs([*classify_stream.read_frames(str(copy))], metadata)
@@ -112,6 +114,7 @@ def test_the_student_and_its_example_see_the_same_speed(original, copy):
         assert_alike(student_speeds(pairs), student_speeds(read_pairs(original, True)[0]))
 
 
+@pytest.mark.slow
 def test_parts_give_the_inputs_of_the_whole_recording(copy):
     parts = [records(copy, stop=2), records(copy, start=2, stop=11), records(copy, start=11)]
 
@@ -150,6 +153,7 @@ def test_repeats_are_those_of_a_literal_loop(seed):
     assert [frame.content for frame in kept] == sorted({*range(60)} - repeats)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "rate"),
     [
@@ -168,6 +172,7 @@ def test_the_frame_rate_is_measured_without_repeats(tmp_path, form, rate):
     assert read_pairs(video, False)[1] == pytest.approx(min(rate, 15))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("bout_seconds", "rate"), [(2, 5), (0, 12.5)])
 def test_the_frame_rate_is_measured_where_something_moves(tmp_path, bout_seconds, rate):
     times, shown = repeated(5, 25, seconds=32)

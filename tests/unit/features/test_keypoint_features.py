@@ -59,6 +59,7 @@ def test_frame_rate_does_not_matter():
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_axes", [2, 3])
 @pytest.mark.parametrize("num_keypoints", [1, 2, 50])
 @pytest.mark.parametrize("missing", [0, 0.2, 1])

@@ -135,6 +135,7 @@ def moving_file(path, fps, num_frames, step):
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fps", "num_frames", "step"),
     [(1, 20, 2), (Fraction(1, 60), 20, 2), (30, 40, 1), (500, 100, 0.4), (1000, 30, 1.5)],

@@ -13,6 +13,8 @@ from pipelines.tracks.crops import TrackCrop
 from pipelines.video.container import VideoContainer
 from pipelines.video.frame_times import frame_times
 
+pytestmark = pytest.mark.slow
+
 FPS = 30
 EVEN = range(240)
 # Dropped frames, and a pause that spans a boundary between parts.

@@ -76,6 +76,7 @@ def test_only_missing_and_damaged_parts_are_extracted_again(video):
     assert parts()[intact] == before[intact]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [None, "2"])
 def test_processes_extract_the_same_and_report_unreadable_recordings(tmp_path, monkeypatch, limit):
     if limit:
@@ -93,6 +94,7 @@ def test_processes_extract_the_same_and_report_unreadable_recordings(tmp_path, m
             assert stored.read("").tobytes() == features(video, results=None).tobytes()
 
 
+@pytest.mark.slow
 def test_processes_get_the_encoder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(step_supply, "SECONDS_PER_PROCESS", 1)
@@ -131,6 +133,7 @@ def test_a_model_without_an_encoder_reuses_features_with_one(video):
     assert parts() == before
 
 
+@pytest.mark.slow
 def test_other_weights_of_the_same_name_are_noticed(video):
     features(video, encoder_with(1))
     before = parts()
@@ -140,6 +143,7 @@ def test_other_weights_of_the_same_name_are_noticed(video):
     assert not parts().items() & before.items()
 
 
+@pytest.mark.slow
 def test_an_edit_of_tracks_between_the_sampled_bytes_is_noticed(video, monkeypatch):
     monkeypatch.setattr("pipelines.io.provenance.NUM_SAMPLES", 2)
     tracks = Path("b_frames_boxes.csv")
@@ -154,6 +158,7 @@ def test_an_edit_of_tracks_between_the_sampled_bytes_is_noticed(video, monkeypat
     assert features(video, tracks=tracks).tobytes() != first.tobytes()
 
 
+@pytest.mark.slow
 def test_an_edit_of_a_videos_header_between_the_sampled_bytes_is_noticed(video, monkeypatch):
     monkeypatch.setattr("pipelines.io.provenance.NUM_SAMPLES", 2)
     first, address = features(video), source_of(video).address
@@ -175,6 +180,7 @@ def test_the_hash_covers_content_settings_and_encoder(video):
     assert len({source.address for source in sources}) == len(sources)
 
 
+@pytest.mark.slow
 def test_clean_keeps_the_features_of_moved_recordings_and_of_unplugged_drives(video):
     features(video)
     features(video.rename("moved.mp4"))
@@ -191,6 +197,7 @@ def test_clean_keeps_the_features_of_moved_recordings_and_of_unplugged_drives(vi
     assert {path.parent.name for path in parts()} == {source_of(Path("moved.mp4")).address}
 
 
+@pytest.mark.slow
 def test_clean_keeps_the_latest_features_of_existing_recordings_and_current_caches(video):
     removed = write(Path("variable.mp4"))
     features(removed)

@@ -31,6 +31,7 @@ def line_with(lines, *words):
     return any(all(word in line for word in words) for line in lines)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("body", [BODY, {"centre": (0, 0)}])
 @pytest.mark.parametrize("second", [{}, {"travel": 0}, {"unseen": {"corner0": 0}}])
 def test_static_points_are_landmarks(tmp_path, body, second):
@@ -41,6 +42,7 @@ def test_static_points_are_landmarks(tmp_path, body, second):
     assert line_with(lines, "files used", tracks_of(tmp_path / "day1").name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [
@@ -83,6 +85,7 @@ def test_tracks_of_some_recordings_are_named(tmp_path):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trained_with", [CORNERS, {}])
 def test_landmarks_do_not_define_the_animal(tmp_path, trained_with):
     steps, _, _ = chosen(tmp_path / "old", *[{"fixed": trained_with}] * 2)
@@ -99,6 +102,7 @@ def test_landmarks_do_not_define_the_animal(tmp_path, trained_with):
     assert crop(StepSettings(keypoints=Skeleton((*BODY, *trained_with)))).size == (96, 96)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("option", "remark", "problem"),
     [
@@ -163,6 +167,7 @@ def write_3d_poses(path, seed, axes):
     path.write_text("\n".join(rows))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("axes", "is_reported"),
     [

@@ -1,4 +1,5 @@
 import numpy as np
+import pytest
 from PIL import Image
 
 from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
@@ -6,6 +7,7 @@ from pipelines.figures import draw_classes
 from tests.commands import run_command
 
 
+@pytest.mark.slow
 def test_runs_are_pooled(tmp_path, monkeypatch):
     paths = [tmp_path / name for name in ("a.parquet", "b.parquet")]
     write_predictions(paths[0], [PredictionRow("v/1", "run", "run", [1.0, 0.0])], {})

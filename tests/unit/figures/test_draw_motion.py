@@ -123,6 +123,7 @@ def test_people_are_looked_for_until_the_tracks_end(sheet, monkeypatch):
     assert len(looks) == 7 + 15 + 2
 
 
+@pytest.mark.slow
 def test_every_row_is_drawn(draw):
     width, texts, labels = draw("set/good")
 
@@ -139,6 +140,7 @@ def test_every_row_is_drawn(draw):
     assert json.loads(texts["stamp"])["module"] == "pipelines.figures.draw_motion"
 
 
+@pytest.mark.slow
 def test_rows_that_need_absent_weights_say_so_and_nothing_takes_their_place(draw, tmp_path):
     weights = str(tmp_path / "absent.pth")
     edges = CONFIG["edges"] | {"flow": "raft"}

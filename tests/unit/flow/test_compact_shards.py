@@ -62,6 +62,7 @@ def write(path, kind):
     return reader
 
 
+@pytest.mark.slow
 @every_kind
 @pytest.mark.parametrize("cache_mb", [0, 0.02, 100])
 def test_any_rows_come_back_nearly_as_written(tmp_path, kind, cache_mb):
@@ -86,6 +87,7 @@ def test_the_same_rows_give_the_same_file(tmp_path, kind):
     assert (tmp_path / "a").read_bytes() == (tmp_path / "b").read_bytes()
 
 
+@pytest.mark.slow
 def test_h264_does_not_depend_on_uninitialised_memory():
     rng, frames, streams = np.random.default_rng(0), smooth_rows("frames", 70), set()
 
@@ -145,6 +147,7 @@ def test_constant_flow_keeps_its_value_over_the_whole_range(code):
     np.testing.assert_allclose(restored, codes, rtol=0.02)
 
 
+@pytest.mark.slow
 def test_the_flow_of_h264_frames_is_that_of_the_video(tmp_path, make_video):
     make_video(video := tmp_path / "a.avi", num_frames=6)
     write_probed(

@@ -171,6 +171,7 @@ def test_difference_by_hand():
     np.testing.assert_array_equal(frame_difference(current, earlier), expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", sorted(MAP_KINDS))
 @given(st.data())
 def test_quantisation_is_off_by_half_a_unit_at_most(kind, data):

@@ -75,6 +75,7 @@ def raft_config(weights: Path) -> dict:
     return {"source": "raft", "bound_px": 127.0, "raft": {**raft, "weights": str(weights)}}
 
 
+@pytest.mark.slow
 def test_raft_is_stored_like_any_flow_with_the_record_of_its_weights(tmp_path, frames, weights):
     config = raft_config(weights)
     extract(tmp_path, config)
@@ -123,6 +124,7 @@ def test_colour_frames_are_weighed_as_rgb(source):
     assert np.abs(field - expected).mean() < 0.05
 
 
+@pytest.mark.slow
 def test_raft_goes_to_the_next_frame_or_back_and_names_its_weights(shared_data):
     path = str(shared_data / "weights" / "raft-small.pth")
     parameters = RaftParameters("small", 12, weights=path)

@@ -40,6 +40,7 @@ def test_the_frame_itself_is_smoothed_as_by_opencv(size):
     np.testing.assert_array_equal(found, expected)
 
 
+@pytest.mark.slow
 def test_a_shift_is_found_at_every_level():
     world = texture(140, 180)
     first, second = world[4:124, 6:166], world[2:122, 2:162]

@@ -88,6 +88,7 @@ def end_point_error(flow: np.ndarray, truth: np.ndarray, known: np.ndarray) -> f
     return float(np.hypot(*(flow - truth))[known].mean())
 
 
+@pytest.mark.slow
 def test_small_weights_reach_their_error_on_rubber_whale(shared_data):
     weights = shared_data / "weights" / "raft-small.pth"
     frames = [
@@ -110,6 +111,7 @@ def test_small_weights_reach_their_error_on_rubber_whale(shared_data):
     assert json.loads(record)["name"] == "raft-small.pth"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", ["things", "small"])
 def test_the_cached_path_gives_what_the_library_gives(variant):
     torch.manual_seed(0)
@@ -231,6 +233,7 @@ def test_a_download_is_kept_and_used_again(tmp_path, monkeypatch, small, saved):
     assert "raft_small-things-b7d9f997.ckpt" in records[0]
 
 
+@pytest.mark.slow
 def test_a_batch_has_no_more_pairs_than_fit_the_budget(monkeypatch):
     monkeypatch.setenv("PIPELINE_DEVICE_MEMORY_GB", "0.015")
     network, sizes = RaftNetwork("small"), []

@@ -26,6 +26,7 @@ def fields(frames, parameters) -> list[np.ndarray]:
     return list(Tvl1Solver(frames[0].shape, parameters).fields(frames))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("parameters", PARAMETERS)
 @pytest.mark.parametrize("pattern", REAL_VIDEOS)
 def test_agrees_with_opencv_on_real_pairs(pattern, parameters):

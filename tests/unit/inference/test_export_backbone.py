@@ -45,6 +45,7 @@ def run_snippet(folder, file_name):
     return names["clips"], names["features"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", COUNTERPARTS["torchvision"])
 @torch.no_grad()
 def test_torchvision_gives_the_same_features(tmp_path, name):
@@ -91,6 +92,7 @@ def test_slowfast_gives_the_same_features(tmp_path):
     torch.testing.assert_close(model.eval()([clips]), backbone(clips), rtol=1e-4, atol=1e-4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("modality", ["rgb", "flow"])
 def test_a_backbone_that_no_library_has_is_a_program(tmp_path, modality):
     with pytest.raises(ConfigError, match="--format pt2"):

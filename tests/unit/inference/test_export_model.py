@@ -3,6 +3,7 @@ import json
 import numpy as np
 import onnx
 import onnxruntime
+import pytest
 
 from pipelines.inference.export_model import measured_speed
 from pipelines.inference.export_onnx import export_onnx
@@ -11,6 +12,7 @@ from pipelines.video.frame_store import JpegFrames
 from tests.unit.inference.conftest import CLASSES, build_model
 
 
+@pytest.mark.slow
 def test_the_onnx_file_gives_the_same_prediction(tmp_path, videos):
     # Several windows of another size than the network's: resizing, too, is in the graph.
     model = build_model(num_crops=3, window="short_side")

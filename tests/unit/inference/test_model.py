@@ -179,6 +179,7 @@ def motion_model(videos, method, height=60, has_part=False, is_shared=False):
     return Model(config, arrays), trained, volumes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "height", "has_part"),
     [
@@ -206,6 +207,7 @@ def test_classifiers_of_motion_answer_as_when_they_were_trained(
         np.testing.assert_array_equal(result.embedding, score.embedding)
 
 
+@pytest.mark.slow
 def test_parts_of_a_recording_are_judged_by_the_motion_in_them(videos, make_video, tmp_path):
     model, trained, _ = motion_model(videos, "motion_similarity")
     long = make_video(tmp_path / "long.avi", num_frames=120, size=(48, 64))
@@ -224,6 +226,7 @@ def test_parts_of_a_recording_are_judged_by_the_motion_in_them(videos, make_vide
         )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("is_shared", "tolerance"), [(True, 1e-6), (False, 0.05)])
 def test_segments_use_the_motion_crop_if_training_did(
     is_shared, tolerance, videos, make_video, tmp_path

@@ -24,6 +24,7 @@ def loaded(reference, code=None):
         return code_loading.load(reference)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
 def test_the_copy_runs_each_file_once_and_in_pythons_order(seed, monkeypatch, capsys):
     rng, top = np.random.default_rng(seed), f"study{seed}"
@@ -76,6 +77,7 @@ def test_modules_of_one_name_in_two_folders_stay_apart():
     assert [build() for build in builders] == ["a", "b"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("package", ["methods", "speed", "src/methods"])
 @pytest.mark.parametrize("init", ["", "from .speed import Speed"])
 @pytest.mark.parametrize("parent", [".", "{}."])

@@ -57,6 +57,7 @@ def waiting_job():
         started.kill()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("argument", ["--help", "--no-such-option", "no such file.json"])
 def test_a_job_prints_and_ends_as_it_does_alone(argument):
     alone = outcome(argument)
@@ -80,6 +81,7 @@ def test_a_job_ends_with_the_process_that_was_started(waiting_job):
     assert len(server_processes()) <= 2
 
 
+@pytest.mark.slow
 def test_ctrl_c_interrupts_the_job_and_later_ones_run_alone(waiting_job):
     started, _ = waiting_job
     for process in (started, *server_processes()):
@@ -95,6 +97,7 @@ def test_there_is_no_server_unless_one_is_wanted(monkeypatch):
         assert ADDRESS not in os.environ
 
 
+@pytest.mark.slow
 def test_a_folder_that_takes_no_socket_has_no_server():
     SOCKET.parent.rmdir()
     with serving({}):

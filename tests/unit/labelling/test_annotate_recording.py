@@ -29,6 +29,7 @@ def saved(video=VIDEO):
     return sorted(EventTable(TABLE, TABLE.parent).read(video))
 
 
+@pytest.mark.slow
 def test_keys_are_held_for_a_bout_and_boundaries_are_dragged(editor):
     page = editor(open_annotations(VIDEO, OPTIONS))
     browser = page.browser
@@ -54,6 +55,7 @@ def test_keys_are_held_for_a_bout_and_boundaries_are_dragged(editor):
     assert saved() == [sit, eat]
 
 
+@pytest.mark.slow
 def test_taps_bound_a_bout_unless_its_class_has_points(editor):
     TABLE.write_text("video,start,end,label,note\nday.avi,3,6,sit,mine\nday.avi,9,9,call,\n")
     page = editor(open_annotations(VIDEO, OPTIONS))
@@ -65,6 +67,7 @@ def test_taps_bound_a_bout_unless_its_class_has_points(editor):
     assert "mine" in TABLE.read_text()
 
 
+@pytest.mark.slow
 def test_a_folder_is_a_playlist_whose_classes_outlast_a_restart(editor):
     write_clip(Path("cam1/night.avi"), "down", 25)
     editor(open_annotations(VIDEO.parent, OPTIONS)).add_class("sit")
@@ -104,6 +107,7 @@ def test_a_new_folder_inherits_the_keys():
     assert first.by_class() == second.by_class() == {"punch": "1", "hug": "2"}
 
 
+@pytest.mark.slow
 def test_annotations_belong_to_the_selected_animal(editor):
     rows = [f"{frame},<b>hen,20,30\n{frame},cock,60,45\n" for frame in range(30)]
     VIDEO.with_name("day_tracks.csv").write_text("frame,subject,x,y\n" + "".join(rows))
@@ -121,6 +125,7 @@ def test_annotations_belong_to_the_selected_animal(editor):
     ]
 
 
+@pytest.mark.slow
 def test_1080p_is_shown_in_full_and_twelve_classes_fit_a_laptop(editor):
     video = Path("cam1/large.avi")
     write_video(video, np.full((12, 1080, 1920, 3), 128, np.uint8), 10, "")
@@ -134,6 +139,7 @@ def test_1080p_is_shown_in_full_and_twelve_classes_fit_a_laptop(editor):
     assert page.fits_the_screen()
 
 
+@pytest.mark.slow
 def test_an_edit_of_an_outdated_event_is_refused_and_stops_later_ones(editor):
     TABLE.write_text("video,start,end,label\nday.avi,1,2,sit\n")
     page = editor(open_annotations(VIDEO, OPTIONS))
@@ -185,6 +191,7 @@ def test_a_variable_stays_with_its_animal():
     assert doses == [("cock", ""), ("hen", "5"), ("cock", "0")]
 
 
+@pytest.mark.slow
 def test_every_new_class_gets_an_answer(editor):
     page = editor(open_annotations(VIDEO, OPTIONS))
 

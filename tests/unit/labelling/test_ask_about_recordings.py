@@ -48,6 +48,7 @@ def args(tmp_path, monkeypatch):
     return tmp_path / "model", CsvOptions(root=str(root))
 
 
+@pytest.mark.slow
 def test_answers_about_unannotated_video_become_training_data(args, served, tmp_path):
     Path(args[1].root, "broken.avi").write_text("no video")
     asking = prepare(*args)
@@ -81,6 +82,7 @@ def test_answers_about_unannotated_video_become_training_data(args, served, tmp_
         prepare(*args, "jumps")
 
 
+@pytest.mark.slow
 def test_no_question_is_about_time_without_frames(args):
     numbers = [*range(40), *range(640, 680)]
     write_moving_square(Path(args[1].root, "night.mp4"), numbers, numbers)

@@ -41,6 +41,7 @@ def labels_in(table):
         return {row["video"]: row["label"] for row in csv.DictReader(rows) if row["label"]}
 
 
+@pytest.mark.slow
 def test_clips_are_labelled_in_a_browser(folder, served, tmp_path):
     address = served(answers(folder))
     with Browser(tmp_path / "profile") as browser:
@@ -184,6 +185,7 @@ def test_only_this_computer_with_the_word_is_answered(folder, served):
         assert 400 <= error.value.code < 500
 
 
+@pytest.mark.slow
 def test_the_command_tells_the_address_and_ends_with_ctrl_c(folder):
     command = [sys.executable, "-m", "pipelines.cli.main", "label", str(folder)]
     # Who starts the tests in the background has Ctrl-C ignored in all that they start.

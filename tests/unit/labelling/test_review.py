@@ -52,6 +52,7 @@ def trained_on(options=TRAINING):
     }
 
 
+@pytest.mark.slow
 def test_every_correction_has_a_key_and_can_be_undone(editor):
     original, page = EVENTS.read_bytes(), editor(open_review(EVENTS))
     before = saved()
@@ -81,6 +82,7 @@ def test_every_correction_has_a_key_and_can_be_undone(editor):
     assert EVENTS.read_bytes() == original
 
 
+@pytest.mark.slow
 def test_only_played_time_is_marked_without_a_question(editor):
     page = editor(open_review(EVENTS))
 
@@ -95,6 +97,7 @@ def test_only_played_time_is_marked_without_a_question(editor):
     assert time_budget(REVIEW)["reviewed"].tolist() == [SECONDS] * 4
 
 
+@pytest.mark.slow
 def test_frames_that_fail_to_load_are_not_watched(editor):
     page = editor(open_review(EVENTS))
     page.browser.tell("Network.setBlockedURLs", urls=["*/sheet/1/*"])
@@ -128,6 +131,7 @@ def test_the_advice_for_a_partly_annotated_recording_works(caplog):
     assert STATUS in caplog.text
 
 
+@pytest.mark.slow
 def test_stepping_by_confidence_and_through_misses_resumes(editor):
     page = editor(open_review(EVENTS))
 
@@ -149,6 +153,7 @@ def test_stepping_by_confidence_and_through_misses_resumes(editor):
     assert not budget["reviewed"].any()
 
 
+@pytest.mark.slow
 def test_tracked_animals_without_video_are_drawn_reviewed_and_trained_on(editor):
     for path, speed in ((Path("poses/old.csv"), 1), (Path("more/pair.csv"), 2)):
         path.parent.mkdir()

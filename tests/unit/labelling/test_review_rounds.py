@@ -255,6 +255,7 @@ def test_blinding_hides_names_and_order(path, caplog):
     assert "ketamine" not in str(error.value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "option"),
     [

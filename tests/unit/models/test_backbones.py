@@ -80,12 +80,14 @@ MAPS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BACKBONES)
 def test_parameter_counts(name):
     with torch.device("meta"):
         assert num_parameters(BACKBONES[name](3)) == COUNTS[name]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BACKBONES)
 def test_maps_after_the_last_stage(name):
     with torch.device("meta"):
@@ -96,6 +98,7 @@ def test_maps_after_the_last_stage(name):
     assert backbone.num_features == width
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BACKBONES)
 def test_features_and_stages(name):
     with torch.device("meta"):
@@ -216,6 +219,7 @@ def test_a_factorised_convolution_is_space_then_time():
     torch.testing.assert_close(layer(clips), time(norm(space(clips)).relu()))
 
 
+@pytest.mark.slow
 def test_the_18_layers_are_torchvision_s():
     reference = torchvision_r2plus1d_18().eval()
     backbone = r2plus1d_18(3).eval()
@@ -297,6 +301,7 @@ def test_batch_norm_is_the_publishers():
     assert eps == [{1e-3}, {1e-5}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "num_frames"), [("s3d", 5), ("s3d-slow", 3)])
 def test_the_smallest_clips_fit_and_no_smaller_ones(name, num_frames):
     backbone = on_meta(BACKBONES[name])

@@ -63,6 +63,7 @@ def test_rotation_changes_nothing_and_quantisation_little(weights):
     assert network(IMAGES[1:]).tobytes() == network(IMAGES)[1:].tobytes()
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(
     platform.machine() != "x86_64" or not shutil.which("qemu-x86_64"), reason="needs qemu-user"
 )

@@ -91,6 +91,7 @@ def test_the_last_stages_are_trained_with_the_head(count, frozen):
     assert last.frozen == rest.frozen
 
 
+@pytest.mark.slow
 def test_conv4_conv5_and_fc_are_the_last_two_stages_of_the_papers_network():
     model = build_classifier("r2plus1d-18", 3, 2, 0.0, seed=0)
     trainable_stages(model, "last_2")

@@ -19,6 +19,7 @@ def after_backward(network, clips):
     return [*(weight.grad for weight in network.parameters()), *network.buffers(), torch.rand(1)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["tiny3d", "r2plus1d-tiny", "motion-r50", "s3d-g", "swin3d-t"])
 def test_recomputing_keeps_gradients_statistics_and_random_numbers(name):
     plain, clips = build_backbone(name, 3), torch.randn(2, 3, 16, 24, 24)
@@ -30,6 +31,7 @@ def test_recomputing_keeps_gradients_statistics_and_random_numbers(name):
     torch.testing.assert_close(after_backward(recomputed, clips), expected, rtol=0, atol=0)
 
 
+@pytest.mark.slow
 def test_a_compiled_network_that_recomputes_counts_each_batch_once():
     plain, clips = build_backbone("tiny3d", 2), torch.randn(4, 2, 4, 32, 32)
     recomputed = copy.deepcopy(plain)
@@ -39,6 +41,7 @@ def test_a_compiled_network_that_recomputes_counts_each_batch_once():
     torch.testing.assert_close(after_backward(compiled, clips), after_backward(plain, clips))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("precision", "measured_gb"), [("float32", 24.8), ("bfloat16", 13.3)])
 def test_the_estimate_is_near_the_peak_on_an_h200(precision, measured_gb):
     clips = torch.empty(48, 3, 16, 112, 112, device="meta")

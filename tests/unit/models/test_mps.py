@@ -116,6 +116,7 @@ def test_missing_kernels_and_float64_are_detected():
     assert unsupported.names == {"_adaptive_avg_pool3d", "_to_copy"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BACKBONES)
 def test_backbones_train_with_operators_that_mps_has(name):
     with torch.device("meta"):

@@ -15,6 +15,8 @@ from tests.commands import run_command
 from tests.own_code import folder, write  # noqa: F401 - a fixture
 from tests.tiny_dataset import CLIPS, SPLIT
 
+pytestmark = pytest.mark.slow
+
 CODE = """
 import torch
 from torch import nn

@@ -66,6 +66,7 @@ def test_a_layer_whose_output_is_not_used_is_no_stage():
     assert [stage[0] for stage in layers.values()] == ["patches", "block"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "output",
     [
@@ -162,6 +163,7 @@ def test_a_plain_state_dict_is_imported():
     torch.testing.assert_close(backbone.network.state_dict(), published.state_dict())
 
 
+@pytest.mark.slow
 def test_a_stored_model_runs_only_the_code_that_an_argument_names():
     model, path = built().eval(), Path("model.pt")
     stamp = {"config": '{"clips": {"num_frames": 4, "crop_px": 12}}'}

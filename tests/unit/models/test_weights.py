@@ -332,6 +332,7 @@ def test_severe_s_methods_fill_an_r2plus1d(prefix, numbers):
     assert landed - {None} == meta_state(lambda: BACKBONES["r2plus1d-18"](3)).keys()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "build"),
     [

@@ -19,6 +19,8 @@ from tests.annotation_files import write_eaf
 from tests.films import greys, write_film
 from tests.unit.observations.test_observed_time import observation, project
 
+pytestmark = pytest.mark.slow
+
 SECONDS, LABELS = 12, ("groom", "rear")
 
 

@@ -83,6 +83,7 @@ def results_of(label, first, second):
     return [table[table["label"] == label].round(9).to_csv(index=False) for table in tables]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("animals", ["unnamed", "alone", "pair", "listed"])
 @pytest.mark.parametrize("addition", ["marker", "lasting marker", "behaviour"])
 def test_an_unrelated_class_changes_no_other_row(animals, addition):

@@ -354,6 +354,7 @@ def random_observation(rng):
     return observation(*events, interval=interval)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 def test_exclusive_states_fill_at_most_the_observed_time_and_bins_add_up(seed):
     rng = np.random.default_rng(seed)
@@ -369,6 +370,7 @@ def test_exclusive_states_fill_at_most_the_observed_time_and_bins_add_up(seed):
         assert max(map(abs, differences.values()), default=0) < 0.01
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("ending", ["csv", "boris", "eaf", "json"])
 def test_the_budget_of_a_written_file_is_that_of_the_search(tmp_path, ending, seed):

@@ -218,6 +218,7 @@ def test_every_format_has_a_writer(root):
     assert all(one in formats for one in FORMATS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", WRITERS)
 @settings(max_examples=10)
 @given(st.data())
@@ -484,6 +485,7 @@ def test_labels_at_the_nominal_rate_of_a_video_with_dropped_frames(tmp_path, wri
     assert read(tmp_path) == {"groom": text}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "added"), [("stimuli.csv", {}), ("more_labels.csv", REAR)])
 def test_a_table_without_a_label_column_adds_only_if_named_so(root, name, added):
     table(root / "a", GROOM)

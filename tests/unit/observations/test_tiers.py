@@ -63,6 +63,7 @@ def test_two_tiers_with_one_text(names, expected):
     assert counts() == {f"day1 {name}": count for name, count in expected.items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["{}_{}", "{1}_{0}", "{}{}", "{1}{0}", "{} ({})"])
 @pytest.mark.parametrize("participants", ["AB", "12", ["MA", "CHI"]])
 def test_a_participant_is_removed_from_a_tiers_name_once(name, participants):

@@ -75,6 +75,7 @@ def test_the_slope_shows_a_shrunken_difference_that_has_no_bias():
     assert np.isnan(compare_totals(paired([2] * 5, range(5)))[0].slope)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_recordings", [4, 10])
 def test_the_intervals_cover_the_truth(num_recordings):
     assert min(total_coverage(num_recordings, 300)) > 85

@@ -23,6 +23,7 @@ def plan(tmp_path, monkeypatch):
     return plan
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("check", PUBLISHED)
 def test_a_check_needs_no_kinetics_and_has_its_published_value(plan, check):
     shutil.rmtree("data/kinetics400")
@@ -36,6 +37,7 @@ def test_a_check_needs_no_kinetics_and_has_its_published_value(plan, check):
     assert not (row["source"] and table["scope"]["source_differences"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("check", "table"), [("teacher", "table5"), ("mosi", "mosi_table1"), ("video_la", "idt_table1")]
 )

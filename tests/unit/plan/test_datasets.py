@@ -77,6 +77,7 @@ def test_the_number_that_a_user_sets_is_not_lowered(make_plan):
     assert len(make_plan(datasets={"ucf101": {"num_shards": 52}}).datasets.shards("ucf101")) == 52
 
 
+@pytest.mark.slow
 def test_the_student_decodes_exactly_the_clips_that_its_teacher_can_label(make_plan):
     Path("pool").mkdir()
     for number in range(4500):

@@ -65,6 +65,7 @@ def distinct_rows(plan):
                 yield _row_targets(plan, "demo", table, local_row)[0], row.method
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("preset", PRESETS)
 def test_rows_with_one_budget_get_the_same_labels(make_plan, labelled_videos, preset):
     plan = make_plan(presets={preset: BUDGET}, targets={"demo": {"preset": preset}})

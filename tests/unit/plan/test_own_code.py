@@ -21,6 +21,8 @@ from pipelines.training.history_store import write_history
 from tests.commands import run_command
 from tests.own_code import NET, OBJECTIVE, folder, write  # noqa: F401 - a fixture
 
+pytestmark = pytest.mark.slow
+
 SOURCE = "demo_smoke.split1"
 
 

@@ -61,6 +61,7 @@ rows:
     assert row["note"].split("; ") == ["shared", "longer", "in the baseline, frozen"]
 
 
+@pytest.mark.slow
 def test_unrelated_files_change_no_built_in_table(plan_with):
     before = plan_with({})
     names = ("notes", "table5", "a (1)", "plan", "setups/mosi_finetuning")
@@ -93,6 +94,7 @@ def test_a_table_whose_name_is_taken_or_invalid_is_refused_on_request(plan_with,
         check_request(f"results/demo_{name}.csv", {"target": "demo_claims"}, plan.tables, ["demo"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("files", "word"),
     [
@@ -112,6 +114,7 @@ def test_a_faulty_table_is_refused_with_its_file(plan_with, files, word):
         rows(plan_with(files), "mine")
 
 
+@pytest.mark.slow
 def test_rows_have_readable_and_distinct_names_in_latex(plan_with):
     plan = plan_with({"mine": TABLE.replace("a,", "a, title: Ours,") + "each: {8: {}}"})
 

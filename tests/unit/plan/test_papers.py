@@ -83,6 +83,7 @@ def test_motionfit_sees_neighbouring_frames_of_squeezed_videos(jobs, table):
         assert job.frame_size == ([256, 342] if is_large else [128, 171])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", MOSI)
 def test_mosi_is_fine_tuned_on_every_4th_frame_at_30_fps_of_videos_in_their_shape(jobs, table):
     for job, initial in jobs(table).values():
@@ -108,6 +109,7 @@ def test_the_model_zoos_numbers_have_its_recipes_beside_them(jobs):
     assert videos == {"r2d3d": 1024, "r2plus1d": 384}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", VIDEO_LA)
 def test_video_la_trains_on_five_scales_and_fine_tunes_on_two(jobs, table):
     for job, initial in jobs(table).values():

@@ -101,6 +101,7 @@ def test_a_missing_dataset_names_the_project_above_the_working_folder(make_plan,
         tables.build_table(make_plan(), "ucf101", "table5")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("target", "message"),
     [

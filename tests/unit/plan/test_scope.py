@@ -38,6 +38,7 @@ def test_shortened_lists_and_subsets_count_against_the_official_size(scope_of):
     assert "1 of 101" in subset.caveats()[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("target", "config", "word"),
     [

@@ -41,6 +41,7 @@ def tables_of(make_plan, tmp_path):
     return tables
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "names",
     [

@@ -28,6 +28,7 @@ def moved(plan, before="smoke"):
     return [name for name, of in ADDRESSES.items() if of(plan, "mine") != of(plan, before)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "expected"),
     [

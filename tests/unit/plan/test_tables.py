@@ -185,6 +185,7 @@ def test_the_label_efficiency_curve_ends_with_the_smallest_class(rows_of):
     assert len(runs(rows, "model")) == 3 * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "preset",
     [{"labels": {"groups_per_class": 2}}, {"training": {"supervised": {"true_motions": True}}}],
@@ -203,6 +204,7 @@ def test_the_image_teacher_is_shared_and_only_fetched_for_rows_that_are_named(ma
     assert len(stages_of(plan, "encode_frames")) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new"),
     [

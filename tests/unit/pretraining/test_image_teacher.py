@@ -45,6 +45,7 @@ def test_a_clip_gets_its_own_frames_or_else_the_nearest(tiny_dataset):
     np.testing.assert_array_equal(teacher.features(TRAIN[0], 5, 6), frames_0_4_8[1:2])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "options"),
     [(pretrain_distinit, {"temperature": 0.1}), (pretrain_stc, {"num_negatives": 3})],

@@ -168,6 +168,7 @@ def test_hand_example():
     assert motion_indices(5, every(4, 1), 5, 8).tolist() == [5, 6, 7, 5]
 
 
+@pytest.mark.slow
 @given(MEANS, SHAPES, GAPS, st.sampled_from([0.0, 0.02, 0.05, 1.0]))
 def test_every_start_moves_enough_or_none_does(means, shape, gap, threshold):
     latest = last_start(shape.length, len(means))

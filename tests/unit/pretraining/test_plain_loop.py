@@ -20,6 +20,8 @@ from pipelines.training.trainer import Training, TrainingArguments, train_and_pu
 from tests.own_code import folder, write  # noqa: F401 - a fixture
 from tests.tiny_dataset import CLIPS, RECIPE
 
+pytestmark = pytest.mark.slow
+
 NUM_STEPS, RATE, DECAY = 8, 0.05, 0.01
 CODE = """
 import copy

@@ -42,6 +42,7 @@ def train(pretrain):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options", [{}, {"form": "nce", "num_negatives": 9}, {"colour": COLOUR}], ids=str
 )

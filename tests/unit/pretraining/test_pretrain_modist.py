@@ -249,6 +249,7 @@ def test_larger_subsets_hold_smaller_ones_and_all_is_all():
     assert take_subset(VIDEOS[::-1], None) == VIDEOS
 
 
+@pytest.mark.slow
 def test_micro_batches_keep_shuffled_batch_norm_and_the_queues(train, monkeypatch, caplog):
     caplog.set_level("INFO")
     recipe = {"batch_size": 12, "optimizer": {"name": "sgd", "learning_rate": 1e-5}}

@@ -62,6 +62,7 @@ def train(pretrain):
     return run
 
 
+@pytest.mark.slow
 def test_a_model_with_an_output_per_label_is_published(train, caplog):
     with caplog.at_level(logging.INFO):
         path = train(fraction=0.25, checkpoint="best")
@@ -75,6 +76,7 @@ def test_a_model_with_an_output_per_label_is_published(train, caplog):
     assert "9 labels, sources of 18 px, steps of 1 and 2 px per frame" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("motion", "outputs"),
     [
@@ -221,6 +223,7 @@ def photograph(name, side):
     return torch.from_numpy(np.ascontiguousarray(square))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["china.jpg", "flower.jpg"])
 @pytest.mark.parametrize(("axes", "granularity"), [("xy", 2), ("x", 3), ("y", 1)])
 def test_block_matching_on_photographs_recovers_every_label(name, axes, granularity):

@@ -46,6 +46,7 @@ def train(pretrain, monkeypatch, caplog):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_edited", [False, True])
 def test_only_the_same_code_resumes_and_then_exactly(train, caplog, is_edited):
     whole = train(CRASHING, "whole")
@@ -58,6 +59,7 @@ def test_only_the_same_code_resumes_and_then_exactly(train, caplog, is_edited):
     assert (RESUMED in caplog.text) != is_edited
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reads_values", [False, True])
 def test_memory_is_estimated_with_or_without_the_objective(
     train, monkeypatch, caplog, reads_values
@@ -129,6 +131,7 @@ def long_history(train, text):
     return read_history(model.with_name("history.parquet"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [SIAMESE, DENSE], ids=["linear", "convolution"])
 @pytest.mark.parametrize(("sign", "remarks"), [("-1", [COLLAPSED]), ("1", [])])
 def test_a_collapsed_head_is_noticed_although_the_backbone_has_rank(train, text, sign, remarks):
@@ -138,6 +141,7 @@ def test_a_collapsed_head_is_noticed_although_the_backbone_has_rank(train, text,
     assert history["feature_rank"].iloc[-1] > COLLAPSE_LIMITS["feature_rank"]
 
 
+@pytest.mark.slow
 def test_training_a_copy_of_the_backbone_is_noticed(train):
     text = DENSE.replace("SIGN", "1").replace("= backbone,", "= copy.deepcopy(backbone),")
 

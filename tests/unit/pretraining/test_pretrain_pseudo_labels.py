@@ -77,6 +77,7 @@ def test_videos_learn_the_clusters_of_another_networks_features(train, init_from
     assert 0 <= float(stored.meta.notes["best_validation_score"]) <= 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("start", ["random", "init_from"])
 def test_the_student_starts_at_random_or_from_the_network_it_learns_from(train, init_from, start):
     path = train(FEATURES | {"start": start}, extra=init_from, init_from="vcop", optimizer=STILL)

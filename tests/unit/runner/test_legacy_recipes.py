@@ -45,6 +45,7 @@ def test_only_full_size_probes_freeze_batch_norm_unless_the_protocol_is_edited(b
     assert statistics_of(presets.name(base, {}, "modist_linear_8x8")) == "kept"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("preset", "optimizer"),
     [("paper", "adamw"), ("modist", "sgd"), ("laptop", "sgd"), ("gpu", "adamw")],

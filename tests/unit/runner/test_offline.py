@@ -25,6 +25,7 @@ def entries(*options, target="results/clips.html", dryrun=False):
     return offline_entries(split_overrides(options)[0], args)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "target", ["results/clips.html", "./results/clips_model/config.json", "results/clips.csv"]
 )

@@ -41,6 +41,7 @@ def test_every_preset_is_complete():
 EXAMPLES = [f"examples/{path.name}" for path in sorted(ROOT.glob("docs/examples/*.yaml"))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [*EXAMPLES, "sweeps/demo.yaml"])
 def test_the_overlays_in_the_manual_load(name):
     overlay = yaml.safe_load((ROOT / "docs" / name).read_text())
@@ -51,6 +52,7 @@ def test_the_overlays_in_the_manual_load(name):
     assert set(overlay.get("sweeps", {})) == set(settings.trials)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "value", "parts"),
     [
@@ -148,6 +150,7 @@ def test_labelled_videos_of_ones_own_are_a_target():
     assert settings.datasets["pool"]["adapter"] == "folder"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("root", "expected"),
     [
@@ -187,6 +190,7 @@ def test_a_sweep_tries_every_combination():
     assert load(sweeps=sweep(grids=turned, seeds=[4])).trials == settings.trials
 
 
+@pytest.mark.slow
 def test_protocols_make_valid_presets_and_change_their_evaluation_alone():
     protocols = yaml.safe_load((ROOT / "workflow/protocols.yaml").read_text())
     presets = {

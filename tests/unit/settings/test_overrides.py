@@ -20,6 +20,7 @@ def load(*entries):
     return read_settings(config(*entries), project_folder() / "workflow")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "entries",
     [

@@ -60,6 +60,7 @@ def documented() -> dict[str, Section]:
     return sections
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("heading", "config"), documented().items())
 def test_documented_keys_can_be_set_to_their_defaults(heading, config):
     read_settings(merged({"targets": {}, "datasets": {}}, config), ROOT / "workflow")

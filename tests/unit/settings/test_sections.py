@@ -45,6 +45,7 @@ def sweep(overrides: Section, grid: Section) -> Section:
     return {"tune": {"target": "demo", "overrides": overrides, "grids": {"random": grid}}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("former", "present"),
     [

@@ -98,6 +98,7 @@ def test_a_flipped_map_is_the_map_of_the_flipped_clip(monkeypatch):
     assert outcomes(may_flip=False) == {(True, False)}
 
 
+@pytest.mark.slow
 def test_the_order_of_motions_and_a_brief_motion_are_learned(tmp_path):
     torch.manual_seed(0)
     rng, labels = np.random.default_rng(0), np.arange(24) % len(PATHS)

@@ -39,6 +39,7 @@ def test_the_components_add_up_to_the_variance_of_the_mean():
     assert np.mean(variances) == pytest.approx(sum(1 / math.prod(x) for x in shapes), rel=0.04)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes", [{}, {"num_draws": 3}, {"num_splits": 2}, {"sizes": (1, 1)}, {"sizes": (40, 70)}]
 )
@@ -96,6 +97,7 @@ def test_the_same_answers_have_one_interval_in_reports_and_tables(correct):
     assert of_table.low < 100 * stats.binomtest(sum(correct), 80).proportion_ci().low
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_recordings", [4, 10])
 @pytest.mark.parametrize("simulation", [clip_coverage, event_coverage])
 def test_the_intervals_of_reports_hold_from_four_recordings_on(simulation, num_recordings):

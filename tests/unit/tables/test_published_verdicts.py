@@ -31,6 +31,7 @@ def test_a_repeated_claim_replaces_only_its_own_counts():
     assert [line["effect"] for line in after] == expected
 
 
+@pytest.mark.slow
 def test_a_claim_on_its_own_is_corrected_for_all_claims():
     repeat = run_alone("table5", "motionfit", "random", number=1)
 

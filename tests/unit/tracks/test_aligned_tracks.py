@@ -77,6 +77,7 @@ def metadata(video, crop, protocol=5, is_cropped=True):
     video.with_name(f"{SCORER}_meta.pickle").write_bytes(pickle.dumps({"data": data}, protocol))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("protocol", [0, 2, 5])
 @pytest.mark.parametrize("suffix", ["", "_el_filtered"])
 def test_deeplabcut_counts_from_the_corner_of_its_crop(video, protocol, suffix):
@@ -322,6 +323,7 @@ def test_a_session_of_idtracker_may_have_several_resized_videos(video):
         read(video)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "points",
     [POINTS - [50, 30], POINTS / 2, POINTS[::-1], POINTS[25:], np.full_like(POINTS, 20)],

@@ -92,6 +92,7 @@ def test_only_features_of_misread_tables_are_stale(tmp_path, word, is_same):
 EXTRAS = ["area", "nose_z", "x_cm", "velocity_x", "velocity_y", "ear_x", "nose_conf", "conf", "p"]
 
 
+@pytest.mark.slow
 @settings(max_examples=15)
 @given(st.lists(st.sampled_from(EXTRAS), unique=True), st.randoms())
 def test_a_column_changes_the_result_or_is_named(tmp_path_factory, extras, random):

@@ -62,6 +62,7 @@ def test_the_frame_rate_comes_from_the_tracker(tmp_path, write):
     assert recording_length(path) == pytest.approx((2, 25))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "write", [write for write in formats.WRITERS if write is not formats.ultralytics]
 )

@@ -35,6 +35,7 @@ def events_by_recording(root, names):
     return {one.path: [event.start for event in one.events] for one in recordings}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("names", "may_be_two"),
     [

@@ -185,6 +185,7 @@ def written(folder, write, seed):
     return video, find_track_files([video])[video], points
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("write", WRITERS)
 def test_every_program_gives_the_same_positions(tmp_path, monkeypatch, write, seed):
@@ -202,6 +203,7 @@ def test_every_program_gives_the_same_positions(tmp_path, monkeypatch, write, se
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "max_points"), [(0, 1000), (1, 1000), (2, 30), (3, 30)])
 @pytest.mark.parametrize("write", POSE_WRITERS)
 def test_keypoints_are_read_by_name_in_bounded_memory(
@@ -311,6 +313,7 @@ def test_ultralytics_poses_with_and_without_confidences(
     np.testing.assert_allclose(tracks.points[0], points[..., :2], atol=1e-6)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", WRITERS)
 def test_a_damaged_file_is_read_or_refused_with_a_message(tmp_path, write):
     video, path, _ = written(tmp_path, write, 0)

@@ -79,6 +79,7 @@ def joint(tmp_path_factory):
     ], folder
 
 
+@pytest.mark.slow
 @pytest.mark.distributed
 def test_rows_and_numbers_are_joined_by_rank(joint):
     first, second = (found["collectives"] for found in joint[0])
@@ -93,6 +94,7 @@ def test_rows_and_numbers_are_joined_by_rank(joint):
         assert found["broadcast"].tolist() == [[5.0, 5.0]]
 
 
+@pytest.mark.slow
 @pytest.mark.distributed
 def test_gradients_are_averaged_and_absent_ones_stay_absent(joint):
     for found in joint[0]:
@@ -102,6 +104,7 @@ def test_gradients_are_averaged_and_absent_ones_stay_absent(joint):
         assert unused is None
 
 
+@pytest.mark.slow
 @pytest.mark.distributed
 @pytest.mark.parametrize("grad_accum_steps", [1, 2])
 def test_two_processes_train_as_one(joint, tmp_path, grad_accum_steps):
@@ -118,6 +121,7 @@ def test_two_processes_train_as_one(joint, tmp_path, grad_accum_steps):
     assert torch.equal(*(found[f"run{grad_accum_steps}"]["state"]["bank"] for found in joint[0]))
 
 
+@pytest.mark.slow
 @pytest.mark.distributed
 def test_two_processes_resume_from_what_process_0_kept(joint):
     for found in joint[0]:
@@ -127,6 +131,7 @@ def test_two_processes_resume_from_what_process_0_kept(joint):
             assert torch.equal(resumed["state"][name], value)
 
 
+@pytest.mark.slow
 @pytest.mark.distributed
 def test_a_run_goes_on_with_another_number_of_processes(joint):
     whole = joint[0][0]["run1"]
@@ -140,6 +145,7 @@ def test_a_run_goes_on_with_another_number_of_processes(joint):
             assert one == pytest.approx(other, rel=1e-10)
 
 
+@pytest.mark.slow
 @pytest.mark.distributed
 def test_a_loss_without_value_on_one_process_stops_both_with_all_ids(joint):
     messages = [found["poisoned"] for found in joint[0]]
@@ -150,6 +156,7 @@ def test_a_loss_without_value_on_one_process_stops_both_with_all_ids(joint):
     assert len(list((joint[1] / "poisoned").rglob(FILE_NAME))) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.distributed
 def test_an_error_of_one_process_ends_both_and_names_it(tmp_path):
     # Process 0 waits for rows of process 1; `launch` ends a hang.

@@ -139,6 +139,7 @@ def assert_equal_state(found, expected):
         assert found == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("optimizer", sorted(OPTIMIZERS))
 @pytest.mark.parametrize("last_step", range(NUM_STEPS))
 def test_a_killed_and_resumed_run_ends_bit_identical(tmp_path, optimizer, last_step):

@@ -26,16 +26,19 @@ def step():
     return task, batch, RecipeConfig(batch_size=6), CPU
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fit", [Fit(), Fit(True), Fit(True, 3)], ids=str)
 def test_the_mildest_remedy_is_chosen(step, fit):
     assert choose_fit(*step, memory_budget.needed_gb(step_bytes(*step, fit))) == fit
 
 
+@pytest.mark.slow
 def test_a_budget_below_one_video_is_refused(step):
     with pytest.raises(ConfigError, match=memory_budget.KEY):
         choose_fit(*step, 1.0)
 
 
+@pytest.mark.slow
 def test_batch_norm_of_vectors_gets_two_videos_or_more_and_none_is_lost():
     task = Classification(build_classifier("r2plus1d-tiny", 3, 5, 0.0, 0), "rgb")
     task.norm = torch.nn.BatchNorm1d(4)
@@ -61,6 +64,7 @@ def teacher(tiny_dataset, tmp_path):
     return train
 
 
+@pytest.mark.slow
 def test_recomputing_gives_the_same_file_and_splitting_is_recorded(teacher, monkeypatch):
     plain = teacher("plain")
     monkeypatch.setenv(memory_budget.VARIABLE, "1")
@@ -75,6 +79,7 @@ def test_recomputing_gives_the_same_file_and_splitting_is_recorded(teacher, monk
     assert (read_history(split.with_name("history.parquet")).num_micro_batches == 2).all()
 
 
+@pytest.mark.slow
 def test_a_distillation_is_estimated_with_its_teacher(teacher, tiny_dataset, tmp_path, monkeypatch):
     files = tiny_dataset.stores("rgb", "flow") | {"teacher": teacher("teacher")}
     settings = tiny_dataset.training(tmp_path) | {"source": tiny_dataset.source}

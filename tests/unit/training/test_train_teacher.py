@@ -157,6 +157,7 @@ def test_the_loss_is_equation_3_clip_by_clip():
     assert set(found) == {"loss", "top1", "order_top1"}
 
 
+@pytest.mark.slow
 def test_an_order_can_be_learned_beside_the_classes():
     def batch(size):
         """Draw noise whose red level shows a clip's position, and whose green level its class."""

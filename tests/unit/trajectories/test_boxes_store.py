@@ -109,6 +109,7 @@ def test_people_of_real_videos_are_found_by_yolox(shared_data, name):
         assert max(overlap(person, box) for box in found) > 0.8
 
 
+@pytest.mark.slow
 def test_people_of_real_videos_are_found_by_hog(shared_data):
     detect = build_detector(PeopleParameters("hog"))
 

@@ -157,6 +157,7 @@ def test_equals_the_formula_by_loops(form, literal):
     )
 
 
+@pytest.mark.slow
 def test_narrow_components_keep_their_digits():
     # Means ten deviations from the origin: the sums nearly cancel.
     good = random_mixture(8, 20)

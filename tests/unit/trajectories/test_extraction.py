@@ -90,6 +90,7 @@ def check(agreement):
     assert agreement.fisher >= 0.95 * agreement.ceiling
 
 
+@pytest.mark.slow
 def test_rows_are_those_of_the_authors(kth, shared_data):
     background = interaction_reference(shared_data, "set1_14_3_1")
 

@@ -72,6 +72,7 @@ def test_with_replacement_always_fills_the_sample():
     assert set(drawn(1, 10, True).tolist()) == {0.0}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("with_replacement", [True, False])
 @pytest.mark.parametrize("batch", [1, 7, 30])
 def test_is_uniform_over_the_stream(with_replacement, batch):

@@ -46,6 +46,7 @@ def run(folder, names):
     return tracks, {problem.video_id: problem.kind for problem in problems}
 
 
+@pytest.mark.slow
 def test_odd_videos_work_or_are_refused_by_name(tmp_path):
     moving = moving_patch(18)
     still = [moving[0]] * 18

@@ -57,6 +57,7 @@ def advanced(table, field, steady):
     return table.advance(field, steady, patches)
 
 
+@pytest.mark.slow
 def test_tracks_follow_the_flow_and_end_after_fifteen_steps():
     table = TrackTable()
     table.start(np.array([[20, 30]], np.float32))

@@ -85,6 +85,7 @@ def test_a_failing_disk_is_not_the_videos_fault(
     read(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spare_mb", [1, 4, 8])
 def test_a_lack_of_memory_is_not_the_videos_fault(tmp_path, make_video, spare_mb):
     path = make_video(tmp_path / "x.avi", num_frames=3, size=(1080, 1920))

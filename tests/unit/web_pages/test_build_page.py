@@ -97,6 +97,7 @@ def page(tmp_path_factory, make_video):
     return folder / "mine.html"
 
 
+@pytest.mark.slow
 def test_names_of_classes_and_files_are_text(page):
     text = page.read_text()
 
@@ -136,6 +137,7 @@ def test_every_next_step_is_a_command_that_motion_takes(settings):
         build_parser().parse_args(command[1:])
 
 
+@pytest.mark.slow
 def test_labels_are_clicked_and_saved(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     config = json.loads((page.parent / "config.json").read_text())
@@ -174,6 +176,7 @@ def test_labels_are_clicked_and_saved(page, tmp_path, monkeypatch):
     assert sorted(again["video"]) == sorted(table["video"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [360, 1200])
 def test_a_browser_shows_it_without_a_network(page, tmp_path, width):
     with Browser(tmp_path) as browser:

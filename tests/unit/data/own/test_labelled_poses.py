@@ -9,6 +9,7 @@ from pipelines.tracks.unused_files import why_no_recordings
 from tests.pose_recordings import write_annotated, write_simba_project
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_videos", [0, 1, 3])
 def test_a_simba_project_has_each_recording_once(tmp_path, num_videos):
     events = write_simba_project(tmp_path, num_videos, seconds=8)

@@ -68,6 +68,7 @@ def assert_follow(rows, scenes):
     assert len(kinds) == len({*scenes.values()}) == len({row["group"] for row in rows.values()})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_grey", [False, True])
 @pytest.mark.parametrize("has_table", [False, True])
 def test_clips_of_one_scene_stay_on_one_side(is_grey, has_table):
@@ -81,6 +82,7 @@ def test_clips_of_one_scene_stay_on_one_side(is_grey, has_table):
     assert "6 recordings" in sentence
 
 
+@pytest.mark.slow
 def test_added_clips_join_their_scene_and_move_no_other():
     scenes = recordings()
     before, _ = updated()
@@ -114,6 +116,7 @@ def test_a_scene_in_both_the_train_and_the_test_folder_is_reported():
     assert updated()[1].startswith("1 of the 2 test clips")
 
 
+@pytest.mark.slow
 def test_an_existing_table_stays_and_its_warning_says_how_to_get_groups(make_plan, caplog):
     scenes = recordings()
     lines = [f"{clip},{clip[0]},,{'train' if n % 3 else 'test'}\n" for n, clip in enumerate(scenes)]
@@ -152,6 +155,7 @@ def remux(clip, copy):
             target.mux(packet)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", ["one scene", "named groups", "own table"])
 @pytest.mark.parametrize("is_later", [False, True])
 def test_identical_clips_share_their_fold(layout, is_later):
@@ -176,6 +180,7 @@ def test_identical_clips_share_their_fold(layout, is_later):
     assert all(rows[clip] == row for clip, row in before.items())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bars", "grey"),
     [

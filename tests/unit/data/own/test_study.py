@@ -159,6 +159,7 @@ NAMINGS = {
 }
 
 
+@pytest.mark.slow
 @settings(max_examples=120)
 @given(
     kinds=st.dictionaries(

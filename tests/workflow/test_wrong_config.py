@@ -1,5 +1,9 @@
 """What Snakemake passes on from files and the command line; tests/unit/settings has the rest."""
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 
 def test_a_wrong_value_ends_with_one_line(workspace):
     work = workspace()

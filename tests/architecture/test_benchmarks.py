@@ -1,6 +1,7 @@
 """The benchmarks' runner."""
 
 import importlib
+import shutil
 import sys
 
 import pytest
@@ -24,6 +25,10 @@ def test_every_stage_can_be_imported_and_compared(stage, monkeypatch):
     name, num_before = f"tests.benchmarks.bench_{stage}", len(BENCHMARKS)
     # Whoever collects doctests has imported it before.
     monkeypatch.delitem(sys.modules, name, raising=False)
-    importlib.import_module(name)
+    module = importlib.import_module(name)
+    if stage == "editor" and not shutil.which("chromium"):
+        pytest.skip("needs Chromium")
+    if stage == "labelled_video" and not module.RECORDING.exists():
+        pytest.skip(f"no real data at {module.RECORDING}")
 
     assert any(benchmark.peer for benchmark in BENCHMARKS[num_before:])

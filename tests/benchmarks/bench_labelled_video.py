@@ -9,6 +9,7 @@ import av
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.observations.labelled_video import ENCODER_OPTIONS, write_labelled_video
+from pipelines.observations.scored_recording import ScoredRecording
 from tests.benchmarks.contest import Contest, benchmark, cpu_seconds
 from tests.benchmarks.material import ROOT
 
@@ -35,7 +36,8 @@ def timed(function, *arguments):
 def contest(size, num_frames):
     transcode(RECORDING, "video.mp4", size, num_frames)
     events = [Event(second, second + 1.5, CLASSES[second % 6]) for second in range(55)]
-    arguments = Path("video_labelled.mp4"), [Observation("video.mp4", events)], CLASSES
+    recording = ScoredRecording.of([Observation("video.mp4", events)], CLASSES)
+    arguments = Path("video_labelled.mp4"), recording, CLASSES
     ours = partial(timed, write_labelled_video, *arguments)
     return Contest(ours, partial(timed, transcode, "video.mp4", "copy.mp4", size), 3, False)
 

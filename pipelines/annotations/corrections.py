@@ -1,4 +1,4 @@
-"""What a reviewer did to the detections of a recording, and which later detections that rules out.
+"""Record a reviewer's decisions on detections, and apply them to later searches.
 
 A review's table has only the current events. Its sidecar lists those that were `proposed`, so the
 difference shows deletions, and also edits in a spreadsheet.

@@ -61,7 +61,7 @@ log = logging.getLogger("pipelines")
 
 
 class _Store(argparse.Action):
-    """Of a repeated option, argparse silently keeps the last. Join lists, and warn of the rest."""
+    """Join repeated list options, and warn of other repeats: argparse keeps only the last."""
 
     def __call__(
         self,

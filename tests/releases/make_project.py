@@ -97,7 +97,9 @@ def reports_and_models(targets):
 
 def pack(folder, path):
     def anonymous(member):
-        return member.replace(uid=0, gid=0, uname="", gname="", deep=False)
+        member.uid = member.gid = 0
+        member.uname = member.gname = ""
+        return member
 
     with tarfile.open(path, "w:xz", preset=8 | lzma.PRESET_EXTREME) as archive:
         for name in PACKED.split():
@@ -110,7 +112,7 @@ def main(release, commit, folder):
     # Release 0.1 works only in its clone.
     code = subprocess.check_output(["git", "archive", commit], cwd=HERE.parents[1])
     with tarfile.open(fileobj=io.BytesIO(code)) as archive:
-        archive.extractall(folder, filter="data")
+        archive.extractall(folder)
     programs = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     variables = os.environ | {"PYTHONPATH": str(folder), "PATH": programs}
 

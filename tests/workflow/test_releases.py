@@ -3,7 +3,7 @@
 `tests/releases/make_project.py` made these projects with the releases' own code.
 """
 
-import tarfile
+import shutil
 from pathlib import Path
 
 import numpy as np
@@ -33,8 +33,7 @@ class Released(Workspace):
 
 
 def unpacked(archive, folder):
-    with tarfile.open(archive) as files:
-        files.extractall(folder, filter="data")
+    shutil.unpack_archive(archive, folder)
     return Released(folder, REPOSITORY, yaml.safe_load((folder / "mine.yaml").read_text()))
 
 

@@ -1,6 +1,5 @@
 import shutil
 import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -53,8 +52,7 @@ def test_a_clone_and_its_archive_know_their_commit_whatever_the_tags(tmp_path, m
     git("commit", "--no-gpg-sign", "-m", "Start")
     git("tag", "--no-sign", "-m", "A release", "v1")
     git("archive", "-o", "source.tar", "HEAD")
-    with tarfile.open(tmp_path / "source.tar") as archive:
-        archive.extractall(tmp_path / "unpacked", filter="data")
+    shutil.unpack_archive(tmp_path / "source.tar", tmp_path / "unpacked")
     commit = git("rev-parse", "HEAD")[:12]
 
     assert read_commit(tmp_path) == read_commit(tmp_path / "unpacked") == commit

@@ -106,11 +106,17 @@ def _exit_after(process_id: int) -> None:
         poll.poll()
     except ProcessLookupError:
         pass
-    except (AttributeError, OSError):  # Not Linux 5.3 or later, or a container forbids it.
+    except (AttributeError, OSError):
+        # Not Linux 5.3 or later, a Python built without it such as conda's, or a strict container.
         import psutil
 
         with suppress(psutil.NoSuchProcess):
-            psutil.Process(process_id).wait()
+            process = psutil.Process(process_id)
+            if IS_WINDOWS:
+                process.wait()
+            else:  # `wait` would not return before the parent has reaped the process.
+                while process.is_running() and process.status() != psutil.STATUS_ZOMBIE:
+                    time.sleep(_POLL_SECONDS)
     os._exit(1)
 
 

@@ -74,7 +74,6 @@ def test_a_bug_keeps_its_traceback(monkeypatch):
         run(main, argparse.ArgumentParser())
 
 
-@pytest.mark.skipif(not hasattr(os, "pidfd_open"), reason="process handles are Linux only")
 def test_a_command_ends_with_the_workflow_that_started_it():
     program = """
 import argparse, sys, time

@@ -66,8 +66,7 @@ def test_a_process_ends_with_another_also_without_pidfd():
         with subprocess.Popen(command, stdout=subprocess.PIPE) as second:
             second.stdout.readline()
             assert second.poll() is None
-            first.kill()
-            first.wait()
+            first.kill()  # Until the end of the block, it is a zombie.
             assert second.wait() == 1
 
 

@@ -11,8 +11,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests.hub import use_small_encoder
-
-REPOSITORY = Path(__file__).resolve().parents[1]
+from tests.real_data import SHARED_DATA
 
 MakeVideo = Callable[..., Path]
 
@@ -51,11 +50,9 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
 
 @pytest.fixture(scope="session")
 def shared_data() -> Path:
-    """Folder of real videos and split files: $SHARED_DATA, else ../shared/data."""
-    folder = Path(os.environ.get("SHARED_DATA", REPOSITORY.parent / "shared" / "data"))
-    if not folder.is_dir():
-        pytest.skip(f"no real data at {folder}; name its folder in SHARED_DATA")
-    return folder
+    if not SHARED_DATA.is_dir():
+        pytest.skip(f"no real data at {SHARED_DATA}; name its folder in SHARED_DATA")
+    return SHARED_DATA
 
 
 @pytest.fixture(scope="session")

@@ -11,9 +11,9 @@ from pipelines.annotations.timed_events import Event
 from pipelines.observations.labelled_video import ENCODER_OPTIONS, write_labelled_video
 from pipelines.observations.scored_recording import ScoredRecording
 from tests.benchmarks.contest import Contest, benchmark, cpu_seconds
-from tests.benchmarks.material import ROOT
+from tests.real_data import SHARED_DATA
 
-RECORDING = ROOT.parent / "shared/data/events/ut_joined/recordings/seq01.mp4"
+RECORDING = SHARED_DATA / "events/ut_joined/recordings/seq01.mp4"
 CLASSES = [*"abcdef"]
 
 

@@ -1,10 +1,9 @@
 """Events in recordings: an hour of film, and how many errors the finder makes beside simple rivals.
 
-The real sets are used where the shared data is there, see `material`.
+The real sets are used if `SHARED_DATA` has them.
 """
 
 import json
-import os
 import subprocess
 import sys
 from functools import cache, partial
@@ -24,11 +23,11 @@ from pipelines.video.decoding import VideoReader
 from tests.benchmarks import drawn_recordings
 from tests.benchmarks.contest import Contest, benchmark, cpu_seconds, peak_mb
 from tests.benchmarks.event_finders import METHODS, cross_validated, fetched_encoder, read, scores
-from tests.benchmarks.material import ROOT
 from tests.benchmarks.simple_finders import RIVALS
+from tests.real_data import SHARED_DATA
 
 DRAWN = Path("drawn")
-REAL = Path(os.environ.get("SHARED_DATA", ROOT.parent / "shared" / "data")) / "events"
+REAL = SHARED_DATA / "events"
 # Each folder with the pattern that finds the group in a recording's name.
 SETS = {
     "ut_joined": (REAL / "ut_joined", ""),

@@ -37,6 +37,7 @@ from pipelines.video.frame_store import FrameStore, IndexedVideo
 from pipelines.video.probe_videos import probe_file
 from pipelines.video.probed_files import write_probed
 from tests.commands import run_command
+from tests.real_data import SHARED_DATA
 
 ROOT = Path(__file__).resolve().parents[2]
 # Enough for every stage, few enough to be made in seconds.
@@ -81,10 +82,9 @@ def made_by(command: ModuleType, name: str, **values: Any) -> Path:
 
 
 def real_videos() -> list[Path]:
-    """Some real mpeg4 and h264 videos: $SHARED_DATA, else ../shared/data; maybe none."""
-    shared = Path(os.environ.get("SHARED_DATA", ROOT.parent / "shared" / "data"))
-    mpeg4 = sorted((shared / "ucf101" / "videos").glob("*.avi"))
-    h264 = sorted((shared / "unlabelled" / "surveillance").glob("*.mp4"))
+    """Some real mpeg4 and h264 videos; maybe none."""
+    mpeg4 = sorted((SHARED_DATA / "ucf101" / "videos").glob("*.avi"))
+    h264 = sorted((SHARED_DATA / "unlabelled" / "surveillance").glob("*.mp4"))
     return [*mpeg4[: NUM_REAL // 2], *h264[: NUM_REAL // 2]]
 
 

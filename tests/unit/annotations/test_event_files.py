@@ -1,7 +1,7 @@
 """Exports of annotation tools, each with the right reading."""
 
 import csv
-from pathlib import Path, PurePath
+from pathlib import PurePath
 
 import pytest
 
@@ -10,7 +10,6 @@ from pipelines.annotations.observation import behaviour_of
 from pipelines.io.errors import DatasetError
 from tests.annotation_files import by_video
 
-FORMATS = Path("../shared/data/events/formats")
 READ_AS_THEY_ARE = [
     "boris_tabular.tsv",
     "boris_tabular.csv",
@@ -26,12 +25,10 @@ READ_AS_THEY_ARE = [
 
 
 @pytest.mark.parametrize("name", READ_AS_THEY_ARE)
-def test_exports_are_read_as_they_are(name):
-    path = FORMATS / name
-    if not path.exists():
-        pytest.skip("no examples of exports here")
+def test_exports_are_read_as_they_are(shared_data, name):
+    path = shared_data / "events/formats" / name
     stem = name.rpartition(".")[0].removesuffix("_min")
-    with (FORMATS / f"{stem}.events.csv").open() as expected:
+    with path.with_name(f"{stem}.events.csv").open() as expected:
         rows = [*csv.DictReader(expected)]
     if name == "elan.eaf":  # The expected table gives a dependent tier no participant.
         rows = [row | {"subject": "A"} for row in rows]

@@ -1,15 +1,12 @@
 """Frames for the tests of flow: made ones and real ones."""
 
-import os
-from pathlib import Path
-
 import cv2
 import numpy as np
 import pytest
 
 from pipelines.settings.motion import Tvl1Parameters
+from tests.real_data import SHARED_DATA
 
-DATA = Path(os.environ.get("SHARED_DATA", Path(__file__).resolve().parents[4] / "shared/data"))
 DEMO_PARAMETERS = Tvl1Parameters(
     lambda_=0.1,
     num_scales=4,
@@ -57,9 +54,9 @@ def moving(size: tuple[int, int], num_frames: int) -> list[np.ndarray]:
 
 def real_frames(pattern: str, size: tuple[int, int], num_frames: int) -> list[np.ndarray]:
     """Consecutive grey frames of the first video that matches, from its 10th on."""
-    paths = sorted(DATA.glob(pattern))
+    paths = sorted(SHARED_DATA.glob(pattern))
     if not paths:
-        pytest.skip(f"no video {pattern} below {DATA}")
+        pytest.skip(f"no video {pattern} below {SHARED_DATA}")
     video = cv2.VideoCapture(str(paths[0]))
     for _ in range(10):
         video.grab()

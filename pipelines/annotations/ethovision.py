@@ -93,7 +93,8 @@ def _read(trial: Trial) -> Annotations:
         if last + offset <= 0:
             raise DatasetError(f"{path}: the trial ends before its video starts. {_REMEDY}")
         seconds = last + offset if last < math.inf else 0.0
-        name = " ".join([*details, one.name])  # until `_name_animals`; it tells the sheets apart
+        # A temporary name that distinguishes the sheets; `_name_animals` replaces it.
+        name = " ".join([*details, one.name])
         observations.append(
             moved._replace(video=video, seconds=seconds, name=name, details=details)
         )

@@ -112,7 +112,8 @@ class _StudyCategories:
     def report_pooled_classes(self) -> Iterator[Assumption]:
         for label, keys in self._by_class.items():
             if len(keys & self._of_sheets) > 1:
-                text = f"{label} below {listed(sorted(keys))} is one class. {_REMEDY}"
+                titles = listed(sorted(keys))
+                text = f"{label} occurs under the titles {titles}, and is one class. {_REMEDY}"
                 yield Assumption("class", text)
 
     def align(self, observation: Observation, assumptions: list[Assumption]) -> Observation:

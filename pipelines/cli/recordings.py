@@ -84,8 +84,8 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
         "-o",
         "--out",
         type=output_file(".csv, .html, .svg"),
-        help="output table (.csv), with NAME_totals.csv and the report NAME_totals.html beside it; "
-        "or the report alone (.html), or its plots (.svg)",
+        help="output file: NAME.csv also writes NAME_totals.csv and the report NAME_totals.html; "
+        "NAME.html is only the report, and NAME.svg only its plots",
     )
 
     budget = commands.add_parser("budget", help="compute the time budget of annotated events")

@@ -120,7 +120,7 @@ def train(
 
 
 def read_dataset_options(folder: Path, tiers: Sequence[str] = (), table: str = "") -> "CsvOptions":
-    """Return how `motion train` reads a folder of recordings; `tiers` and `table` override it."""
+    """Return a folder's saved dataset options, with `tiers` and `table` as overrides."""
     from pipelines.settings.checks import converted
     from pipelines.settings.datasets import CsvOptions
 

@@ -141,8 +141,8 @@ class Preset(Config):
     rgb_student: RgbStudentRecipe = RgbStudentRecipe()
     video_network: VideoNetworkRecipe = VideoNetworkRecipe()
     # Whether the student and the video network measure motion over 1/15 s at any frame rate, and
-    # skip repeated frames. `false` counts frames instead, as releases 0.6 and 0.7 did. By default
-    # it is `true`, except for what the project has already trained in the other way.
+    # skip repeated frames. `false` counts frames instead. By default it is `true`, except for a
+    # network that the project has already trained by counting frames.
     timed_pairs: bool | None = None
     tables: TablesConfig = TablesConfig()
     figures: FiguresConfig = FiguresConfig()

@@ -20,7 +20,7 @@ class Lane(NamedTuple):
     name: str
     events: Sequence[Event | DetectedEvent]
     observed: Sequence[Span]
-    unreviewed: Sequence[Span] = ()  # the observed time that only a model saw
+    unreviewed: Sequence[Span] = ()  # time that a model searched, but nobody reviewed
 
 
 class Timeline(NamedTuple):

@@ -161,7 +161,7 @@ def _read(
         return AnnotatedDataset()
     selection = Selection(tiers=options.tiers or ())
     study = read_study(StudySource(path, selection, options.frame_rate, dataset=root))
-    # A pose table that is no recording is reported with the track files.
+    # Pose tables without a recording are reported by the check of track files, not here.
     missing = {
         name
         for file, names in study.missing.items()

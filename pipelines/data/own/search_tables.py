@@ -73,12 +73,10 @@ class SearchTable:
         self.rows = defaultdict[str, list[Row]](list)
         for entry, cells in read_rows(path, self.table):
             self.rows[respelt.get(cells["video"], cells["video"])].append(Row(entry.event, cells))
-        labels = {row.event.label for rows in self.rows.values() for row in rows}
         self.former_classes: list[str] = []
         if self.sidecar.with_events.get("label"):  # A review has none.
             self._follow_classes()
             self._follow_subjects()
-        self.classes = {*self.sidecar.states, *self.sidecar.points, *labels}
 
     def _follow_classes(self) -> None:
         """Adopt the classes that were renamed in a spreadsheet, as a budget does."""
@@ -138,12 +136,16 @@ class SearchTable:
         return Corrections({*(events if proposed is None else proposed)}, {*events}, review)
 
     def freeze_classes(self, name: str) -> None:
-        """List the classes of a recording's marks, so that they don't cover another model's."""
+        """List the classes of a recording's marks, so that they don't cover another model's.
+
+        A mark without a list may be older than a class that the reviewer added, so it gets that
+        class only if it has an event of it.
+        """
         rows, searched = self.rows[name], {*self.sidecar.states, *self.sidecar.points}
         added = [event for event in list_events(rows) if event.label not in searched]
         for index, row in enumerate(rows):
             if row.is_mark:
-                classes = decode_classes(row.cells.get(CLASSES, "")) or self.classes
+                classes = decode_classes(row.cells.get(CLASSES, "")) or searched
                 inside = (event.label for event in within(added, [row.event[:2]]))
                 cell = encode_classes({*classes, *inside} - {NOTHING})
                 rows[index] = Row(row.event, {**row.cells, CLASSES: cell})

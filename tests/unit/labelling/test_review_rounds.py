@@ -371,3 +371,16 @@ def test_a_renamed_animal_keeps_its_treatment_where_its_detections_were_deleted(
 
     rows = time_budget(REVIEW)[["subject", "events", "reviewed", "treatment"]]
     assert rows.to_numpy().tolist() == [["Berta", 0, 8, "drug"]] * 2
+
+
+@pytest.mark.parametrize("classes", [("groom", "rear"), ("groom", "rear", "sniff")])
+def test_a_mark_of_release_09_gives_no_silent_zeros_for_a_later_class(classes):
+    edit(EVENTS, added=[(0, 8, "nothing", "reviewed")])
+    edit(EVENTS, added=[(12, 20, "nothing", "reviewed"), (16, 17, "sniff", "added")])
+    as_release_09()
+    detected = searched(VIDEO, *DETECTED)
+    motion(f"label {write_search('round2.csv', detected, classes=classes, model='retrained')}")
+
+    budget = time_budget("round2_reviewed.csv").set_index("label")
+
+    assert budget["reviewed"].to_dict() == {"groom": 16, "rear": 16, "sniff": 8}

@@ -185,7 +185,8 @@ def read_pairs(first: StudySource, second: StudySource) -> ComparisonInput:
     scored, notes = _keep_reviewed(scored)
     pairs, left_out = _pairs(scored)
     if left_out:
-        log.warning(f"Left out where only one file observes them: {listed(sorted(left_out))}")
+        names = listed(sorted(left_out))
+        log.warning(f"Not compared in the recordings where only one file observes them: {names}")
     if not _measure_common_time(scored):
         problem = f"expected time that both {files} cover, found none"
         raise DatasetError("\n".join([problem, *notes, *skipped_notes(skipped)[:3]]))
@@ -360,7 +361,7 @@ def _measure_common_time(recordings: Sequence[_ScoredSides]) -> float:
 
 
 def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], set[str]]:
-    """Return a pair for each recording and subject, and the behaviours never compared."""
+    """Return a pair for each recording and subject, and the behaviours that some pair lacks."""
     pairs, left_out = [], set[str]()
     labels = {
         row.label for _, sides, _ in recordings for side in sides for row in side.observed.rows

@@ -43,6 +43,12 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
         else:
             validities += search.validation
         sentences += describe_validation(search.validation)
+        # Legacy (0.9): it did not count the independent units.
+        if any(row.verdict == "reliable" and not row.n_independent for row in search.validation):
+            warnings.append(
+                "This search's verdicts treat all recordings as independent, so a reliable total "
+                "may be inconclusive. For the current verdicts, run `motion find` again."
+            )
     if len(models) > 1:
         warnings.append(f"These events are from {len(models)} different models or settings.")
         validities = []

@@ -43,7 +43,7 @@ MAX_MISTAKES = 12
 # Warn about classes with fewer annotated events than this.
 FEW_EVENTS = 5
 
-RESULTS_VERSION = 2
+RESULTS_VERSION = 3
 
 
 class BuildRecordingPage(Arguments):

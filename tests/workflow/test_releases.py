@@ -79,3 +79,20 @@ def test_stored_models_give_the_same_answers(project):
     motion("search", "results/mine_model", "clips/rise0.avi", "--in", "answers/embeddings.parquet")
     page = Path("search.html").read_text()
     assert page.index("rise.avi") < page.index("slide.avi")
+
+
+def test_the_verdicts_of_release_09_are_renewed_without_training(tmp_path):
+    project = unpacked(HERE / "0.9.tar.xz", tmp_path)
+    model, trained = tmp_path / "results/days_model", tmp_path / "results/events/days"
+    weights = (model / "model.safetensors").read_bytes()
+    times = {path: path.stat().st_mtime_ns for path in trained.iterdir()}
+    (model / "README.md").write_text("outdated")
+    assert project.counts("results/days.html") == {"build_page": 1}
+
+    command = "make results/days_model/README.md --force --configfile mine.yaml"
+    answer = project.execute(["pipelines.cli.main", *command.split()])
+
+    assert answer.returncode == 0, answer.stdout
+    assert "## Totals" in (model / "README.md").read_text()
+    assert (model / "model.safetensors").read_bytes() == weights
+    assert {path: path.stat().st_mtime_ns for path in times} == times

@@ -209,6 +209,16 @@ def test_a_later_budget_keeps_the_warnings_of_its_search(ending, caplog):
         assert "not validated" not in text
 
 
+@pytest.mark.parametrize(("n_independent", "is_outdated"), [(0, True), (6, False)])
+def test_a_reliable_total_of_release_09_gets_a_warning(n_independent, is_outdated, caplog):
+    rows = [Validity(f"c{n}", "events", "biased", -20.0, 0.3, n_independent) for n in range(9)]
+    rows.append(Validity("rear", "events", "reliable", 1.0, 0.9, n_independent))
+
+    time_budget(write_search("found.csv", searched("a.avi", (1, 2, "rear", 0.5)), validation=rows))
+
+    assert ("motion find" in caplog.text) == is_outdated
+
+
 @pytest.mark.parametrize(
     ("record", "options"),
     [

@@ -141,9 +141,17 @@ def _find_new_classes(
         return labels - {row.values["label"] for row in scored or table.rows}, frozenset()
     renamed = frozenset[str]()
     if scheme.behaviours - labels:
-        unchanged = (row.values["label"] for row in scored if _status(row) in ("", "accepted"))
-        renamed = scheme.added.intersection(unchanged)
+        renamed = scheme.added & list_detected_classes(table)
     return scheme.added - renamed, renamed
+
+
+def list_detected_classes(table: Table) -> set[str]:
+    """Return the classes of the detections that were not changed in the editor."""
+    return {
+        row.values["label"]
+        for row in table.rows
+        if row.values.get("probability") and _status(row) in ("", "accepted")
+    }
 
 
 def _extend(mark: Mark, events: Sequence[Event], labels: Collection[str] = ()) -> Mark:

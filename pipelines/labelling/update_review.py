@@ -83,8 +83,7 @@ def _read_review(search: SearchTable, path: Path, is_named: bool) -> SearchTable
 
 def _check_renamed_classes(search: SearchTable, review: SearchTable) -> None:
     """Refuse a merge that would give the checked events twice, or zeros for the former name."""
-    searched = {*review.sidecar.states, *review.sidecar.points}
-    if not (former := searched.intersection(search.former_classes)):
+    if not (former := review.searched_classes.intersection(search.former_classes)):
         return
     for name in review.recordings:
         corrections = review.read_corrections(name)
@@ -128,7 +127,7 @@ def _merge_recording(
     if has_shrunk or (is_other_file and not has_grown):
         return _restart_recording(search, review, name, old, "the recording has changed")
     if old.review.identity != search.identity:
-        old.review.freeze_classes(old.name)
+        old.review.freeze_classes(old.name, search)
     corrections = old.review.read_corrections(old.name)
     message = f"the corrections of {old.review.path} are kept; the rest is now from {search.path}"
     if before.proposed is None and old.review is review and review.identity == search.identity:

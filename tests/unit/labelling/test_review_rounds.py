@@ -384,3 +384,17 @@ def test_a_mark_of_release_09_gives_no_silent_zeros_for_a_later_class(classes):
     budget = time_budget("round2_reviewed.csv").set_index("label")
 
     assert budget["reviewed"].to_dict() == {"groom": 16, "rear": 16, "sniff": 8}
+
+
+def test_a_mark_of_release_09_follows_a_renamed_class_into_a_later_round():
+    edit(EVENTS, [(10, 12, "rear")], [(8, 13, "nothing", "reviewed")])
+    as_release_09()
+    for path in EVENTS, REVIEW:
+        rename(path, "rear", "stand")
+    detected = searched(VIDEO, (10, 12, "stand", 0.7))
+    open_review(write_search("round2.csv", detected, classes=("groom", "stand"), model="retrained"))
+
+    budget = time_budget("round2_reviewed.csv").set_index("label")
+
+    assert budget["events"].to_dict() == {"groom": 0, "stand": 0}
+    assert budget["reviewed"].to_dict() == {"groom": 5, "stand": 5}

@@ -18,6 +18,7 @@ All modalities of a clip share frames, crop and flip. Flow fields start at the c
 import functools
 import hashlib
 import os
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -380,6 +381,8 @@ def _workers(num_workers: int, seed: int, collate: Callable[[Any], Item]) -> dic
         cv2.setNumThreads(1)
     return {
         "num_workers": num_workers,
+        # Python 3.14 would use a fork server, whose workers outlive a job that is killed.
+        "multiprocessing_context": "fork" if num_workers and sys.platform == "linux" else None,
         "generator": torch.Generator().manual_seed(seed),
         "worker_init_fn": _limit_threads,
         "collate_fn": functools.partial(_in_shared_memory, collate) if num_workers else collate,

@@ -24,7 +24,12 @@ import msgspec
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.intervals import ALWAYS, Span, within
 from pipelines.annotations.observation import Annotations, CodingScheme, Mark, Observation, Review
-from pipelines.annotations.observed_file import Sidecar, list_hashed_recordings, observed_path
+from pipelines.annotations.observed_file import (
+    Sidecar,
+    list_hashed_recordings,
+    observed_path,
+    read_sidecar,
+)
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import CsvRow, Table
@@ -89,7 +94,7 @@ def read_review(path: Path, observation: Observation, rows: Sequence[CsvRow]) ->
 
 def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annotations:
     """Restrict the classes that the model doesn't know to the time that was reviewed for them."""
-    added, renamed = _find_new_classes(table, reading.observations)
+    added, renamed = _find_new_classes(path, table, reading.observations)
     added |= (absent := _find_absent_classes(reading.observations))
     # Legacy (0.9): its reviews count all events, and its searches have no checksums.
     is_legacy = observed_path(path).exists() and not list_hashed_recordings(path)
@@ -131,7 +136,7 @@ def _find_absent_classes(observations: Sequence[Observation]) -> frozenset[str]:
 
 
 def _find_new_classes(
-    table: Table, observations: Sequence[Observation]
+    path: Path, table: Table, observations: Sequence[Observation]
 ) -> tuple[frozenset[str], frozenset[str]]:
     """Return the classes that a reviewer added, and the model's that were renamed by hand."""
     scored = [row for row in table.rows if row.values.get("probability")]
@@ -141,17 +146,16 @@ def _find_new_classes(
         return labels - {row.values["label"] for row in scored or table.rows}, frozenset()
     renamed = frozenset[str]()
     if scheme.behaviours - labels:
-        renamed = scheme.added & list_detected_classes(table)
+        unchanged = (row.values["label"] for row in scored if _status(row) in ("", "accepted"))
+        renamed = scheme.added.intersection(unchanged) - _list_proposed_classes(path)
     return scheme.added - renamed, renamed
 
 
-def list_detected_classes(table: Table) -> set[str]:
-    """Return the classes of the detections that were not changed in the editor."""
-    return {
-        row.values["label"]
-        for row in table.rows
-        if row.values.get("probability") and _status(row) in ("", "accepted")
-    }
+def _list_proposed_classes(path: Path) -> set[str]:
+    """Return the classes as they were detected, also by the models of earlier rounds."""
+    sidecar = read_sidecar(path)
+    recordings = sidecar.recordings.values() if sidecar else ()
+    return {event.label for recording in recordings for event in recording.proposed or ()}
 
 
 def _extend(mark: Mark, events: Sequence[Event], labels: Collection[str] = ()) -> Mark:

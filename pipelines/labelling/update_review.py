@@ -44,6 +44,9 @@ def update_review(events: Path, path: Path, is_named: bool) -> list[str]:
     outdated = review.list_outdated(search)
     added = [name for name in outdated if name not in review.recordings]
     earlier = {} if is_named else find_earlier(search, added, messages)
+    for table in dict.fromkeys([review, *(recording.review for recording in earlier.values())]):
+        if table.recordings and table.identity != search.identity:
+            _adopt_renamed_classes(table)
     names_by_message = defaultdict(list)
     for name in outdated:
         old = ReviewedRecording(review, name) if name in review.recordings else earlier.get(name)
@@ -81,9 +84,25 @@ def _read_review(search: SearchTable, path: Path, is_named: bool) -> SearchTable
     return review
 
 
+def _adopt_renamed_classes(review: SearchTable) -> None:
+    """Give an earlier round the classes of its own search, which a user may have renamed since."""
+    search = review.read_search()
+    if not search or search.identity != review.identity or not search.former_classes:
+        return
+    _check_renamed_classes(search, review)
+    review.sidecar.states, review.sidecar.points = search.sidecar.states, search.sidecar.points
+    for name, recording in review.recordings.items():
+        if recording.proposed is not None:
+            corrections = review.read_corrections(name).follow_renaming(
+                list_events(search.rows[name]), search.former_classes, former_subjects=()
+            )
+            recording.proposed = sorted(corrections.proposed)
+
+
 def _check_renamed_classes(search: SearchTable, review: SearchTable) -> None:
     """Refuse a merge that would give the checked events twice, or zeros for the former name."""
-    if not (former := review.searched_classes.intersection(search.former_classes)):
+    searched = {*review.sidecar.states, *review.sidecar.points}
+    if not (former := searched.intersection(search.former_classes)):
         return
     for name in review.recordings:
         corrections = review.read_corrections(name)
@@ -127,7 +146,7 @@ def _merge_recording(
     if has_shrunk or (is_other_file and not has_grown):
         return _restart_recording(search, review, name, old, "the recording has changed")
     if old.review.identity != search.identity:
-        old.review.freeze_classes(old.name, search)
+        old.review.freeze_classes(old.name)
     corrections = old.review.read_corrections(old.name)
     message = f"the corrections of {old.review.path} are kept; the rest is now from {search.path}"
     if before.proposed is None and old.review is review and review.identity == search.identity:

@@ -4,7 +4,6 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple
 
@@ -25,7 +24,6 @@ from pipelines.annotations.review_table import (
     STATUS,
     decode_classes,
     encode_classes,
-    list_detected_classes,
     search_path,
 )
 from pipelines.annotations.search_record import digest_events
@@ -137,31 +135,17 @@ class SearchTable:
         events, proposed = list_events(rows), self.recordings[name].proposed
         return Corrections({*(events if proposed is None else proposed)}, {*events}, review)
 
-    @property
-    def searched_classes(self) -> set[str]:
-        return {*self.sidecar.states, *self.sidecar.points}
-
-    @cached_property
-    def _classes_with_events(self) -> set[str]:
-        """The searched classes that have events, by their new names if they were renamed."""
-        labels = {row.values["label"] for row in self.table.rows}
-        if self.searched_classes <= labels:
-            return self.searched_classes
-        return (self.searched_classes & labels) | list_detected_classes(self.table)
-
-    def freeze_classes(self, name: str, later_search: "SearchTable") -> None:
+    def freeze_classes(self, name: str) -> None:
         """List the classes of a recording's marks, so that they don't cover another model's.
 
         A mark without a list may be older than a class that the reviewer added, so it gets that
-        class only if it has an event of it. A searched class without events may have been renamed,
-        so it counts only if the later search has it too.
+        class only if it has an event of it.
         """
-        rows, searched = self.rows[name], self.searched_classes
-        by_default = self._classes_with_events | (searched & later_search.searched_classes)
+        rows, searched = self.rows[name], {*self.sidecar.states, *self.sidecar.points}
         added = [event for event in list_events(rows) if event.label not in searched]
         for index, row in enumerate(rows):
             if row.is_mark:
-                classes = decode_classes(row.cells.get(CLASSES, "")) or by_default
+                classes = decode_classes(row.cells.get(CLASSES, "")) or searched
                 inside = (event.label for event in within(added, [row.event[:2]]))
                 cell = encode_classes({*classes, *inside} - {NOTHING})
                 rows[index] = Row(row.event, {**row.cells, CLASSES: cell})

@@ -387,7 +387,8 @@ def test_a_mark_of_release_09_gives_no_silent_zeros_for_a_later_class(classes):
 
 
 def test_a_mark_of_release_09_follows_a_renamed_class_into_a_later_round():
-    edit(EVENTS, [(10, 12, "rear")], [(8, 13, "nothing", "reviewed")])
+    removed = [row[:3] for row in DETECTED if row[2] == "rear"]
+    edit(EVENTS, removed, [(8, 13, "nothing", "reviewed"), (14, 16, "rear", "corrected")])
     as_release_09()
     for path in EVENTS, REVIEW:
         rename(path, "rear", "stand")
@@ -396,5 +397,39 @@ def test_a_mark_of_release_09_follows_a_renamed_class_into_a_later_round():
 
     budget = time_budget("round2_reviewed.csv").set_index("label")
 
-    assert budget["events"].to_dict() == {"groom": 0, "stand": 0}
+    assert budget["events"].to_dict() == {"groom": 0, "stand": 1}
     assert budget["reviewed"].to_dict() == {"groom": 5, "stand": 5}
+
+
+def test_a_renamed_class_that_nobody_has_checked_stays_unreviewed():
+    correct()
+    classes = "groom", "rear", "sniff"
+    detected = searched(VIDEO, (2, 3, "sniff", 0.6))
+    open_review(write_search("round2.csv", detected, classes=classes, model="second"))
+    for name in "round2.csv", "round2_reviewed.csv":
+        rename(Path(name), "sniff", "explore")
+    detected = searched(VIDEO, (5, 6, "explore", 0.9))
+    open_review(write_search("round3.csv", detected, model="third"))
+
+    budget = time_budget("round3_reviewed.csv").set_index("label")
+
+    assert [row for row in saved("round3_reviewed.csv") if "explore" in row] == [(5, 6, "explore")]
+    assert budget["reviewed"].to_dict() == {"explore": 0, "groom": 8, "rear": 8}
+
+
+def test_a_later_round_refuses_a_class_that_was_renamed_in_the_earlier_search_alone():
+    correct()
+    rename(EVENTS, "groom", "wash")
+
+    with pytest.raises(PipelineError, match="groom"):
+        open_review(search_again())
+
+
+def test_a_class_that_the_next_model_lacks_is_observed_only_where_it_was_reviewed():
+    edit(EVENTS, added=[(0, 8, "nothing", "reviewed")])
+    recordings = (searched(video, (6, 7, "rear", 0.8)) for video in (VIDEO, "new/b.avi"))
+    open_review(write_search("round2.csv", *recordings, classes=("jump", "rear"), model="second"))
+
+    budget = time_budget("round2_reviewed.csv").query("label == 'groom'")
+
+    assert budget.set_index("video")["observed"].to_dict() == {VIDEO: 8}

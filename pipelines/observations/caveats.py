@@ -48,7 +48,8 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
             warnings.append(
                 "This search's verdicts treat all recordings as independent, so a reliable total "
                 "may be inconclusive. For the current verdicts, run `motion find` again, or add "
-                "`--forcerun search_recording` to the `motion make` command that searched."
+                "`--forcerun search_recording` to the `motion make` command that searched. "
+                "`motion label` then updates its review."
             )
     if len(models) > 1:
         warnings.append(f"These events are from {len(models)} different models or settings.")

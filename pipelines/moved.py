@@ -1,4 +1,4 @@
-"""Legacy (0.1 to 0.7): keep moved modules importable under their former names.
+"""Legacy (0.1 to 0.10): keep moved modules importable under their former names.
 
 >>> import pipelines.motion.edge_store  # is pipelines.flow.edge_store
 """
@@ -23,15 +23,21 @@ FOLDERS = {
 }
 # (former package, current package) -> modules that moved between them and kept their names.
 SPLIT_OFF = {
+    ("annotations", "studies"): "coding_passes corrections precedence repeated_observations",
     ("annotations", "tracks"): "track_alignment track_files track_store track_tables tracks",
     ("classifiers", "features"): "describe_looks describe_motion encode_videos fetch_encoder "
     "frozen_encoder motion_grid motion_volume",
-    ("data", "data.own"): "annotation_files class_folders clip_columns event_labels "
-    "recording_summary recording_tracks recordings",
+    ("data", "data.own"): "class_folders clip_columns recording_summary recording_tracks "
+    "recordings",
+    ("data", "studies"): "annotation_files event_labels",
+    ("data.own", "studies"): "annotation_files event_labels search_tables study study_recordings "
+    "study_time study_videos",
+    ("data.own", "video"): "duplicates",
     ("events", "tracks"): "aligned_tracks track_check",
     ("events", "features"): "motion_windows",
     ("events", "observations"): "compare_observers metrics time_budget",
     ("inference", "runner"): "installation",
+    ("labelling", "studies"): "earlier_reviews update_review",
     ("plan", "runner"): "clean explanations legacy list_stale machine snakemake_run start terminal",
     ("trajectories", "flow"): "farneback farneback_kernel",
     ("web_pages", "labelling"): "ask_about_recordings choose_clips label_clips labelled_clips "
@@ -49,7 +55,7 @@ MODULES = {
     "data.action_box_store": "data.listing",
     "data.annotations": "data.own.csv_adapter",
     "data.class_keys": "data.own.class_shortcuts",
-    "data.copies": "data.own.duplicates",
+    "data.copies": "video.duplicates",
     "data.drawn_record": "data.own.split_record",
     "data.drawn_splits": "data.own.random_splits",
     "data.folder": "data.own.folder_adapter",

@@ -4,6 +4,7 @@ import re
 import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -257,3 +258,17 @@ def is_there(path: Path) -> bool:
         return path.is_file()
     except PermissionError:
         return True
+
+
+def record_path(table: Path) -> Path:
+    return table.with_name(DRAWN_RECORD.format(table.name))
+
+
+def is_generated(table: Path) -> bool:
+    """Return whether a table was generated and has not been replaced by a user-written one."""
+    if not record_path(table).exists():
+        return False
+    with suppress(DatasetError, FileNotFoundError):
+        # Users delete the split columns to regenerate them, but keep the group column.
+        return "group" in read_table(table, NEEDED, column_names).columns
+    return True

@@ -24,7 +24,6 @@ from pipelines.api.arguments import (
     output_path,
 )
 from pipelines.api.event_frames import make_source, make_variable_file
-from pipelines.data.own.study_videos import match_given_videos
 from pipelines.io.atomic import sibling
 from pipelines.io.errors import ConfigError, check_one_of, listed, not_among, option
 from pipelines.io.written_files import check_replaceable, write_files
@@ -35,6 +34,7 @@ from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.time_budget import COLUMNS, Budget, budget_bytes
 from pipelines.observations.variables import VariableTable, collect_variables, find_variable
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
+from pipelines.studies.study_videos import match_given_videos
 from pipelines.web_pages import svg
 
 Events = pd.DataFrame | str | Path

@@ -16,9 +16,9 @@ from pipelines.annotations.event_files import read_file
 from pipelines.annotations.observation import Annotations
 from pipelines.annotations.observed_file import completed, describe_observed
 from pipelines.annotations.sheets import EventFile
-from pipelines.data.own.study import StudySource
 from pipelines.io.csv_rows import cell_text
 from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.studies.study import StudySource
 
 if TYPE_CHECKING:
     from pipelines.events.detections import Detections  # slow to load

@@ -178,9 +178,9 @@ def _refuse(path: Path, actual: str) -> ConfigError:
 
 def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
     from pipelines.annotations.observed_file import read_sidecar
-    from pipelines.data.own.annotation_files import USUAL_TABLE
     from pipelines.data.own.csv_adapter import table_path
     from pipelines.labelling.playlist import open_annotations
+    from pipelines.studies.annotation_files import USUAL_TABLE
 
     table = table_path(Path(options.root), options)
     sidecar = read_sidecar(table) if table.is_file() else None

@@ -224,9 +224,9 @@ def _check_options(
     dataset: Section, unlabelled: bool, student: bool, network: bool, tiers: Sequence[str]
 ) -> None:
     """Refuse the options that don't suit a folder, before they are saved in its settings."""
-    from pipelines.data.own.annotation_files import USUAL_TABLE
     from pipelines.data.own.csv_adapter import annotated_recordings
     from pipelines.settings.datasets import CsvOptions
+    from pipelines.studies.annotation_files import USUAL_TABLE
     from pipelines.video.tracker_names import is_track_file
 
     root, table = str(Path(dataset["root"]).expanduser()), dataset.get("annotations", USUAL_TABLE)

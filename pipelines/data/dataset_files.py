@@ -15,9 +15,9 @@ from functools import cache, partial
 from pathlib import Path
 
 from pipelines.data import listing
-from pipelines.data.own.duplicates import are_alike
 from pipelines.data.spellings import Spellings
 from pipelines.io.errors import DatasetError, listed
+from pipelines.video.duplicates import are_alike
 from pipelines.video.video_files import VIDEOS, find_video_files
 from pipelines.video.video_names import CONVERSION_SUFFIX
 

@@ -125,7 +125,7 @@ def nameable(files: Iterable[VideoFile]) -> tuple[list[VideoFile], list[Problem]
     """Return the usable files, and problems for broken links and names that are not UTF-8."""
     usable, problems = [], []
     for file in files:
-        printable = file.path.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
+        printable = file.printable_path
         if printable != file.path:
             detail = f"the name of file {printable} is not UTF-8; rename the file"
             problems.append(Problem(video_id_of(printable), STAGE, "unreadable", detail))

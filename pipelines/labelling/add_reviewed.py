@@ -12,11 +12,7 @@ from pipelines.annotations.observed_table import BY_PERSON
 from pipelines.annotations.review_table import CLASSES, REVIEWED, STATUS, encode_classes
 from pipelines.annotations.skipped import warn_of_skipped
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
-from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.csv_adapter import annotated, table_path
-from pipelines.data.own.event_labels import EventTable, read_editable, read_rows
-from pipelines.data.own.study import StudySource
-from pipelines.data.own.study_videos import is_same_entry, locate
 from pipelines.features.step_source import video_digest
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import csv_bytes
@@ -28,6 +24,10 @@ from pipelines.observations.caveats import count_checked_elsewhere, list_detecte
 from pipelines.observations.reading import read_observations
 from pipelines.observations.scored_recording import ROUNDING_SECONDS, ScoredRecording
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.annotation_files import USUAL_TABLE
+from pipelines.studies.event_labels import EventTable, read_editable, read_rows
+from pipelines.studies.study import StudySource
+from pipelines.studies.study_videos import is_same_entry, locate
 from pipelines.video.video_files import path_cell
 
 COLUMNS = ("video", "start", "end", "label", "subject", "group", STATUS, CLASSES)

@@ -12,13 +12,13 @@ from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.cells import UNCLEAR, is_missing
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.own.class_shortcuts import ClassKeys
-from pipelines.data.own.event_labels import Entry
 from pipelines.io.colours import assign_colours
 from pipelines.io.csv_rows import clean_cell
 from pipelines.labelling.local_server import Handler, as_json, decoded
 from pipelines.labelling.playback import Playback
 from pipelines.labelling.playlist import Playlist, PlaylistItem
 from pipelines.labelling.sprite_sheets import LAYOUTS
+from pipelines.studies.event_labels import Entry
 from pipelines.web_pages.clips import rendered
 
 MAX_DOUBLINGS = 6

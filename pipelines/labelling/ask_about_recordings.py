@@ -23,7 +23,6 @@ from pipelines.annotations.skipped import skipped_notes, warn_of_skipped
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.recordings import Recording, in_seconds
-from pipelines.data.own.study_time import review_times
 from pipelines.events.detections import none_usable
 from pipelines.events.questions import Question, Questions, question_seconds
 from pipelines.features.extract_steps import crops_of
@@ -46,6 +45,7 @@ from pipelines.io.system import command_line
 from pipelines.io.threads import num_processors
 from pipelines.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.study_time import review_times
 from pipelines.tracks.crops import by_subject, required_tracks
 from pipelines.tracks.recording_times import read_timeline
 from pipelines.video.container import video_seconds

@@ -14,13 +14,13 @@ import numpy as np
 from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
-from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.io.errors import likely_typo
 from pipelines.io.system import command_line
 from pipelines.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labelling.labelled_clips import ClipFolder, labelled_elsewhere
 from pipelines.labelling.local_server import OPENING, Handler, as_json, decoded, serve
+from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.video.film_strip import film_strip
 from pipelines.web_pages.clips import rendered
 

@@ -5,19 +5,19 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.annotation_table import COLUMNS, read_annotations
+from pipelines.annotations.annotation_table import COLUMNS, is_generated, read_annotations
 from pipelines.data.listing import nameable_files
-from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.csv_adapter import annotated_recordings, table_path
 from pipelines.data.own.manual_labels import set_label
 from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.split_record import SplitRecord, is_generated, write_record
+from pipelines.data.own.split_record import SplitRecord, write_record
 from pipelines.features.motion_volume import read_motion
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.labelling.active_learning import Described
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.video.video_files import path_cell, path_from
 
 # Maximum number of clips whose features (0.3 MB each) are extracted, labelled ones first.

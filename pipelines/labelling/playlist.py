@@ -11,15 +11,15 @@ from pipelines.annotations.assumptions import warn_of_assumptions
 from pipelines.annotations.columns import EVENT_COLUMNS, event_columns
 from pipelines.annotations.observation import StudyRecording
 from pipelines.annotations.observed_file import Miss
-from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.csv_adapter import annotated, table_path
-from pipelines.data.own.event_labels import EventTable, is_blank_clip_table
-from pipelines.data.own.study_time import review_times
-from pipelines.data.own.study_videos import locate
 from pipelines.features.motion_volume import are_few_frames
 from pipelines.io.csv_rows import TABLE_ENDINGS, beginning_of, has_columns
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.annotation_files import USUAL_TABLE
+from pipelines.studies.event_labels import EventTable, is_blank_clip_table
+from pipelines.studies.study_time import review_times
+from pipelines.studies.study_videos import locate
 from pipelines.tracks.recording_times import recording_length
 from pipelines.tracks.track_files import recordings_below
 from pipelines.video.tracker_names import is_track_file

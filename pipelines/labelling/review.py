@@ -9,14 +9,14 @@ from pipelines.annotations.observed_file import is_model_labelled, observed_path
 from pipelines.annotations.review_table import is_review_table, review_path
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import warn_of_skipped
-from pipelines.data.own.event_labels import EventTable, read_editable
-from pipelines.data.own.search_tables import SearchTable, report_changed_recordings
 from pipelines.io.atomic import update_file
 from pipelines.io.csv_rows import TABLE_ENDINGS
 from pipelines.io.errors import ConfigError, listed, warn_of_unused
-from pipelines.labelling.earlier_reviews import report_continued
 from pipelines.labelling.playlist import Playlist, PlaylistItem
-from pipelines.labelling.update_review import update_review
+from pipelines.studies.earlier_reviews import report_continued
+from pipelines.studies.event_labels import EventTable, read_editable
+from pipelines.studies.search_tables import SearchTable, report_changed_recordings
+from pipelines.studies.update_review import update_review
 
 log = logging.getLogger(__name__)
 

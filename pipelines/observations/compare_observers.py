@@ -24,9 +24,6 @@ from pipelines.annotations.observed_table import (
 )
 from pipelines.annotations.skipped import Skipped, skipped_notes, whole_recordings
 from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
-from pipelines.data.own.study import Study, StudySource, read_studies
-from pipelines.data.own.study_recordings import reconcile, unify_spellings
-from pipelines.data.own.study_time import Duration, measure_duration, place_on_timeline
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError, DatasetError, listed, option
 from pipelines.observations import metrics
 from pipelines.observations.chapters import Sides, joined_chapters
@@ -39,6 +36,9 @@ from pipelines.observations.subjects import (
     report_marker_subjects,
     score_animals,
 )
+from pipelines.studies.study import Study, StudySource, read_studies
+from pipelines.studies.study_recordings import reconcile, unify_spellings
+from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline
 from pipelines.video.video_names import are_in_sibling_folders, matching_names
 
 log = logging.getLogger(__name__)

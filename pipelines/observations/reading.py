@@ -14,8 +14,6 @@ from pipelines.annotations.observed_table import (
 from pipelines.annotations.skipped import Skipped, name_animal
 from pipelines.annotations.table_names import recording_name
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.data.own.study import Study, StudySource, read_study
-from pipelines.data.own.study_time import Duration, measure_duration, place_on_timeline
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, did_you_mean, listed, option
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.subjects import (
@@ -25,6 +23,8 @@ from pipelines.observations.subjects import (
     report_marker_subjects,
     score_animals,
 )
+from pipelines.studies.study import Study, StudySource, read_study
+from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline
 from pipelines.tracks.settings_review import review_settings
 from pipelines.video.tracker_names import is_track_file
 from pipelines.video.video_names import matching_names

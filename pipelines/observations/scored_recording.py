@@ -7,8 +7,8 @@ from typing import NamedTuple
 from pipelines.annotations.intervals import Span, seconds, shared, within
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.observed_table import ObservedTable, Source, tabulate_observed
-from pipelines.annotations.precedence import collect_events
 from pipelines.annotations.timed_events import Event
+from pipelines.studies.precedence import collect_events
 
 # Times are rounded, so a review of a whole recording may end this much too early.
 ROUNDING_SECONDS = 0.01

@@ -13,11 +13,11 @@ from pipelines.annotations.observation import Observation
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import name_animal
 from pipelines.annotations.variable_columns import is_missing_value
-from pipelines.data.own.study_videos import match_given_videos
 from pipelines.io.csv_rows import CsvRow, Table, has_columns
 from pipelines.io.errors import ConfigError, DatasetError, listed, option
 from pipelines.observations.reading import ADD_EMPTY
 from pipelines.observations.scored_recording import ScoredRecording
+from pipelines.studies.study_videos import match_given_videos
 from pipelines.video.video_files import plain_path
 
 # Name of the variable -> (video, subject) -> value. Values are in the order of the user's table.

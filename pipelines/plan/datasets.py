@@ -27,7 +27,6 @@ from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.recording_summary import write_summary
 from pipelines.data.own.recordings import AnnotatedDataset, Recording
 from pipelines.data.own.scene_groups import lack_groups
-from pipelines.data.own.study_time import review_times
 from pipelines.data.select_split import encode_list, shard_files, split_videos
 from pipelines.data.splits import hold_out, percent_of, source_split, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed, not_among
@@ -39,6 +38,7 @@ from pipelines.settings.load import Settings
 from pipelines.settings.methods import MAX_STUDENT_CLIPS
 from pipelines.settings.sections import Section
 from pipelines.settings.training import LabelsConfig
+from pipelines.studies.study_time import review_times
 from pipelines.video.probed_files import check_skipped_share, read_probed
 
 log = logging.getLogger(__name__)

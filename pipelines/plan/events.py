@@ -15,7 +15,6 @@ from pipelines.data.own.recordings import (
     crop_mode_of,
     in_seconds,
 )
-from pipelines.data.own.study_time import SLACK_SECONDS
 from pipelines.features.step_settings import StepSettings, choose_step_settings
 from pipelines.features.step_source import COMMAND, FOLDER, StepSource
 from pipelines.features.track_use import describe_track_use
@@ -37,6 +36,7 @@ from pipelines.plan.stage import (
 )
 from pipelines.plan.timed_pairs import with_timed_pairs
 from pipelines.settings.sections import Section
+from pipelines.studies.study_time import SLACK_SECONDS
 from pipelines.video.tracker_names import is_track_file
 
 # A larger part has features, so planning need not open it.

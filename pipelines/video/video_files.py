@@ -83,6 +83,15 @@ class VideoFile(NamedTuple):
     is_there: bool = True  # False for a broken symbolic link
     is_frames: bool = False  # True for a folder of frames
 
+    @property
+    def printable_path(self) -> str:
+        """The path, with escapes for the bytes that are not UTF-8."""
+        return self.path.encode("utf-8", "surrogateescape").decode("utf-8", "backslashreplace")
+
+    @property
+    def is_usable(self) -> bool:
+        return self.is_there and self.printable_path == self.path
+
 
 def find_video_files(
     root: Path, medium: Medium = VIDEOS, with_frames: bool = False

@@ -22,11 +22,11 @@ from pipelines.annotations.annotation_table import (
     roles_of,
 )
 from pipelines.data.listing import one_per_id
-from pipelines.data.own.duplicates import backups, pairs_of_copies
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.tracks.unused_files import why_no_recordings
+from pipelines.video.duplicates import backups, pairs_of_copies
 from pipelines.video.frame_folders import MIN_FRAMES
 from pipelines.video.video_files import (
     IMAGES,

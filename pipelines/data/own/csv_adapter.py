@@ -20,7 +20,6 @@ from pipelines.annotations.annotation_table import (
 from pipelines.annotations.columns import column_names
 from pipelines.data.listing import Adapter, Entry, Listing, merge_entries, nameable_files, repeated
 from pipelines.data.manifest import ROLES, video_id_of
-from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.recordings import (
     SPLIT,
     AnnotatedDataset,
@@ -31,6 +30,7 @@ from pipelines.data.own.recordings import (
 from pipelines.io.csv_rows import check_columns, read_table
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.video.video_files import NamedFiles
 
 LAYOUT = """\

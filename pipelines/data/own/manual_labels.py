@@ -12,11 +12,12 @@ from pipelines.annotations.annotation_table import (
     Rows,
     class_key,
     is_class,
+    is_generated,
     one_spelling,
     read_annotations,
 )
 from pipelines.data.own.csv_adapter import table_path
-from pipelines.data.own.split_record import is_generated, read_record, write_record
+from pipelines.data.own.split_record import read_record, write_record
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import Form, write_csv_rows
 from pipelines.io.errors import DatasetError, likely_typo, listed

@@ -21,15 +21,16 @@ from pipelines.annotations.annotation_table import (
     AnnotationTable,
     Rows,
     class_key,
+    is_generated,
     is_there,
     joined_names,
     read_annotations,
+    record_path,
 )
 from pipelines.annotations.event_files import is_event_file
 from pipelines.data.catalog import explain_permission_error, options_of
 from pipelines.data.listing import nameable_files
 from pipelines.data.own import split_record
-from pipelines.data.own.annotation_files import USUAL_TABLE
 from pipelines.data.own.class_folders import (
     check_is_not_above,
     clips_in_folders,
@@ -64,6 +65,7 @@ from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS, write_csv_row
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed, typo_warnings
 from pipelines.io.system import command_line
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.video.video_files import path_cell
 
 
@@ -94,7 +96,7 @@ def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None =
 
     def update() -> list[str]:
         table = read_annotations(root, path) if path.exists() else None
-        if table and not split_record.is_generated(path):
+        if table and not is_generated(path):
             draft = _add_splits(table, options)
         else:
             draft = _TableSync(root, path, table, options).draft()
@@ -131,9 +133,9 @@ def _write(path: Path, table: AnnotationTable | None, draft: Draft) -> None:
     if draft.rows is None:
         return
     check_unedited(path, table.form.digest if table else "")
-    if table and not split_record.is_generated(path):
+    if table and not is_generated(path):
         # Remove the stale record of a generated table that the user has replaced.
-        split_record.record_path(path).unlink(missing_ok=True)
+        record_path(path).unlink(missing_ok=True)
     if draft.record_before:
         split_record.write_record(path, draft.record_before, draft.columns)
     rows = table.changed(draft.rows) if table else draft.rows.values()
@@ -280,7 +282,7 @@ class _TableSync:
             if rows:
                 self.remarks.append(
                     f"{self.path} was deleted. Manual labels restored: {len(rows)}. To discard "
-                    f"them too, delete it again together with {split_record.record_path(self.path)}"
+                    f"them too, delete it again together with {record_path(self.path)}"
                 )
         elif not record.rows:
             record.add(self.table, self.table)
@@ -525,7 +527,7 @@ def _names_clips(root: Path, file: Path) -> bool:
 
     Event tables, such as the output of `motion find`, do not count.
     """
-    is_table = file.suffix.lower() in TABLE_ENDINGS and not split_record.is_generated(file)
+    is_table = file.suffix.lower() in TABLE_ENDINGS and not is_generated(file)
     if not is_table or is_event_file(file):
         return False
     with suppress(DatasetError):

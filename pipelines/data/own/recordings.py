@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.annotation_table import class_key, is_generated
 from pipelines.annotations.answers import ANSWERS, Answer, read_answers
 from pipelines.annotations.assumptions import Assumption, warn_of_assumptions
 from pipelines.annotations.event_files import is_event_file
@@ -39,19 +39,18 @@ from pipelines.annotations.observed_table import (
     tabulate_observed,
 )
 from pipelines.annotations.other_programs import Unread
-from pipelines.annotations.precedence import collect_events
 from pipelines.annotations.study_steps import Selection
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
 from pipelines.data.manifest import video_id_of
-from pipelines.data.own.annotation_files import USUAL_TABLE, is_answers_table, list_files
 from pipelines.data.own.recording_tracks import Tracked, match_tracks
-from pipelines.data.own.split_record import is_generated
-from pipelines.data.own.study import StudySource, read_study
-from pipelines.data.own.study_time import check_times, count_labelled_frames
-from pipelines.data.own.study_videos import RecordingIndex
 from pipelines.io.errors import DatasetError, listed
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.annotation_files import USUAL_TABLE, is_answers_table, list_files
+from pipelines.studies.precedence import collect_events
+from pipelines.studies.study import StudySource, read_study
+from pipelines.studies.study_time import check_times, count_labelled_frames
+from pipelines.studies.study_videos import RecordingIndex
 from pipelines.tracks.track_files import find_track_files, recordings_below
 from pipelines.tracks.track_reading import read_tracks
 from pipelines.tracks.tracks import CropMode

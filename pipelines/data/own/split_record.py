@@ -2,23 +2,19 @@
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from pipelines.annotations.annotation_table import (
     COLUMNS,
-    DRAWN_RECORD,
-    NEEDED,
     ROLE,
     Rows,
     read_annotations,
+    record_path,
 )
-from pipelines.annotations.columns import column_names
 from pipelines.data.manifest import Video
 from pipelines.data.splits import draw_folds
-from pipelines.io.csv_rows import composed, read_table, write_csv_rows
-from pipelines.io.errors import DatasetError
+from pipelines.io.csv_rows import composed, write_csv_rows
 from pipelines.settings.datasets import CsvOptions
 
 # Columns of the hidden split record that the user's annotation table does not have.
@@ -35,20 +31,6 @@ class SplitRecord:
 
     def add(self, rows: Rows, clips: Iterable[str], gone: str = "") -> None:
         self.rows |= {clip: {**rows[clip], GONE: gone} for clip in clips}
-
-
-def record_path(table: Path) -> Path:
-    return table.with_name(DRAWN_RECORD.format(table.name))
-
-
-def is_generated(table: Path) -> bool:
-    """Return whether a table was generated and has not been replaced by a user-written one."""
-    if not record_path(table).exists():
-        return False
-    with suppress(DatasetError, FileNotFoundError):
-        # Users delete the split columns to regenerate them, but keep the group column.
-        return "group" in read_table(table, NEEDED, column_names).columns
-    return True
 
 
 def read_record(root: Path, table: Path) -> SplitRecord:

@@ -9,10 +9,10 @@ from pipelines.annotations.timed_events import Event
 from pipelines.data.generate_demo import write_video
 from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.data.own.csv_adapter import annotated_recordings
-from pipelines.data.own.event_labels import Entry, EventTable
 from pipelines.labelling.labelled_clips import ClipFolder
 from pipelines.labelling.playlist import has_recordings, open_annotations
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.event_labels import Entry, EventTable
 from tests.unit.labelling.conftest import write_clip
 
 VIDEO, TABLE = Path("cam1/day.avi"), Path("cam1/annotations.csv")

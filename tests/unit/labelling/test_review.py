@@ -10,10 +10,10 @@ from pipelines import PipelineError, time_budget
 from pipelines.annotations.review_table import REVIEWED, STATUS
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated_recordings
-from pipelines.data.own.event_labels import Entry
 from pipelines.labelling.add_reviewed import add_reviewed
 from pipelines.labelling.review import open_review
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.event_labels import Entry
 from tests.searches import SECONDS, searched, write_search
 from tests.unit.labelling.conftest import write_clip
 

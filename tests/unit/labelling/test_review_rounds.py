@@ -11,9 +11,9 @@ import pytest
 from pipelines import PipelineError, time_budget
 from pipelines.cli.main import build_parser
 from pipelines.data.own.csv_adapter import annotated_recordings
-from pipelines.data.own.event_labels import Entry
 from pipelines.labelling.review import open_review
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.event_labels import Entry
 from tests.searches import motion, searched, write_search
 from tests.unit.labelling.conftest import write_clip
 

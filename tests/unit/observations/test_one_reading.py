@@ -18,7 +18,6 @@ from pipelines.annotations.sheets import EventFile
 from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.recording_summary import annotations_beside_clips
 from pipelines.data.own.recordings import in_seconds
-from pipelines.data.own.study import StudySource
 from pipelines.events.annotated_recordings import _training_data
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
@@ -28,6 +27,7 @@ from pipelines.events.training_recordings import with_annotated_intervals
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.observations.reading import read_observations
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.study import StudySource
 from tests.films import greys, write_film
 from tests.unit.annotations.test_labels_by_frame import bouts
 from tests.unit.observations.test_observed_time import observation, project

@@ -12,14 +12,13 @@ from pathlib import Path, PurePosixPath
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.observation import Annotations, Observation, Origin, Readings
 from pipelines.annotations.observed_file import list_hashed_recordings
-from pipelines.data.listing import nameable_files
-from pipelines.data.own.duplicates import backups
 from pipelines.io.errors import DatasetError
 from pipelines.io.system import relative
 from pipelines.tracks.track_files import repeated_tracks, tracks_without_video
 from pipelines.tracks.track_reading import track_header
+from pipelines.video.duplicates import backups
 from pipelines.video.tracker_names import is_track_file
-from pipelines.video.video_files import input_files, plain_path
+from pipelines.video.video_files import find_video_files, input_files, plain_path
 from pipelines.video.video_names import (
     Fit,
     VideoNames,
@@ -69,7 +68,7 @@ class RecordingIndex:
 
 
 def index_videos(root: Path) -> RecordingIndex:
-    return RecordingIndex(root, nameable_files(root)[0])
+    return RecordingIndex(root, [file.path for file in find_video_files(root) if file.is_usable])
 
 
 class Matches:

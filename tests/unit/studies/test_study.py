@@ -18,11 +18,8 @@ from pipelines.annotations.timed_events import Event
 from pipelines.cli.label import label_here
 from pipelines.cli.train import read_dataset_options
 from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.event_labels import Entry
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.recordings import in_seconds, remove_gaps
-from pipelines.data.own.study import StudySource
-from pipelines.data.own.study_time import review_times
 from pipelines.events.annotated_recordings import _training_data
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
@@ -33,6 +30,9 @@ from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labelling.playlist import open_annotations
 from pipelines.observations.reading import read_observations
 from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.event_labels import Entry
+from pipelines.studies.study import StudySource
+from pipelines.studies.study_time import review_times
 from pipelines.tracks.recording_times import read_timeline
 from tests.annotation_files import write_eaf
 from tests.films import write_moving_square

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from pipelines.annotations.annotation_table import class_key, joined_names
 from pipelines.annotations.assumptions import Assumption
-from pipelines.annotations.coding_passes import name_passes
 from pipelines.annotations.event_files import STUDY_STEPS
 from pipelines.annotations.intervals import ALWAYS, shared, without
 from pipelines.annotations.observation import (
@@ -18,14 +17,15 @@ from pipelines.annotations.observation import (
     observed_time,
     spellings,
 )
-from pipelines.annotations.precedence import Rank, order_by_rank, rank
-from pipelines.annotations.repeated_observations import remove_repeats
 from pipelines.annotations.study_steps import Observations
 from pipelines.annotations.table_names import recording_name
 from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.data.own.annotation_files import USUAL_TABLE
-from pipelines.data.own.study_time import convert_frames
 from pipelines.io.errors import RECORDING_ERRORS, listed
+from pipelines.studies.annotation_files import USUAL_TABLE
+from pipelines.studies.coding_passes import name_passes
+from pipelines.studies.precedence import Rank, order_by_rank, rank
+from pipelines.studies.repeated_observations import remove_repeats
+from pipelines.studies.study_time import convert_frames
 
 
 def combine_files(

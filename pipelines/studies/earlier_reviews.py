@@ -8,11 +8,11 @@ from typing import NamedTuple
 from pipelines.annotations.intervals import seconds
 from pipelines.annotations.observed_file import observed_path
 from pipelines.annotations.review_table import review_path
-from pipelines.data.own.event_labels import EventTable
-from pipelines.data.own.search_tables import SearchTable
-from pipelines.data.own.study_videos import locate
 from pipelines.io.atomic import digest_of
 from pipelines.io.errors import PipelineError, listed
+from pipelines.studies.event_labels import EventTable
+from pipelines.studies.search_tables import SearchTable
+from pipelines.studies.study_videos import locate
 
 
 class ReviewedRecording(NamedTuple):

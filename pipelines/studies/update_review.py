@@ -10,7 +10,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pipelines.annotations.corrections import Corrections
 from pipelines.annotations.observation import Variables
 from pipelines.annotations.observed_file import Sidecar, observed_path
 from pipelines.annotations.review_table import CLASSES, REVIEWED, STATUS, review_path
@@ -18,12 +17,13 @@ from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.annotations.variable_columns import read_variable_columns
-from pipelines.data.own.search_tables import Row, SearchTable, list_events
 from pipelines.io.atomic import check_unedited, write_bytes
 from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import relative
-from pipelines.labelling.earlier_reviews import ReviewedRecording, find_earlier
+from pipelines.studies.corrections import Corrections
+from pipelines.studies.earlier_reviews import ReviewedRecording, find_earlier
+from pipelines.studies.search_tables import Row, SearchTable, list_events
 
 # A converted recording may be this much longer.
 TOLERANCE_SECONDS = 0.5

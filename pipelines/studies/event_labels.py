@@ -6,6 +6,7 @@ from pathlib import Path
 
 import msgspec
 
+from pipelines.annotations.annotation_table import is_generated, record_path
 from pipelines.annotations.event_table import (
     list_unused_columns,
     read_event_table,
@@ -16,12 +17,11 @@ from pipelines.annotations.observation import Annotations, Observation
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, checked, seconds_text
 from pipelines.annotations.variable_columns import is_missing_value, read_variable_columns
-from pipelines.data.own.split_record import is_generated, record_path
-from pipelines.data.own.study_videos import VideoMatcher, is_same_entry
 from pipelines.io.atomic import check_unedited, digest_of, update_file, write_bytes
 from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes, read_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import absolute, relative
+from pipelines.studies.study_videos import VideoMatcher, is_same_entry
 from pipelines.video.video_files import path_cell
 
 COLUMNS = ("video", "start", "end", "label")

@@ -18,19 +18,19 @@ from pipelines.annotations.event_files import STUDY_STEPS
 from pipelines.annotations.intervals import ALWAYS
 from pipelines.annotations.observation import Annotations, Observation, Readings, StudyRecording
 from pipelines.annotations.other_programs import UNNAMED, Unread
-from pipelines.annotations.precedence import keep_reviewed
 from pipelines.annotations.review_table import review_path
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import Skipped
 from pipelines.annotations.study_steps import Observations, Selection
 from pipelines.annotations.table_names import recording_name
-from pipelines.data.own.annotation_files import StudyFiles, read_files
-from pipelines.data.own.search_tables import add_decisions, report_changed_recordings
-from pipelines.data.own.study_recordings import combine_files, drop_lookalikes
-from pipelines.data.own.study_videos import Matches, RecordingIndex, VideoMatcher
 from pipelines.io.errors import ConfigError, did_you_mean, listed, warn_of_unused
 from pipelines.io.system import command_line
+from pipelines.studies.annotation_files import StudyFiles, read_files
+from pipelines.studies.precedence import keep_reviewed
+from pipelines.studies.search_tables import add_decisions, report_changed_recordings
+from pipelines.studies.study_recordings import combine_files, drop_lookalikes
+from pipelines.studies.study_videos import Matches, RecordingIndex, VideoMatcher
 
 
 class StudySource(NamedTuple):

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.assumptions import Assumption
-from pipelines.annotations.corrections import Corrections
 from pipelines.annotations.edited_names import Names, current_classes, current_subjects
 from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Annotations, Mark, Readings, Review
@@ -28,10 +27,11 @@ from pipelines.annotations.review_table import (
 )
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.data.own.event_labels import read_editable, read_rows
 from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed
 from pipelines.io.system import command_line
+from pipelines.studies.corrections import Corrections
+from pipelines.studies.event_labels import read_editable, read_rows
 from pipelines.video.video_names import matching_names
 
 

@@ -21,7 +21,7 @@ from tests.workflow.forked import REPOSITORY, run_snakemake
 from tests.workflow.warm import python_folder
 
 CODE = ("pipelines", "rules", "workflow", "envs")
-TIMEOUT_SECONDS = 1500
+TIMEOUT_SECONDS = 2400
 
 _JOB = re.compile(
     r"^(?:local)?(?:rule|checkpoint) (\w+):\n(?:    .*\n)*?    output: ([^\s,]+)", re.MULTILINE

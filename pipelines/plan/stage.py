@@ -21,6 +21,7 @@ from pipelines.io.atomic import digest_of, write_text
 from pipelines.io.code_files import is_reference, read_code
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import results_version
+from pipelines.settings.former import former_values
 from pipelines.settings.sections import Section, canonical, merged, nested
 from pipelines.settings.training import LabelsConfig
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
@@ -35,41 +36,17 @@ FORMER_NAMES = SETTINGS_FOLDER / "legacy_names.json"
 # Folders such as results/frames that hold one subfolder per content hash; `addressed` adds them.
 FOLDERS: set[str] = set()
 
-_CLIP_SECTIONS = ("clips", "recipe.clips", "jobs.work.clips", "papers.jobs.work.clips")
-_LABEL_SECTIONS = ("labels", "recipe.labels", "runs.settings.labels")
-# Settings added after a release, by dotted path in a stage's settings (lists add no path element).
-# A setting is not hashed while it has this backward-compatible value, so old hashes stay valid.
-# Tables, reports and figures need no entry, since an upgrade may rebuild them.
-NEW_SETTINGS: Mapping[str, object] = {
-    **{f"{clips}.colour_jitter": None for clips in _CLIP_SECTIONS},
-    **{f"{clips}.resized_crop": None for clips in _CLIP_SECTIONS},
-    **{f"{clips}.sampling": "stride" for clips in _CLIP_SECTIONS},
-    **{f"{clips}.standardise_flow": False for clips in _CLIP_SECTIONS},
-    "demo.typical_looks": 0.0,
-    "entry.class_folder": None,
-    "entry.classes": None,
-    "entry.demo_videos.typical_looks": 0.0,
-    "entry.detected_boxes": None,
-    "entry.exclude_classes": None,
-    "entry.frame_rate": 24.0,
-    "entry.fully_marked": False,
-    "entry.tiers": None,
-    "entry.unused_videos": None,
-    "entry.videos_per_class": None,
-    **{f"{labels}.groups_per_class": None for labels in _LABEL_SECTIONS},
+# Legacy (0.7): the former values of arguments that planning computes, and no section defines.
+_FORMER_ARGUMENTS = {
     "looks_precision": "float32",
     "motion_height": LEGACY_MOTION_HEIGHT,
     "moving_part": False,
-    "recipe.optimizer.nesterov": False,
-    "recipe.precise_bn_batches": 0,
-    "recipe.validation.by_group": True,
-    "recipe.zero_init_residual": False,
-    "runs.settings.motion_height": LEGACY_MOTION_HEIGHT,
-    "runs.settings.validation.by_group": True,
-    "test.scale": 1.0,
     "timed_pairs": False,
-    "validation.by_group": True,
 }
+_FORMER = _FORMER_ARGUMENTS | {path: former.value for path, former in former_values().items()}
+# The values that are not hashed, by dotted path in a stage's settings (lists add no path element).
+# `learn_classifiers` has the settings of several jobs in `runs`.
+NEW_SETTINGS = _FORMER | {f"runs.settings.{path}": value for path, value in _FORMER.items()}
 # Settings that are left out of the content hash.
 UNHASHED = {"entry.prefer"}  # The files that it selects are hashed instead.
 UNHASHED |= {"clip_folders", "runs.settings.clip_folders"}  # They only locate the source's files.

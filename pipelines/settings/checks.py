@@ -62,7 +62,7 @@ def in_words(kind: Any) -> str:  # noqa: ANN401 - any annotation
     """
     origin, inner = get_origin(kind), get_args(kind)
     if origin is Annotated:
-        (meta,) = inner[1:]
+        meta = next((item for item in inner if isinstance(item, msgspec.Meta)), msgspec.Meta())
         limits = [
             f"{word} {getattr(meta, key)}"
             for key, word in LIMITS.items()

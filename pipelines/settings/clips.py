@@ -7,6 +7,7 @@ from msgspec import Meta
 from pipelines.settings.values import (
     Config,
     Count,
+    Former,
     JpegQuality,
     Positive,
     PositiveShare,
@@ -63,10 +64,10 @@ class ClipConfig(Config):
     flow_scale_px: Positive = 20.0
     # Subtract each flow field's mean to remove camera translation (Simonyan and Zisserman 2014),
     # and scale each clip by its own magnitude instead of `flow_scale_px`.
-    standardise_flow: bool = False
+    standardise_flow: Annotated[bool, Former(False, in_checkpoints=True)] = False
     # Applies to RGB training clips, equally to all frames of a clip; null disables it. MoSI
     # and MoDist use their `options` instead.
-    colour_jitter: ColourConfig | None = None
+    colour_jitter: Annotated[ColourConfig | None, Former(None, in_checkpoints=True)] = None
     # Multi-scale cropping: the side of a training crop is one of these fractions of the shorter
     # side, and the crop is resized to `crop_px`. Empty crops without resizing. Not supported for
     # flow.
@@ -78,10 +79,10 @@ class ClipConfig(Config):
     # Video LA). `at_30_fps` spaces frames evenly over num_frames x stride / 30 s, whatever the
     # frame rate, and pads with the last frame (SlowFast, TAdaConv). `segments` takes one frame from
     # each of `num_frames` equal segments, at random in training (SlowFast on Something-Something).
-    sampling: Sampling = "stride"
+    sampling: Annotated[Sampling, Former("stride", in_checkpoints=True)] = "stride"
     # Replaces the square training crops, also those of `crop_scales`; null disables it. Not
     # supported for flow. MoSI's and MoDist's pretraining use their `options` instead.
-    resized_crop: ResizedCropConfig | None = None
+    resized_crop: Annotated[ResizedCropConfig | None, Former(None)] = None
 
     def __post_init__(self) -> None:
         check_size("frame_size", self.frame_size)

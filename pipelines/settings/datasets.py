@@ -8,7 +8,7 @@ from typing import Annotated, Literal, NamedTuple, get_args
 from msgspec import Meta
 
 from pipelines.io.errors import ConfigError
-from pipelines.settings.values import Config, Count, Share, SplitName
+from pipelines.settings.values import Config, Count, Former, Share, SplitName
 
 Number = Annotated[int, Meta(ge=0)]
 EvenPx = Annotated[int, Meta(ge=16, multiple_of=2)]
@@ -56,7 +56,7 @@ class DemoConfig(Config):
     difficulty: Difficulty = Difficulty()
     # Fraction of videos whose sprite has the shape, texture and hue typical of its class. At 0,
     # appearance is independent of the class.
-    typical_looks: Share = 0.0
+    typical_looks: Annotated[Share, Former(0.0)] = 0.0
 
 
 class ActionDemoConfig(Config):
@@ -82,9 +82,13 @@ class DatasetOptions(Config, kw_only=True):
     num_shards: Annotated[int, Meta(ge=1, le=9999)] | None = None
     # Classes to use: a list of names, or a number N for the first N in alphabetical order; null
     # means all. Unlabelled videos are always used.
-    classes: Count | Annotated[tuple[str | int, ...], Meta(min_length=1)] | None = None
+    classes: Annotated[
+        Count | Annotated[tuple[str | int, ...], Meta(min_length=1)] | None, Former(None)
+    ] = None
     # Classes to exclude, or a text file with one per line.
-    exclude_classes: Annotated[str, Meta(min_length=1)] | tuple[str | int, ...] | None = None
+    exclude_classes: Annotated[
+        Annotated[str, Meta(min_length=1)] | tuple[str | int, ...] | None, Former(None)
+    ] = None
 
 
 class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):
@@ -103,14 +107,14 @@ class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):
     # Depth of the class folder in a clip's path; 1 is the outermost. Null means 1, or 2 if the same
     # folder names repeat inside several numbered or day folders (mouse1/groom/1.mp4,
     # monday/groom/1.mp4), which are then treated as recordings.
-    class_folder: Annotated[int, Meta(ge=1, le=5)] | None = None
+    class_folder: Annotated[Annotated[int, Meta(ge=1, le=5)] | None, Former(None)] = None
     # Set this if your annotated recordings are fully annotated, so that all remaining time is
     # background. Otherwise only intervals labelled `nothing` count as background.
-    fully_marked: bool = False
+    fully_marked: Annotated[bool, Former(False)] = False
     # The `frameRate` of the Label Studio project, whose exports use frame numbers.
-    frame_rate: Annotated[float, Meta(gt=0)] = 24.0
+    frame_rate: Annotated[float, Meta(gt=0), Former(24.0)] = 24.0
     # Names of the ELAN tiers to read, such as [posture, "hand*"]; null means all.
-    tiers: tuple[str, ...] | None = None
+    tiers: Annotated[tuple[str, ...] | None, Former(None)] = None
 
 
 class FolderOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="folder"):
@@ -133,7 +137,7 @@ class Ucf101Options(PublicOptions, kw_only=True, tag_field="adapter", tag="ucf10
 
     # Use only this many training and test videos of each class, evenly spaced in the lists of
     # split 1, as a rehearsal does; null means all.
-    videos_per_class: Count | None = None
+    videos_per_class: Annotated[Count | None, Former(None)] = None
 
 
 class Hmdb51Options(PublicOptions, kw_only=True, tag_field="adapter", tag="hmdb51"):
@@ -142,7 +146,7 @@ class Hmdb51Options(PublicOptions, kw_only=True, tag_field="adapter", tag="hmdb5
     # Role of the 1,666 videos per split that are in neither the training nor the test set; null
     # excludes them. The video counts reported by MotionFit and MoSI fit better if they are
     # included.
-    unused_videos: Literal["train", "unlabelled"] | None = None
+    unused_videos: Annotated[Literal["train", "unlabelled"] | None, Former(None)] = None
 
 
 # Matches the name of a part of Kinetics in the name of a file or folder.
@@ -190,7 +194,7 @@ class AvaOptions(PublicOptions, kw_only=True, tag_field="adapter", tag="ava"):
     # Detected boxes to add to the training data, as in SlowFast: a CSV file next to the others,
     # with columns video, timestamp, x1, y1, x2, y2, action (empty for none), score. Boxes that
     # score below 0.9 are ignored.
-    detected_boxes: str | None = None
+    detected_boxes: Annotated[str | None, Former(None)] = None
 
 
 class ImagesOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="images"):

@@ -13,7 +13,7 @@ from pipelines.settings.training import (
     ScheduleConfig,
     TransferRecipe,
 )
-from pipelines.settings.values import Config, Count, Name, Positive, PositiveShare
+from pipelines.settings.values import Config, Count, Former, Name, Positive, PositiveShare
 
 Distance = Literal["cosine", "l2", "centred_cosine"]
 # The subsets on which predictions are scored.
@@ -34,7 +34,7 @@ class ViewsConfig(Config):
     # Average the views' probabilities, or their logits as in VCOP's code.
     average: Literal["softmax", "logits"] = "softmax"
     # Fraction of the shorter side that the window `short_side` spans. MoSI's code uses 0.875.
-    scale: PositiveShare = 1.0
+    scale: Annotated[PositiveShare, Former(1.0)] = 1.0
 
 
 class SvmConfig(Config):

@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from pipelines.io.errors import ConfigError
 from pipelines.settings.clips import ColourConfig
-from pipelines.settings.values import Config, Count, Positive, PositiveShare, Share
+from pipelines.settings.values import Config, Count, Former, Positive, PositiveShare, Share
 
 Choice = Literal["random", "first"]
 
@@ -21,7 +21,7 @@ class ValidationConfig(Config):
     # videos instead, like MotionFit: all recordings are then trained on, but validation scores are
     # optimistic. Pretraining always draws single videos of its source, and action detection always
     # holds out whole groups.
-    by_group: bool = True
+    by_group: Annotated[bool, Former(True)] = True
 
 
 class LabelsConfig(Config):
@@ -41,7 +41,7 @@ class LabelsConfig(Config):
     # Use the labels of at most this many groups (recordings) per class; null means all. A video
     # without a group is its own group. Each seed of a target draws other groups. `per_class` and
     # `fraction` then select among the videos of these groups.
-    groups_per_class: Count | None = None
+    groups_per_class: Annotated[Count | None, Former(None, in_checkpoints=True)] = None
 
     def __post_init__(self) -> None:
         if self.per_class is not None and self.fraction != 1:
@@ -113,7 +113,8 @@ class OptimizerConfig(Config):
     # Layer-wise learning rate decay: the factor per block or CNN stage, going back from the last
     # layer. 0.75 is usual for pretrained transformers, 1 otherwise.
     layer_decay: PositiveShare = 1.0
-    nesterov: bool = False  # Nesterov momentum for sgd, as in MoDist's official code.
+    # Nesterov momentum for sgd, as in MoDist's official code.
+    nesterov: Annotated[bool, Former(False)] = False
 
     def __post_init__(self) -> None:
         if self.name == "sgd" and self.nesterov and (self.dampening or not self.momentum):
@@ -269,7 +270,7 @@ class LabelledRecipe(RecipeConfig, kw_only=True):
 
     # When training from scratch, zero-initialise the last batch norm of each residual block
     # (SlowFast's ZERO_INIT_FINAL_BN). Applies to r3d-*, r2d3d-18, slow-* and modist-*.
-    zero_init_residual: bool = False
+    zero_init_residual: Annotated[bool, Former(False, in_checkpoints=True)] = False
 
 
 class SupervisedRecipe(LabelledRecipe, kw_only=True):
@@ -306,7 +307,7 @@ class FinetuningRecipe(TransferRecipe, kw_only=True):
     validation_score: Literal["accuracy", "loss"] = "accuracy"
     # Precise batch norm: after training, recompute the running statistics on this many training
     # batches, or as many as the training had. MoDist's code uses 200; 0 disables it.
-    precise_bn_batches: Annotated[int, Meta(ge=0)] = 0
+    precise_bn_batches: Annotated[int, Meta(ge=0), Former(0)] = 0
 
 
 class RgbStudentRecipe(RecipeConfig, kw_only=True):

@@ -1,5 +1,6 @@
 """Value types and constants shared by several sections."""
 
+from dataclasses import dataclass
 from typing import Annotated, Literal, dataclass_transform
 
 import msgspec
@@ -9,6 +10,19 @@ from msgspec import Meta
 @dataclass_transform(frozen_default=True)
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Base class of settings sections. Unknown keys are an error."""
+
+
+@dataclass(frozen=True, eq=False)
+class Former:
+    """Annotates a new setting with the value that gives the behaviour of earlier releases.
+
+    With that value the setting is not hashed, so finished jobs stay valid and interrupted trainings
+    resume: `nesterov: Annotated[bool, Former(False)] = False`.
+    """
+
+    value: object
+    # Legacy (0.9): a setting of that release or earlier is always in the hash of a checkpoint.
+    in_checkpoints: bool = False
 
 
 Count = Annotated[int, Meta(ge=1)]

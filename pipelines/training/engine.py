@@ -28,6 +28,7 @@ from pipelines.io.errors import PipelineError, raise_machine_error
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
 from pipelines.models.device import arithmetic, is_compilation_enabled, uncompiled
 from pipelines.models.recomputation import preserved_statistics
+from pipelines.settings.former import without_former_values
 from pipelines.settings.training import RecipeConfig
 from pipelines.training.distributed import (
     accumulating,
@@ -55,14 +56,6 @@ log = logging.getLogger(__name__)
 # Checkpoints are not rule outputs, because Snakemake deletes the outputs of a killed job. They are
 # in `scratch/<stage>/<digest>/`, so a run never resumes from a different config, code or input.
 
-# Legacy (0.9): later settings at their defaults, which must not rename an unfinished run's folder.
-NEW_DEFAULTS = (
-    '"by_group":true,',
-    '"nesterov":false,',
-    '"precise_bn_batches":0,',
-    '"resized_crop":null,',
-)
-
 
 class CheckpointFolder:
     """Checkpoint of one run, written atomically and removed once the model is saved."""
@@ -70,9 +63,7 @@ class CheckpointFolder:
     def __init__(self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path]) -> None:
         """Name the folder by a hash of the provenance and the inputs' paths, sizes and mtimes."""
         text = "".join(f"{key}={identity[key]};" for key in ("module", "code", "config", "seed"))
-        for setting in NEW_DEFAULTS:
-            text = text.replace(setting, "")
-        text += identity.get("own_code", "")
+        text = without_former_values(text) + identity.get("own_code", "")
         for path in inputs:
             status = path.stat()
             text += f"{path}:{status.st_size}:{status.st_mtime_ns};"

@@ -21,18 +21,19 @@ class Names(NamedTuple):
 
     @property
     def new(self) -> list[str]:
-        return sorted(_without(self.used, self.searched))
+        return sorted(without_names(self.used, self.searched))
 
     @property
     def unused(self) -> list[str]:
-        return _without(self.searched, self.used)
+        return without_names(self.searched, self.used)
 
     @property
     def gone(self) -> list[str]:
-        return _without(self.detected or (), self.used)
+        return without_names(self.detected or (), self.used)
 
 
-def _without(names: Iterable[str], others: Iterable[str]) -> list[str]:
+def without_names(names: Iterable[str], others: Iterable[str]) -> list[str]:
+    """Return the difference, regardless of case and spaces."""
     keys = {*map(class_key, others)}
     return [name for name in names if class_key(name) not in keys]
 
@@ -49,7 +50,7 @@ def current_classes(names: Names) -> tuple[list[str], list[str]]:
     """Return the searched classes that were not renamed, and warnings."""
     if names.new and names.gone:
         remark = f"{listed(names.gone)} counts as renamed to {listed(names.new)}, and gets no rows"
-        return _without(names.searched, names.gone), [remark]
+        return without_names(names.searched, names.gone), [remark]
     if names.new and names.unused and names.detected is None:
         remark = f"if {listed(names.unused)} was renamed to {listed(names.new)}, ignore its zeros"
         return [*names.searched], [remark]
@@ -62,7 +63,9 @@ def current_subjects(recordings: Mapping[str, Names]) -> tuple[dict[str, list[st
     if used == {""}:  # The column was removed, or never there.
         return {video: [""] for video in recordings}, []
     subjects = {video: _subjects_of(names) for video, names in recordings.items()}
-    former = {name for v, one in recordings.items() for name in _without(one.searched, subjects[v])}
+    former = {
+        name for v, one in recordings.items() for name in without_names(one.searched, subjects[v])
+    }
     new = sorted({name for names in recordings.values() for name in names.new})
     # One renaming of the whole table also applies where an animal has no events.
     is_uniform = len(former) == len(new) and former.isdisjoint({"", *used})
@@ -70,8 +73,8 @@ def current_subjects(recordings: Mapping[str, Names]) -> tuple[dict[str, list[st
     doubtful, removed = [], []
     for video, names in recordings.items():
         if is_uniform and former <= {*names.searched}:
-            subjects[video] = [*_without(subjects[video], [*former, *new]), *new]
-        inactive = _without(subjects[video], names.used)
+            subjects[video] = [*without_names(subjects[video], [*former, *new]), *new]
+        inactive = without_names(subjects[video], names.used)
         if len(subjects[video]) != len(names.searched) or (former and inactive):
             doubtful.append(f"{video} ({listed([s or 'no name' for s in subjects[video]], 5)})")
         removed += [f"{name} in {video}" for name in names.gone if names.used and name in inactive]
@@ -89,5 +92,5 @@ def _subjects_of(names: Names) -> list[str]:
     elif len(names.used) >= len(names.searched) and (renamed or len(names.new) == len(names.used)):
         renamed = names.unused  # The events account for every animal.
     spelling = {class_key(name): name for name in sorted(names.used)}
-    kept = _without(names.searched, renamed)
+    kept = without_names(names.searched, renamed)
     return [n if n in names.used else spelling.get(class_key(n), n) for n in kept] + names.new

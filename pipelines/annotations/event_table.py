@@ -16,6 +16,7 @@ from pipelines.annotations.review_table import (
     is_review_table,
     limit_added_classes,
     limit_to_marks,
+    list_named_classes,
     read_review,
 )
 from pipelines.annotations.sheets import EventFile, Format
@@ -64,7 +65,7 @@ def _read(file: EventFile) -> Annotations:
     # Without a title such as Behaviour, the only other column was taken for the label.
     is_guessed = not title(table.form.titles["label"]).kinds & {"label", "event"}
     variables, remarks = read_variable_columns(path, table, list_unused_columns(table))
-    is_review = is_review_table(path, table)
+    is_review, classes = is_review_table(path, table), list_named_classes(path, table)
     by_video, rows, observations = defaultdict(list), defaultdict(list), []
     for row, event in zip(table.rows, events, strict=True):
         by_video[row.values["video"]].append(event)
@@ -84,16 +85,17 @@ def _read(file: EventFile) -> Annotations:
         if is_review:
             observations.append(read_review(path, observation, rows[video]))
         else:
-            marked = limit_to_marks(path, observation, rows[video])
+            marked = limit_to_marks(path, observation, rows[video], classes)
             observations += marked.observations
             remarks += marked.remarks
     remarks += on_merged(path, table) + on_pooled(path, table, events)
     if notes := [next(filter(None, values.values())) for values in table.form.below]:
         remarks.append(f"{path}: the notes below the table are ignored: {listed(notes, 3)}")
     if is_model_labelled(file) and not observed_path(path).exists():
+        origin = "`motion label` wrote beside this review" if is_review else "`motion find` wrote"
         remarks.append(
             f"{observed_path(path)} is missing, so recordings, animals and classes without "
-            "events are unknown. Copy the sidecar that `motion find` wrote to that name"
+            f"events are unknown. Give that name to the sidecar that {origin}"
         )
     reading = with_observed(
         path, Annotations(observations, remarks), "probability" in table.columns

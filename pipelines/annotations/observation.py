@@ -85,6 +85,11 @@ class Review(NamedTuple):
     def intervals(self) -> list[Span]:
         return merged(mark[:2] for mark in self.marks)
 
+    @property
+    def classes(self) -> frozenset[str]:
+        """The classes that some mark lists."""
+        return frozenset(label for mark in self.marks for label in mark.classes or ())
+
     def time(self, label: str) -> list[Span]:
         return merged(mark[:2] for mark in self.marks if mark.covers(label))
 
@@ -180,11 +185,10 @@ class Observation(NamedTuple):
             label: merged([*self.unobserved.get(label, ()), *without([ALWAYS], of_label)])
             for label, of_label in spans.items()
         }
-        events = [
-            piece
-            for event in self.events
-            for piece in within([event], spans.get(behaviour_of(event.label), [ALWAYS]), True)
-        ]
+        events = []
+        for event in self.events:
+            behaviour = event.label if event.label in spans else behaviour_of(event.label)
+            events += within([event], spans.get(behaviour, [ALWAYS]), is_closed=True)
         return self._replace(events=events, unobserved={**self.unobserved, **gaps})
 
     def without_behaviours(self, behaviours: Iterable[str]) -> "Observation":

@@ -62,6 +62,11 @@ class Sidecar(msgspec.Struct, omit_defaults=True):
     is_named: bool = False  # whether it began with --table, as a second person's does
     earlier: dict[str, str] = {}  # the reviews that it continues; direct ones with their checksums
 
+    @property
+    def proposed_classes(self) -> set[str]:
+        """The classes of a review's detections, also those of earlier rounds."""
+        return {event.label for part in self.recordings.values() for event in part.proposed or ()}
+
     def encode(self) -> bytes:
         return f"{json.dumps(msgspec.to_builtins(self))}\n".encode()
 
@@ -128,11 +133,12 @@ def read_sidecar(path: Path) -> Sidecar | None:
         ) from error
 
 
-def list_hashed_recordings(path: Path) -> set[str]:
-    with suppress(DatasetError):
+def read_digests(path: Path) -> dict[str, str]:
+    """Return the checksums that a table's sidecar has of its recordings, by their names."""
+    with suppress(DatasetError):  # The table's reader reports a damaged sidecar.
         if sidecar := read_sidecar(path):
-            return {name for name, recording in sidecar.recordings.items() if recording.digest}
-    return set()
+            return {name: part.digest for name, part in sidecar.recordings.items() if part.digest}
+    return {}
 
 
 def with_observed(path: Path, annotations: Annotations, is_detected: bool = True) -> Annotations:

@@ -1,17 +1,17 @@
-"""The table of a review: a copy of a search's events, with a status in each row.
+"""Marks and statuses in an event table. A review is a copy of a search with a status in each row.
 
 | label | status | meaning |
 |---|---|---|
-| a class | empty | a detection that nobody has checked on its own |
-| a class | accepted, corrected or added | an event that a person has checked |
-| nothing | reviewed | all events of all subjects in this interval are right, and none is missing |
+| a class | empty | a detection, which is pending unless it is in a mark |
+| a class | accepted, corrected or added | an event that a person has decided on |
+| nothing | reviewed | a mark: all events of all subjects in it are right, and none is missing |
 | nothing | dismissed | a likely miss that was rejected |
 
-A reviewed interval, or mark, lists its classes in the column `reviewed_classes`; by default it has
-all. A class that the reviewer has added is observed only in its marks.
+In annotations, a mark needs no status. Any mark counts for exactly the classes in its column
+`reviewed_classes`, or for all if that is empty.
 
-The copy for training has no confidences and no sidecar, and only its reviewed intervals are
-observed. The status `observed` restricts a table of a person's own annotations likewise.
+The copy for training has no confidences and no sidecar, and only its marks are observed. The status
+`observed` restricts annotations likewise.
 """
 
 import json
@@ -22,12 +22,13 @@ from pathlib import Path
 import msgspec
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.intervals import ALWAYS, Span, within
+from pipelines.annotations.edited_names import without_names
+from pipelines.annotations.intervals import ALWAYS, Span, merged, within, without
 from pipelines.annotations.observation import Annotations, CodingScheme, Mark, Observation, Review
 from pipelines.annotations.observed_file import (
     Sidecar,
-    list_hashed_recordings,
     observed_path,
+    read_digests,
     read_sidecar,
 )
 from pipelines.annotations.timed_events import NOTHING, Event
@@ -40,6 +41,9 @@ _ENDING = "_reviewed.csv"
 STATUS = "review_status"
 CLASSES = "reviewed_classes"
 REVIEWED, OBSERVED, DISMISSED = "reviewed", "observed", "dismissed"
+_MARK_REMEDY = (
+    f"To count them, mark their time for that class. If you renamed it, do so in {CLASSES} too"
+)
 
 
 def review_path(events: Path) -> Path:
@@ -79,6 +83,10 @@ def _read_mark(path: Path, event: Event, row: CsvRow) -> Mark:
     return Mark(*event[:2], decode_classes(row.values.get(CLASSES, ""), f"{path} line {row.line}"))
 
 
+def _lists_subject(background: Event) -> bool:
+    return bool(background.subject) and background.end == math.inf
+
+
 def read_review(path: Path, observation: Observation, rows: Sequence[CsvRow]) -> Observation:
     """Interpret the status of each event in a review."""
     events, checked, marks = [], [], []
@@ -89,136 +97,164 @@ def read_review(path: Path, observation: Observation, rows: Sequence[CsvRow]) ->
                 checked.append(event)
         elif _status(row) == REVIEWED:
             marks.append(_read_mark(path, event, row))
+        elif _lists_subject(event):
+            events.append(event)
     return observation._replace(events=events, subjects=(), review=Review(marks, checked))
 
 
 def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annotations:
-    """Restrict the classes that the model doesn't know to the time that was reviewed for them."""
-    added, renamed = _find_new_classes(path, table, reading.observations)
-    added |= (absent := _find_absent_classes(reading.observations))
+    """Restrict the classes that the model doesn't know to the marks that list them."""
+    added, former = _find_edited_classes(path, table, reading.observations)
     # Legacy (0.9): its reviews count all events, and its searches have no checksums.
-    is_legacy = observed_path(path).exists() and not list_hashed_recordings(path)
+    is_legacy = observed_path(path).exists() and not read_digests(path)
     observations, remarks = [], [*reading.remarks]
     doubtful: dict[str, list[str]] = {label: [] for label in sorted(added)}
     for observation in reading.observations:
         review = observation.review or Review()  # The sidecar adds the recordings without rows.
-        events = [event for event in observation.events if event.label in added]
-        review = review._replace(marks=[_extend(mark, events, renamed) for mark in review.marks])
-        spans = {label: review.time(label) for label in doubtful}
+        video, events = observation.video, _without_background(observation.events)
+        without_list = [mark for mark in review.marks if mark.classes is None]
+        spans = dict[str, list[Span]]()
         for label, videos in doubtful.items():
-            of_label = [event for event in events if event.label == label]
-            remedy = "The model doesn't know this class, so mark the time that you checked for it"
-            if is_legacy and _list_outside(of_label, spans[label]):
-                spans[label] = [ALWAYS]
-                remarks.append(f"{path}: {label} counts in all of {observation.video}. {remedy}")
-            remarks += _report_outside(path, observation.video, of_label, spans[label], remedy)
-            if any(not (mark.classes or within(of_label, [mark[:2]])) for mark in review.marks):
-                videos.append(observation.video)
-        behaviours = observation.scheme.behaviours | absent
-        scheme = observation.scheme._replace(behaviours=behaviours, added=added)
-        observations.append(observation._replace(review=review, scheme=scheme).limited(spans))
+            of_label = [event for event in events if class_key(event.label) == class_key(label)]
+            time = review.time(label)
+            if is_legacy and time == review.intervals and _list_outside(of_label, time):
+                time = [ALWAYS]
+                remarks.append(
+                    f"{path}: {label} counts in all of {video}. The model doesn't know this "
+                    "class, so mark the time in which you looked for it"
+                )
+            remarks += _report_outside(path, video, of_label, time)
+            spans |= dict.fromkeys([label, *(event.label for event in of_label)], time)
+            if any(not within(of_label, [mark[:2]]) for mark in without_list):
+                videos.append(video)
+        scheme = observation.scheme._replace(added=added)
+        if scheme.is_closed:
+            absent = without_names(added, scheme.behaviours)
+            scheme = scheme._replace(behaviours=scheme.behaviours.union(absent) - former)
+        observation = observation._replace(events=events, review=review, scheme=scheme)
+        observations.append(observation.limited(spans))
     remarks += [
-        f"{path}: {label} was added in the review, and counts as absent in reviewed time of "
-        f"{listed(videos, 3)}. If you marked that before you looked for {label}, check it again"
+        f"{path}: {label} was added in the review, and counts as absent in marked time of "
+        f"{listed(videos, 3)}. If you marked that before you looked for {label}, watch it again"
         for label, videos in doubtful.items()
         if videos
     ]
     return reading._replace(observations=observations, remarks=remarks)
 
 
-def _find_absent_classes(observations: Sequence[Observation]) -> frozenset[str]:
-    """Return the classes that a reviewer added and looked for, but never saw."""
-    closed = [part for part in observations if part.scheme.is_closed]
-    keys = {class_key(label) for part in closed for label in part.behaviours}
-    marks = (mark for part in closed if part.review for mark in part.review.marks)
-    labels = {label for mark in marks for label in mark.classes or ()}
-    return frozenset(label for label in labels if class_key(label) not in keys)
-
-
-def _find_new_classes(
+def _find_edited_classes(
     path: Path, table: Table, observations: Sequence[Observation]
-) -> tuple[frozenset[str], frozenset[str]]:
-    """Return the classes that a reviewer added, and the model's that were renamed by hand."""
+) -> tuple[frozenset[str], set[str]]:
+    """Return the classes that a reviewer added, and the former names of the model's."""
     scored = [row for row in table.rows if row.values.get("probability")]
-    labels = frozenset(event.label for part in observations for event in part.events)
+    labels = {event.label for part in observations for event in _without_background(part.events)}
     scheme = next((part.scheme for part in observations if part.scheme.is_closed), None)
     if not scheme:  # Without a sidecar, only the confidences tell.
-        return labels - {row.values["label"] for row in scored or table.rows}, frozenset()
-    renamed = frozenset[str]()
-    if scheme.behaviours - labels:
-        unchanged = (row.values["label"] for row in scored if _status(row) in ("", "accepted"))
-        renamed = scheme.added.intersection(unchanged) - _list_proposed_classes(path)
-    return scheme.added - renamed, renamed
+        return frozenset(labels - {row.values["label"] for row in scored or table.rows}), set()
+    marked = {label for part in observations if part.review for label in part.review.classes}
+    added = scheme.added.union(without_names(marked, scheme.behaviours))
+    # The editor gives a detection another class only with the status `corrected`.
+    renamed = added & {row.values["label"] for row in scored if _status(row) in ("", "accepted")}
+    if renamed and (unused := without_names(scheme.behaviours, labels)):
+        sidecar = read_sidecar(path)
+        proposed = sidecar.proposed_classes if sidecar else set()
+        if renamed := renamed - proposed:  # The others are of an earlier round's model.
+            return added - renamed, proposed.intersection(without_names(unused, marked))
+    return added, set()
 
 
-def _list_proposed_classes(path: Path) -> set[str]:
-    """Return the classes as they were detected, also by the models of earlier rounds."""
-    sidecar = read_sidecar(path)
-    recordings = sidecar.recordings.values() if sidecar else ()
-    return {event.label for recording in recordings for event in recording.proposed or ()}
+def _without_background(events: Iterable[Event]) -> list[Event]:
+    return [event for event in events if event.label.casefold() != NOTHING]
 
 
-def _extend(mark: Mark, events: Sequence[Event], labels: Collection[str] = ()) -> Mark:
-    """Add `labels` to a mark, and the classes of the events inside it: somebody looked for them."""
-    if mark.classes is None:
-        return mark
-    unlisted = (event for event in events if event.label not in mark.classes)
-    inside = (event.label for event in within(unlisted, [mark[:2]]))
-    return mark._replace(classes=mark.classes.union(inside, labels))
+def list_named_classes(path: Path, table: Table) -> set[str]:
+    """Return the classes of a table's events and marks."""
+    classes = set[str]()
+    for line, values in table.rows:
+        if values["label"].casefold() == NOTHING:
+            classes.update(decode_classes(values.get(CLASSES, ""), f"{path} line {line}") or ())
+        else:
+            classes.add(values["label"])
+    return classes
 
 
-def limit_to_marks(path: Path, observation: Observation, rows: Sequence[CsvRow]) -> Annotations:
-    """Restrict a person's annotations, or a review's copy, if a background row has a status."""
+def limit_to_marks(
+    path: Path, observation: Observation, rows: Sequence[CsvRow], classes: Collection[str]
+) -> Annotations:
+    """Restrict annotations, or a review's copy, by their marks. `classes` are the whole table's."""
     background = [
         (event, row)
         for event, row in zip(observation.events, rows, strict=True)
         if event.label.casefold() == NOTHING and _status(row) != DISMISSED
         # A row without times may only list its subject, and one without length its variables.
-        if _status(row)
-        or not (event.start == event.end or (event.subject and event.end == math.inf))
+        if _status(row) or not (event.start == event.end or _lists_subject(event))
     ]
     statuses = {_status(row) for _, row in background}
-    if statuses.isdisjoint([REVIEWED, OBSERVED]):
-        return Annotations([observation])
     marks = [(event.subject, _read_mark(path, event, row)) for event, row in background]
     all_marks = [mark for _, mark in marks]
+    if statuses.isdisjoint([REVIEWED, OBSERVED]):
+        return _limit_classes(path, observation, Review(all_marks), classes)
     by_subject = {
         subject: [mark for name, mark in marks if class_key(name) in ("", class_key(subject))]
         for subject in sorted({*observation.subjects, *observation.coded_subjects})
     }
     times = {(*Review(of_subject).intervals,) for of_subject in by_subject.values() if of_subject}
     if REVIEWED in statuses or len(times) < 2:
-        return _limit(path, observation, all_marks, is_reviewed=REVIEWED in statuses)
+        return _limit(path, observation, all_marks, classes, is_reviewed=REVIEWED in statuses)
     observations, remarks = list[Observation](), list[str]()
     for subject, of_subject in by_subject.items():
         focal = observation.with_events_of({subject})._replace(subjects=(subject,))
-        reading = _limit(path, focal, of_subject or all_marks, is_reviewed=False)
+        reading = _limit(path, focal, of_subject or all_marks, classes, is_reviewed=False)
         observations += reading.observations
         remarks += reading.remarks
     return Annotations(observations, remarks)
 
 
 def _limit(
-    path: Path, observation: Observation, marks: Sequence[Mark], is_reviewed: bool
+    path: Path,
+    observation: Observation,
+    marks: Sequence[Mark],
+    classes: Collection[str],
+    is_reviewed: bool,
 ) -> Annotations:
-    events = [event for event in observation.events if event.label.casefold() != NOTHING]
-    marks = [_extend(mark, events) for mark in marks]
-    review = Review(marks)
-    remedy = f"To count them, mark their time as fully annotated, with the label {NOTHING}"
+    review, events = Review(marks), _without_background(observation.events)
+    remedy = f"To count them, mark their time with the label {NOTHING}"
     remarks = [*_report_outside(path, observation.video, events, review.intervals, remedy)]
-    observation = observation._replace(
-        intervals=review.intervals, review=review if is_reviewed else None
+    reading = _limit_classes(
+        path, observation._replace(intervals=review.intervals), review, classes
     )
-    if classes := frozenset(label for mark in marks for label in mark.classes or ()):
-        is_closed = all(mark.classes for mark in marks)
-        scheme = CodingScheme(classes, is_closed=is_closed, added=classes)
-        spans = {label: review.time(label) for label in classes}
-        observation = observation._replace(scheme=scheme).limited(spans)
+    (observation,) = reading.observations
+    if is_reviewed:  # The copy doesn't say which classes were the model's.
+        scheme = observation.scheme._replace(added=review.classes)
+        observation = observation._replace(review=review, scheme=scheme)
     # Training accepts a recording outside its folder only by an absolute path.
     video = Path(absolute(path.parent.resolve() / observation.video))
     if observation.video.startswith("../") and video.exists():
         observation = observation._replace(video=video.as_posix())
-    return Annotations([observation], remarks)
+    return Annotations([observation], [*remarks, *reading.remarks])
+
+
+def _limit_classes(
+    path: Path, observation: Observation, review: Review, classes: Collection[str]
+) -> Annotations:
+    """Make each class unobserved in the marks that omit it.
+
+    Such a class was added late, so it is observed in unmarked time only if it has an event there.
+    """
+    if all(mark.classes is None for mark in review.marks):
+        return Annotations([observation])
+    unmarked = without(observation.intervals, review.intervals)
+    in_unmarked = {class_key(event.label) for event in within(observation.events, unmarked)}
+    spans, remarks = {}, list[str]()
+    for label in sorted(classes):
+        if (time := review.time(label)) != review.intervals:
+            spans[label] = merged(time + unmarked) if class_key(label) in in_unmarked else time
+            events = [event for event in observation.events if event.label == label]
+            remarks += _report_outside(path, observation.video, events, spans[label])
+    observation = observation.limited(spans)
+    scheme = CodingScheme.closed(review.classes, observation.events)
+    scheme = scheme._replace(is_closed=all(mark.classes is not None for mark in review.marks))
+    return Annotations([observation._replace(scheme=scheme)], remarks)
 
 
 def _list_outside(events: Iterable[Event], spans: Sequence[Span]) -> list[Event]:
@@ -226,7 +262,11 @@ def _list_outside(events: Iterable[Event], spans: Sequence[Span]) -> list[Event]
 
 
 def _report_outside(
-    path: Path, video: str, events: Iterable[Event], spans: Sequence[Span], remedy: str
+    path: Path,
+    video: str,
+    events: Iterable[Event],
+    spans: Sequence[Span],
+    remedy: str = _MARK_REMEDY,
 ) -> Iterator[str]:
     if outside := _list_outside(events, spans):
         yield (

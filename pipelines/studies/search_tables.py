@@ -136,7 +136,7 @@ class SearchTable:
         return Corrections({*(events if proposed is None else proposed)}, {*events}, review)
 
     def freeze_classes(self, name: str) -> None:
-        """List the classes of a recording's marks, so that they don't cover another model's.
+        """Legacy (0.9): give marks a list of classes, so that they don't cover another model's.
 
         A mark without a list may be older than a class that the reviewer added, so it gets that
         class only if it has an event of it.
@@ -144,10 +144,9 @@ class SearchTable:
         rows, searched = self.rows[name], {*self.sidecar.states, *self.sidecar.points}
         added = [event for event in list_events(rows) if event.label not in searched]
         for index, row in enumerate(rows):
-            if row.is_mark:
-                classes = decode_classes(row.cells.get(CLASSES, "")) or searched
+            if row.is_mark and not row.cells.get(CLASSES):
                 inside = (event.label for event in within(added, [row.event[:2]]))
-                cell = encode_classes({*classes, *inside} - {NOTHING})
+                cell = encode_classes({*searched, *inside} - {NOTHING})
                 rows[index] = Row(row.event, {**row.cells, CLASSES: cell})
 
     def read_search(self) -> "SearchTable | None":

@@ -11,7 +11,7 @@ from pathlib import Path, PurePosixPath
 
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.observation import Annotations, Observation, Origin, Readings
-from pipelines.annotations.observed_file import list_hashed_recordings
+from pipelines.annotations.observed_file import read_digests
 from pipelines.io.errors import DatasetError
 from pipelines.io.system import relative
 from pipelines.tracks.track_files import repeated_tracks, tracks_without_video
@@ -210,7 +210,7 @@ class VideoMatcher:
         all_names = frozenset[str]().union(*unmatched.values())
         taken = {(file, locate(path)) for (file, _), path in matches.paths.items()}
         mentions = sorted((file, name) for file in unmatched for name in unmatched[file])
-        list_hashed = cache(list_hashed_recordings)
+        list_hashed = cache(read_digests)
         for file, name in mentions:
             from_file, from_here = file.parent / plain_path(name), Path(plain_path(name))
             if isfile(from_file):

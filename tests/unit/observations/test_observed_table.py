@@ -215,7 +215,8 @@ def test_a_point_event_among_bouts_is_reported():
     ],
 )
 def test_an_added_class_is_observed_where_somebody_looked_for_it(marks, rows, clip):
-    path = review("events", ("a.avi", 5, 7, "dig", "added"), mark("a.avi", 0, 10), *marks)
+    marks = [mark("a.avi"), mark("a.avi", 0, 10, '["dig"]'), *marks]
+    path = review("events", *(("a.avi", t, t + 2, "dig", "added") for t in (5, 15)), *marks)
     write("train/annotations.csv", "old.avi,1,2,groom,")
     shutil.copy(clip, "train/old.avi")
     add_reviewed(path, CsvOptions(root="train"))
@@ -234,8 +235,9 @@ def test_an_added_class_outside_the_marks_is_reported(caplog):
 
 def test_a_class_that_is_renamed_in_a_review_stays_the_models():
     path = review("events", mark("a.avi"))
-    path.write_text(path.read_text().replace(",groom,", ",wash,"))
+    path.write_text(path.read_text().replace("groom", "wash"))
 
+    assert budget(path, "groom") == []
     assert budget(path, "wash", "total", "reviewed") == [("a.avi", 3, 20), ("b.avi", 3, 0)]
 
 
@@ -358,3 +360,33 @@ def test_a_marker_gets_the_variables_that_its_recordings_animals_share(caplog):
     rows = table[["subject", "dose", "day"]].fillna("").to_numpy().tolist()
     assert rows == [["", "", "1"], ["cock", "low", "1"], ["hen", "high", "1"]]
     assert not caplog.text
+
+
+@pytest.mark.parametrize(
+    ("rows", "expected", "is_left_out"),
+    [
+        ([], [], False),
+        (["5,6,dig,"], [], True),
+        (["15,16,dig,"], [("a.avi", 10, 1)], False),
+        (['0,4,nothing,"[""dig""]"', "5,6,Dig,"], [("a.avi", 4, 0)], True),
+        (['0,10,nothing,"[""dig""]"'], [("a.avi", 20, 0)], False),
+        (["10,15,nothing,"], [("a.avi", 5, 0)], False),
+    ],
+)
+def test_a_mark_in_annotations_counts_for_its_classes(rows, expected, is_left_out, caplog):
+    rows = [f"a.avi,{row}" for row in ("1,2,groom,", '0,10,nothing,"[""groom""]"', *rows)]
+    write("t.csv", *rows, "b.avi,1,2,dig,", header=f"video,start,end,label,{CLASSES}")
+
+    assert budget("t.csv", "dig", "observed", "events") == [*expected, ("b.avi", 20, 1)]
+    assert ("ig at 5" in caplog.text) == is_left_out
+    gaps = trained_on()["a"].unobserved_spans("", SECONDS).get("dig", ())
+    assert SECONDS - sum(end - start for start, end in gaps) == sum(row[1] for row in expected)
+
+
+def test_marks_that_list_all_classes_change_no_training_data():
+    def read(cell):
+        rows = "a.avi,1,2,groom,", f"a.avi,0,10,nothing,{cell}", "b.avi,1,2,dig,"
+        write("t.csv", *rows, header=f"video,start,end,label,{CLASSES}")
+        return trained_on()
+
+    assert read('"[""dig"",""groom""]"') == read("")

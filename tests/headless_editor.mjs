@@ -45,13 +45,13 @@ export class HeadlessEditor {
     this.send(...action);
   }
 
-  // Keys are named like "Enter", "Shift-W" or "Control-z".
+  // Keys are named like "Enter", "Shift-W" or "Control-Shift-Z".
   #key(translate, name) {
-    const [, modifier, key] = name.match(/^(?:(\w+)-)?(.+)$/);
+    const [, modifiers, key] = name.match(/^((?:\w+-)*)(.+)$/);
     const action = translate(this.state, {
       key,
-      shiftKey: modifier === "Shift",
-      ctrlKey: modifier === "Control",
+      shiftKey: modifiers.includes("Shift"),
+      ctrlKey: modifiers.includes("Control"),
       timeStamp: this.milliseconds,
     });
     if (action) this.send(...action);

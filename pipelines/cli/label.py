@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pipelines.cli.arguments import add_tiers, print_line
 from pipelines.cli.train import check_folders, configured_folders, read_dataset_options
 from pipelines.inference.paths import video_paths
-from pipelines.io.errors import ConfigError, as_command, warn_of_unused
+from pipelines.io.errors import ConfigError, as_command, listed, warn_of_unused
 from pipelines.io.system import command_line
 from pipelines.io.written_files import RECORDS
 from pipelines.runner import launch
@@ -45,7 +45,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         "--into",
         type=Path,
         metavar="FOLDER",
-        help="training folder to add the labels or the reviewed intervals to",
+        help="training folder to add the labels or a review's marked time to",
     )
     label.add_argument(
         "--new", action="store_true", help="accept new classes even if they look misspelt"
@@ -156,7 +156,7 @@ def label_here(
         kind = "clips" if unlabelled or pool or not has_recordings(options) else "recordings"
     if path.is_file() or kind == "recordings":
         warn_of_unused("for recordings", unlabelled=unlabelled)
-        _annotate(path, options, is_blind)
+        _annotate(path, _locate_new_table(options) if table else options, is_blind)
     if is_blind:
         raise ConfigError(f"{path}: --blind expects recordings, found clips; add --as recordings")
     warn_of_unused("for clips", tiers=tiers)
@@ -176,6 +176,18 @@ def _refuse(path: Path, actual: str) -> ConfigError:
     )
 
 
+def _locate_new_table(options: "CsvOptions") -> "CsvOptions":
+    """Put a new --table in the working folder. One that the recordings' folder has stays there."""
+    from msgspec.structs import replace
+
+    from pipelines.data.own.csv_adapter import table_path
+    from pipelines.studies.annotation_files import USUAL_TABLE
+
+    if options.annotations == USUAL_TABLE or table_path(Path(options.root), options).exists():
+        return options
+    return replace(options, annotations=str(Path(options.annotations).expanduser().absolute()))
+
+
 def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
     from pipelines.annotations.observed_file import read_sidecar
     from pipelines.data.own.csv_adapter import table_path
@@ -187,11 +199,13 @@ def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
     # Legacy (0.8): detections in a folder's own table were corrected in place.
     if sidecar and (sidecar.search or table.name != USUAL_TABLE):
         _review(table, (), is_blind, within=path)
-    opening = "Training needs at least two annotated recordings in this folder."
+    playlist = open_annotations(path, options)
+    tables = listed(sorted({str(item.table.path) for item in playlist.items}), 3)
+    opening = f"Events go to {tables}. Training needs at least two annotated recordings."
     if path.is_dir():
         opening += " To give each video one class instead, add --as clips."
     closing = f"To train a model on these labels: motion train {command_line([options.root])}"
-    _serve(open_annotations(path, options), path.resolve().name, opening, closing, is_blind)
+    _serve(playlist, path.resolve().name, opening, closing, is_blind)
 
 
 def _review(
@@ -216,7 +230,7 @@ def _review(
         playlist = playlist._replace(items=items)
     closing = (
         f"For the corrected time budget: motion budget {command_line([review])}\n"
-        f"To train on the reviewed parts: motion label {command_line([review])} "
+        f"To train on the marked time: motion label {command_line([review])} "
         "--into TRAINING_FOLDER"
     )
     opening = f"Corrections go to {review}; the original detections stay."

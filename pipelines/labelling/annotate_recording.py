@@ -1,6 +1,7 @@
 """The server of the editor, in which events are annotated and detections are reviewed."""
 
 import threading
+from collections.abc import Callable
 from functools import lru_cache, partial
 from pathlib import Path
 
@@ -17,11 +18,13 @@ from pipelines.io.csv_rows import clean_cell
 from pipelines.labelling.local_server import Handler, as_json, decoded
 from pipelines.labelling.playback import Playback
 from pipelines.labelling.playlist import Playlist, PlaylistItem
+from pipelines.labelling.saved_progress import RecordingProgress, load_progress, save_progress
 from pipelines.labelling.sprite_sheets import LAYOUTS
-from pipelines.studies.event_labels import Entry
+from pipelines.studies.event_labels import Entry, MarkClasses
 from pipelines.web_pages.clips import rendered
 
 MAX_DOUBLINGS = 6
+MARK_TITLE = "marked time"
 
 
 class Edit(msgspec.Struct, forbid_unknown_fields=True):
@@ -39,7 +42,7 @@ class Editor:
 
     def __init__(self, playlist: Playlist, title: str, recent_keys: Path | None = None) -> None:
         self._playlist, self._title, self._recent_keys = playlist, title, recent_keys
-        self._mark_title = "reviewed" if playlist.is_review else "fully annotated"
+        self._tables = [*dict.fromkeys(item.table for item in playlist.items)]
         self._open_playback = lru_cache(maxsize=4)(Playback)
         self._lock = threading.Lock()  # for the tables and the keys
 
@@ -59,6 +62,8 @@ class Editor:
             f"GET positions/{sheet}": self._locate_animals,
             "POST edit/<int:index>": self._edit,
             "POST class": self._change_class,
+            "POST absent": self._declare_absent,
+            "POST progress/<int:index>": self._save_progress,
         }
 
     def _render_page(self) -> Response:
@@ -67,7 +72,7 @@ class Editor:
             "layouts": [layout._asdict() for layout in LAYOUTS],
             "maxDoublings": MAX_DOUBLINGS,
         }
-        content = {"title": self._title, "mark_title": self._mark_title, "settings": settings}
+        content = {"title": self._title, "settings": settings}
         return Response(
             rendered(Path(__file__).with_suffix(".html"), content), mimetype="text/html"
         )
@@ -93,15 +98,19 @@ class Editor:
 
     def _list_recordings(self) -> Response:
         with self._lock:
+            items = self._playlist.items
+            saved = load_progress(items, self._read_keys().by_class().keys() - {NOTHING})
             return as_json(
                 [
                     {
-                        "name": alias or path.as_posix(),
-                        "entries": table.list_entries(path),
-                        "subjects": subjects,
-                        "misses": misses,
+                        "name": item.alias or item.path.as_posix(),
+                        "seconds": item.seconds,
+                        "entries": item.table.list_entries(item.path),
+                        "subjects": item.subjects,
+                        "misses": item.misses,
+                        "progress": progress,
                     }
-                    for path, table, subjects, misses, alias in self._playlist.items
+                    for item, progress in zip(items, saved, strict=True)
                 ]
             )
 
@@ -111,26 +120,44 @@ class Editor:
             item.table.edit(item.path, edit.removed, edit.added)
         return as_json(True)
 
+    def _save_progress(self, index: int, sent: bytes) -> Response:
+        with self._lock:
+            save_progress(self._find_item(index), decoded(sent, RecordingProgress))
+        return as_json(True)
+
+    def _list_used_classes(self) -> set[str]:
+        return {*self._playlist.classes}.union(*(table.list_classes() for table in self._tables))
+
+    def _list_marks(self) -> list[tuple[tuple[Path, str], frozenset[str]]]:
+        """Return the table and recording of each mark that has a list, and its classes."""
+        return [
+            ((table.path, video), classes)
+            for table in self._tables
+            for video, classes in table.list_marks()
+            if classes is not None
+        ]
+
     def _read_keys(self) -> ClassKeys:
-        items = self._playlist.items
-        used = (table.list_classes() for table in {item.table for item in items})
-        classes = {*self._playlist.classes}.union(*used)
-        return ClassKeys(items[0].table.path, [NOTHING], classes, self._recent_keys)
+        names = self._list_used_classes().union(*(classes for _, classes in self._list_marks()))
+        return ClassKeys(self._tables[0].path, [NOTHING], names, self._recent_keys)
 
     def _list_classes(self) -> Response:
         with self._lock:
-            keys = self._read_keys()
+            keys, marks = self._read_keys(), self._list_marks()
         model_classes = self._playlist.classes if self._playlist.is_review else ()
         colours = assign_colours(keys.by_class().keys() - {NOTHING}, model_classes)
         return as_json(
             [
                 {
                     "name": name,
-                    "title": self._mark_title if name == NOTHING else name,
+                    "title": MARK_TITLE if name == NOTHING else name,
                     "key": key,
                     "colour": colours.get(name, "#8a919c"),
                     "isPoint": keys.declared.get(name, name in self._playlist.point_classes),
-                    "isRemovable": name in keys.declared and name not in self._playlist.classes,
+                    "isRemovable": name not in self._playlist.classes,
+                    "numMarkedWithout": len(
+                        {video for video, listed in marks if name not in listed}
+                    ),
                 }
                 for name, key in keys.by_class().items()
             ]
@@ -145,9 +172,28 @@ class Editor:
             keys = self._read_keys()
             spellings = {class_key(existing): existing for existing in keys.by_class()}
             if name == NOTHING or name not in keys.by_class():
-                if class_key(name) in (class_key(NOTHING), class_key(self._mark_title)):
+                if class_key(name) in (class_key(NOTHING), class_key(MARK_TITLE)):
                     raise BadRequest(f"'{name}' is the name of marked time. Choose another name.")
                 if existing := spellings.get(class_key(name)):
                     raise BadRequest(f"'{name}' exists already, as '{existing}'.")
+            classes = frozenset(keys.by_class()) - {NOTHING}
+            if change.is_point is None:
+                if name in self._list_used_classes():
+                    raise BadRequest(f"'{name}' has events. Delete them, or change their class.")
+                self._edit_marks(lambda listed: None if listed is None else listed - {name})
+            elif name not in classes:
+                # Otherwise a mark without a list would hold for the new class too.
+                self._edit_marks(lambda listed: classes if listed is None else listed)
             keys.declare(name, change.is_point)
         return self._list_classes()
+
+    def _declare_absent(self, sent: bytes) -> Response:
+        """Add a new class to all marks, whose time is known to lack it."""
+        name = decoded(sent, ChangedClass).name
+        with self._lock:
+            self._edit_marks(lambda listed: None if listed is None else listed | {name})
+        return self._list_classes()
+
+    def _edit_marks(self, change: Callable[[MarkClasses], MarkClasses]) -> None:
+        for table in self._tables:
+            table.edit_marks(change)

@@ -1,5 +1,5 @@
 // Show the editor's state in its lists, buttons, captions and messages.
-import { isWithin, subtract, totalSeconds } from "./editor_intervals.mjs";
+import { isWithin, totalSeconds } from "./editor_intervals.mjs";
 import { MAX_WATCHED_SPEED } from "./editor_playback.mjs";
 import {
   BACKGROUND,
@@ -7,7 +7,6 @@ import {
   isPlaying,
   isPlayingOn,
   isRelabelling,
-  listCompleteMarks,
   listSubjects,
   listUnwatched,
   recordingOf,
@@ -16,10 +15,10 @@ import {
   clock,
   count,
   describeInFull,
+  describeMarked,
   describeOpenBout,
   describeTimes,
   nameOf,
-  titleOf,
 } from "./editor_text.mjs";
 
 const MIN_CAPTION_SECONDS = 0.5; // so that a point event can be read
@@ -61,7 +60,7 @@ export class Controls {
     if (this.#hasChanged("position", state.number, state.time)) at("position").value = state.time;
     set("message", "hidden", !state.notice);
     set("message", "className", state.question ? "question" : "");
-    set("confirm", "hidden", !state.question);
+    for (const id of ["confirm", "decline"]) set(id, "hidden", !state.question);
     for (const { id } of at("actions").children) {
       const entry = id === "accept" && !isPlayingOn(state) ? state.selected : target;
       set(id, "disabled", !entry);
@@ -152,12 +151,13 @@ function drawLists(state) {
   const { media } = recordingOf(state);
   const subjects = listSubjects(state);
   at("recording").replaceChildren(
-    ...recordings.map(({ number, name, table }) => {
+    ...recordings.map((recording) => {
+      const { number, name, table } = recording;
       const summary = isReview
-        ? `${table.unchecked.size} to check`
+        ? `${table.pending.size} pending`
         : count(table.events.length, "event");
       return new Option(
-        `${number + 1}/${recordings.length} ${name} (${summary})`,
+        `${number + 1}/${recordings.length} ${name} (${describeMarked(state, recording)}, ${summary})`,
         number,
         false,
         number === state.number,
@@ -172,13 +172,11 @@ function drawLists(state) {
   at("toggleZoom").hidden = Boolean(media.skeleton);
   at("position").max = media.seconds;
 
-  const unmarked = subtract({ start: 0, end: media.seconds }, listCompleteMarks(state));
-  const percent = Math.floor(100 * (1 - totalSeconds(unmarked) / media.seconds) + 1e-6);
   const total = (measure) => recordings.reduce((sum, { table }) => sum + measure(table), 0);
-  const numEvents = total((table) => table.unchecked.size);
+  const numEvents = total((table) => table.pending.size);
   const numMisses = total((table) => table.openMisses.length);
-  const left = `Left in all recordings: ${count(numEvents, "event")}; likely misses: ${numMisses}`;
-  const marked = `${percent} % ${titleOf(state, BACKGROUND)}`;
+  const left = `Pending in all recordings: ${count(numEvents, "event")}; likely misses: ${numMisses}`;
+  const marked = describeMarked(state, recordingOf(state));
   at("progress").textContent = isReview ? `${marked} here. ${left}` : marked;
 }
 

@@ -18,7 +18,7 @@ import {
   STATUS,
   statusOf,
 } from "./editor_state.mjs";
-import { count, describeTimes, duration, titleOf } from "./editor_text.mjs";
+import { count, describe, describeTimes, duration } from "./editor_text.mjs";
 
 // Return a row with other values and, in a review, another status.
 export function revise(state, entry, changes, status) {
@@ -50,18 +50,39 @@ export function edit(draft, entries, added) {
   const { number, selected, lastEdit: previous } = draft;
   const removed = entries.filter((entry) => entry && !isMiss(entry));
   draft.lastEdit = { number, removed, added, selected, previous };
+  draft.undone = [];
   replaceRows(draft, number, removed, added);
   if (entries.includes(selected)) draft.selected = undefined;
 }
 
+function describeEdit(state, { removed, added }) {
+  if (!removed.length) return `adding ${describe(state, added[0])}`;
+  return `${added.length ? "changing" : "deleting"} ${describe(state, removed[0])}`;
+}
+
 export function undo(draft) {
-  if (!draft.lastEdit) return;
-  const { number, removed, added, selected, previous } = draft.lastEdit;
+  const { lastEdit } = draft;
+  if (!lastEdit) return notify(draft, "There is nothing to undo.");
+  const { number, removed, added, selected, previous } = lastEdit;
   replaceRows(draft, number, added, removed);
   draft.lastEdit = previous;
+  draft.undone = [...draft.undone, lastEdit];
   draft.selected = undefined;
   if (selected) select(draft, number, selected);
   else openRecording(draft, number);
+  notify(draft, `Undid ${describeEdit(draft, lastEdit)}. Ctrl ⇧Z redoes it.`);
+}
+
+export function redo(draft) {
+  const lastUndone = draft.undone.at(-1);
+  if (!lastUndone) return notify(draft, "There is nothing to redo.");
+  const { number, removed, added } = lastUndone;
+  replaceRows(draft, number, removed, added);
+  draft.lastEdit = lastUndone;
+  draft.undone = draft.undone.slice(0, -1);
+  draft.selected = undefined;
+  openRecording(draft, number);
+  notify(draft, `Redid ${describeEdit(draft, lastUndone)}.`);
 }
 
 const joins = (first, second) =>
@@ -85,14 +106,14 @@ function listNeighbours(rows, entry, old) {
   );
 }
 
-// Add an event or replace `old`, and return it merged with its neighbours. Merging would check a
-// detection, so one that was not watched only loses the overlap, and joins once it is checked.
+// Add an event or replace `old`, and return it merged with its neighbours. Merging would accept a
+// detection, so one that was not watched only loses the overlap, and joins once it is accepted.
 export function putEvent(draft, event, old) {
-  const { events, unchecked } = recordingOf(draft).table;
+  const { events, pending } = recordingOf(draft).table;
   const neighbours = listNeighbours(events, event, old);
   const isUnseen = (row) =>
-    unchecked.has(row) && subtract(row, [event]).some((part) => listUnwatched(draft, part).length);
-  const corrections = unchecked.has(old)
+    pending.has(row) && subtract(row, [event]).some((part) => listUnwatched(draft, part).length);
+  const corrections = pending.has(old)
     ? listCorrections(draft).filter((row) => joins(row, event))
     : [];
   const absorbed = [...new Set([...neighbours.filter((row) => !isUnseen(row)), ...corrections])];
@@ -109,7 +130,7 @@ function listCorrections(state) {
   );
 }
 
-// Return the edit that merges newly checked detections with the corrections that touch them.
+// Return the edit that merges newly accepted detections with the corrections that touch them.
 function joinCorrections(state, detections) {
   const original = new Set(listCorrections(state));
   const corrections = new Set(original);
@@ -134,11 +155,11 @@ export function acceptDetection(draft, detection) {
 }
 
 export function createMark(state, { start, end }) {
-  const cells = state.isReview ? { [CLASSES]: JSON.stringify(listBehaviours(state)) } : {};
+  const cells = { [CLASSES]: JSON.stringify(listBehaviours(state)) };
   return correct(state, { start, end, label: BACKGROUND, subject: "", cells });
 }
 
-// Shorten a mark until it cuts no unchecked detection, whose fragment would be trained on.
+// Shorten a mark until it cuts no pending detection, whose fragment would be trained on.
 function excludeCutDetections(state, mark, old) {
   const { table, media } = recordingOf(state);
   const otherMarks = table.marks.filter((row) => row !== old);
@@ -162,22 +183,22 @@ export function proposeMark(draft, proposal, { old, isWhole = false } = {}) {
   }
   const unwatched = subtract(mark, old ? [old] : []).flatMap((part) => listUnwatched(draft, part));
   if (!unwatched.length) return putMark(draft, mark, old);
-  const unseen = [...recordingOf(draft).table.unchecked].filter((event) =>
+  const unseen = [...recordingOf(draft).table.pending].filter((event) =>
     unwatched.some((part) => overlaps(part, event)),
   );
-  const events = unseen.length ? `, with ${count(unseen.length, "unchecked event")}` : "";
+  const events = unseen.length ? `, with ${count(unseen.length, "pending event")}` : "";
   const keys = isWhole ? "Y or ⇧W" : "Y";
   draft.question = { mark, old, isWhole };
   pause(draft);
   notify(
     draft,
-    `${duration(unwatched)} of ${describeTimes(draft, mark)} were never played${events}. ` +
+    `${duration(unwatched)} of ${describeTimes(draft, mark)} were not watched${events}. ` +
       `Mark it anyway? ${keys} does, Esc cancels, and ⇧U plays what is missing.`,
   );
 }
 
 export function putMark(draft, mark, old) {
-  const { marks, unchecked } = recordingOf(draft).table;
+  const { marks, pending } = recordingOf(draft).table;
   const sameClasses = marks.filter(
     ({ cells }) => (cells[CLASSES] ?? "") === (mark.cells[CLASSES] ?? ""),
   );
@@ -187,9 +208,9 @@ export function putMark(draft, mark, old) {
   const replaced = old ? [old] : marks.filter((row) => joins(row, merged) && contains(merged, row));
   const { removed, added } = joinCorrections(
     draft,
-    [...unchecked].filter((event) => contains(merged, event)),
+    [...pending].filter((event) => contains(merged, event)),
   );
   edit(draft, [...new Set([...replaced, ...neighbours]), ...removed], [merged, ...added]);
   if (old) draft.selected = merged;
-  notify(draft, `Marked ${describeTimes(draft, mark)} as ${titleOf(draft, BACKGROUND)}.`);
+  notify(draft, `Marked ${describeTimes(draft, mark)}.`);
 }

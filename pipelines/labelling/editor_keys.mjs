@@ -42,7 +42,10 @@ const findClass = (state, event) =>
 export function translateKeyDown(state, event) {
   const key = event.key.toLowerCase();
   if (event.altKey) return undefined;
-  if (event.ctrlKey || event.metaKey) return key === "z" ? ["undo"] : undefined;
+  if (event.ctrlKey || event.metaKey) {
+    if (key !== "z") return undefined;
+    return [event.shiftKey ? "redo" : "undo"];
+  }
   const name = (event.shiftKey && SHIFT_KEYS[key]) || KEYS[key];
   if (name) return [name];
   const behaviour = findClass(state, event);

@@ -31,11 +31,18 @@ export function stepRecording(draft, direction) {
   if (draft.recordings[number]) openRecording(draft, number);
 }
 
-// Open the first recording that has unchecked events, or else the first.
+// Continue where the last page stopped, or else in the first recording with pending events.
 export function resume(draft) {
   const playable = draft.recordings.filter(({ media }) => media !== null);
-  const first = playable.find(({ table }) => table.unchecked.size) ?? playable[0];
-  if (first) openRecording(draft, first.number);
+  const [latest] = playable
+    .filter(({ progress }) => progress)
+    .sort((first, second) => second.progress.savedAt - first.progress.savedAt);
+  const recording = latest ?? playable.find(({ table }) => table.pending.size) ?? playable[0];
+  if (!recording || !openRecording(draft, recording.number) || !latest) return;
+  const { time, speed, subject } = latest.progress;
+  jump(draft, time);
+  draft.speed = speed;
+  if (listSubjects(draft).includes(subject)) draft.subject = subject;
 }
 
 export function sortKey({ order }, number, entry) {
@@ -61,11 +68,11 @@ export function select(draft, number, entry) {
 }
 
 // Select and play the next (1) or previous (-1) entry of all recordings.
-export function step(draft, direction, skipsChecked = false) {
+export function step(draft, direction, isOnlyPending = false) {
   const from = draft.cursor ?? (draft.order === "time" && [draft.number, draft.time, -1]);
   let best;
   for (const { number, table } of draft.recordings.filter(({ media }) => media !== null)) {
-    const events = skipsChecked ? table.unchecked : table.events;
+    const events = isOnlyPending ? table.pending : table.events;
     for (const entry of draft.order === "misses" ? table.openMisses : events) {
       const key = sortKey(draft, number, entry);
       if (from && compareKeys(key, from) !== direction) continue;
@@ -82,15 +89,15 @@ export function step(draft, direction, skipsChecked = false) {
 // In a recording that was just opened, begin where its review has stopped.
 export function stepForward(draft) {
   const isJustOpened = !draft.cursor && draft.time === 0;
-  step(draft, 1, isJustOpened && recordingOf(draft).table.unchecked.size > 0);
+  step(draft, 1, isJustOpened && recordingOf(draft).table.pending.size > 0);
 }
 
-// Play the next unchecked entry. By time, stop at a recording's end, or the next recording might
+// Play the next pending entry. By time, stop at a recording's end, or the next recording might
 // be marked in its place.
 export function proceed(draft) {
   const isLater = (event) =>
     !draft.cursor || compareKeys(sortKey(draft, draft.number, event), draft.cursor) > 0;
-  if (draft.order !== "time" || [...recordingOf(draft).table.unchecked].some(isLater)) {
+  if (draft.order !== "time" || [...recordingOf(draft).table.pending].some(isLater)) {
     return step(draft, 1, true);
   }
   draft.selected = undefined;

@@ -2,11 +2,12 @@
 import { Controls } from "./editor_controls.mjs";
 import { repeats, translateKeyDown, translateKeyUp } from "./editor_keys.mjs";
 import { isAction, update } from "./editor_rules.mjs";
-import { createState, findTarget } from "./editor_state.mjs";
+import { createState, findTarget, isPlaying, progressOf, recordingOf } from "./editor_state.mjs";
 import { count } from "./editor_text.mjs";
 import { Timeline } from "./editor_timeline.mjs";
 import { Video } from "./editor_video.mjs";
 
+const PROGRESS_MS = 5000; // During playback, the progress is saved this often.
 const at = (id) => document.getElementById(id);
 
 // Move the last request's error to a banner that the next request won't hide.
@@ -21,6 +22,8 @@ export class Page {
   commands = Promise.resolve();
   saving = Promise.resolve();
   numUnsaved = 0;
+  #savedProgress = {};
+  #latestProgress = new Map(); // by the recording's number
 
   static async open(settings) {
     const page = new Page();
@@ -45,21 +48,30 @@ export class Page {
         this.#apply("mediaLoaded", number, media);
         this.#apply(...action);
       }
+      const name = this.state.toListInMarks;
+      if (name) await this.#postClass("absent", { name }, `The marks now list '${name}'.`);
     });
 
   // Declare a class; with null, remove it.
   changeClass = (name, isPoint, message) =>
-    this.#enqueue(async () => {
-      await this.saving;
-      if (this.state.isStopped) return;
-      const classes = await answered("class", { name, is_point: isPoint });
-      this.#apply(
-        "setClasses",
-        classes ?? [...this.state.classes],
-        classes ? message : at("trouble").textContent,
-      );
+    this.#enqueue(() => this.#postClass("class", { name, is_point: isPoint }, message));
+
+  async #postClass(path, request, message) {
+    await this.saving;
+    if (this.state.isStopped) return;
+    const classes = await answered(path, request);
+    if (!classes) {
+      this.#apply("setClasses", [...this.state.classes], at("trouble").textContent);
       at("trouble").hidden = true;
-    });
+      return;
+    }
+    if (path === "absent" || classes.length !== this.state.classes.length) {
+      const recordings = await answered("recordings");
+      if (!recordings) return this.#apply("saveFailed");
+      this.#apply("setEntries", recordings);
+    }
+    this.#apply("setClasses", classes, message);
+  }
 
   // Run commands in order, since one may wait for the server.
   #enqueue(command) {
@@ -68,10 +80,38 @@ export class Page {
   }
 
   #apply(...action) {
+    const before = this.state;
     this.state = update(this.state, ...action);
     for (const edit of this.state.toSave) {
       this.numUnsaved++;
       this.saving = this.saving.then(() => this.#save(edit));
+    }
+    if (before.number === undefined) return;
+    if (before.number !== this.state.number) this.#saveProgress(before);
+    if (!isPlaying(this.state) || this.state.toSave.length) this.#saveProgress(this.state);
+  }
+
+  // It follows the edits, since the server ties it to the recording's events. Of the many positions
+  // of a slider, only the latest is sent.
+  #saveProgress(state) {
+    const { number, time, speed, subject } = state;
+    const current = { recording: recordingOf(state), time, speed, subject };
+    if (Object.entries(current).every(([name, value]) => this.#savedProgress[name] === value))
+      return;
+    this.#savedProgress = current;
+    this.#latestProgress.set(number, current);
+    this.saving = this.saving.then(async () => {
+      if (this.#latestProgress.get(number) === current) await this.#postProgress(state);
+    });
+  }
+
+  async #postProgress(state) {
+    if (this.state.isStopped) return;
+    const request = { method: "POST", body: JSON.stringify(progressOf(state)), keepalive: true };
+    try {
+      await (await fetch(`progress/${state.number}`, request)).text();
+    } catch {
+      // The next frame or edit reports that the server has stopped.
     }
   }
 
@@ -110,7 +150,9 @@ export class Page {
       if (action) send(...action);
     };
     window.onblur = () => send("loseFocus");
+    setInterval(() => this.#saveProgress(this.state), PROGRESS_MS);
     window.onbeforeunload = (event) => {
+      this.#postProgress(this.state);
       if (this.numUnsaved || this.state.openBouts.length) event.preventDefault();
     };
     at("recording").onchange = ({ target }) => send("open", target.selectedIndex);
@@ -127,14 +169,10 @@ export class Page {
   }
 
   #addClass(name) {
-    const { classes, isReview, recordings } = this.state;
-    const existing = classes.find((behaviour) => behaviour.name === name);
-    const hasMarks = isReview && recordings.some(({ table }) => table.marks.length);
-    const advice = hasMarks
-      ? " Look for it in the time that you have marked, and mark that again."
-      : "";
+    const existing = this.state.classes.find((behaviour) => behaviour.name === name);
     if (existing) this.changeClass(name, existing.isPoint, `'${name}' exists already.`);
-    else if (name) this.changeClass(name, false, `Added the class '${name}'.${advice}`);
+    else if (name)
+      this.changeClass(name, false, `Added the class '${name}'. No time is watched for it yet.`);
   }
 
   #draw(now, before = now) {

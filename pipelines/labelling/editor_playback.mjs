@@ -96,7 +96,7 @@ function skipTo(draft, unwatched) {
 
 export function adviseOnMarking(state) {
   const unwatched = listUnwatched(state);
-  if (unwatched.length) return `${duration(unwatched)} were never played: ⇧U plays them.`;
+  if (unwatched.length) return `${duration(unwatched)} were not watched: ⇧U plays them.`;
   return "You have watched all of it: ⇧W marks the recording.";
 }
 

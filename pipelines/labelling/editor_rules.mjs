@@ -1,5 +1,6 @@
 // What each key and gesture does. `update` is the only transition, and is pure: neither this module
 // nor its imports use the page, the clock or the server.
+import { chooseBout, moveSharedBoundary } from "./editor_boundaries.mjs";
 import {
   acceptDetection,
   correct,
@@ -8,6 +9,7 @@ import {
   proposeMark,
   putEvent,
   putMark,
+  redo,
   revise,
   undo,
 } from "./editor_edits.mjs";
@@ -37,8 +39,10 @@ import {
 import {
   BACKGROUND,
   changeRecording,
+  covers,
   findJustWatched,
   findTarget,
+  indexTable,
   isBehaviour,
   isMiss,
   isPlaying,
@@ -53,7 +57,7 @@ import {
   statusOf,
   wholeOf,
 } from "./editor_state.mjs";
-import { describe, duration, nameOf } from "./editor_text.mjs";
+import { count, describe, duration, nameOf } from "./editor_text.mjs";
 
 const TAP_MS = 300; // A longer press of a class's key lasts as long as its bout.
 const JUMP_SECONDS = 2;
@@ -61,19 +65,19 @@ const JUMP_SECONDS = 2;
 // Return the state after an action. If that has `toLoad`, nothing else has changed: the page sends
 // "mediaLoaded", and repeats the action.
 export function update(state, action, ...values) {
-  const unchanged = { ...state, toSave: [], toLoad: undefined };
+  const unchanged = { ...state, toSave: [], toListInMarks: undefined, toLoad: undefined };
   const draft = { ...unchanged };
   if (state.isStopped) return unchanged;
   if (action in CONTINUATIONS) {
     CONTINUATIONS[action](draft, ...values);
   } else {
-    dropPending(draft);
+    dropTransient(draft);
     COMMANDS[action](draft, ...values);
   }
   return draft.toLoad === undefined ? draft : { ...unchanged, toLoad: draft.toLoad };
 }
 
-function dropPending(draft) {
+function dropTransient(draft) {
   draft.notice = draft.question = draft.drag = draft.interrupted = undefined;
 }
 
@@ -104,7 +108,7 @@ function pressClass(draft, label, pressedAt) {
   const { time, selected, interrupted } = draft;
   const subject = label === BACKGROUND ? "" : draft.subject;
   const bout = draft.openBouts.find((open) => open.label === label && open.subject === subject);
-  dropPending(draft);
+  dropTransient(draft);
   if (bout) {
     endBout(draft, bout);
   } else if (isRelabelling(draft)) {
@@ -123,7 +127,7 @@ function releaseClass(draft, label, releasedAt) {
   const bout = draft.openBouts.find((open) => open.label === label && open.pressedAt !== undefined);
   if (!bout) return;
   if (releasedAt - bout.pressedAt >= TAP_MS && bout.start !== draft.time) {
-    dropPending(draft);
+    dropTransient(draft);
     endBout(draft, bout);
   } else {
     draft.openBouts = draft.openBouts.map((open) => (open === bout ? asTapped(open) : open));
@@ -155,13 +159,17 @@ function addEvent(draft, event) {
   const added = putEvent(draft, correct(draft, { ...event, cells: {} }));
   draft.selected = undefined;
   report(draft, "Added", added);
+  const marks = recordingOf(draft).table.marks.filter((mark) => isWithin(added.start, mark));
+  if (marks.length && !marks.some((mark) => covers(mark, added.label))) {
+    notify(draft, `${draft.notice.text} This time was marked without that class: mark it again.`);
+  }
 }
 
 function report(draft, verb, event) {
   // What lies ahead of the frame on screen is about to be played.
   const end = Math.min(event.end, (isPlayingOn(draft) && draft.playedFrom) || Infinity);
   const unwatched = listUnwatched(draft, { start: event.start, end });
-  const warning = unwatched.length ? `, of which ${duration(unwatched)} were never played` : "";
+  const warning = unwatched.length ? `, of which ${duration(unwatched)} were not watched` : "";
   notify(draft, `${verb} ${describe(draft, event)}${warning}.`);
 }
 
@@ -187,6 +195,16 @@ function moveBoundary(draft, entry, side) {
   change(draft, entry, entry.start === entry.end ? { start: time, end: time } : { [side]: time });
 }
 
+// Unlike a drag, a key takes a touching bout along.
+function setBoundary(draft, target, side) {
+  const bout = chooseBout(draft, target, side);
+  const isSelected = bout === draft.selected;
+  const both = moveSharedBoundary(draft, bout, side);
+  if (!both) return moveBoundary(draft, bout, side);
+  if (isSelected) keepSelected(draft, both[0]);
+  notify(draft, `Now ${both.map((event) => describe(draft, event)).join(", and ")}.`);
+}
+
 // Move the start of the running detection, or else of the coming one, which begins too late.
 function setStart(draft) {
   const events = draft.isReview && !draft.selected ? listNearEvents(draft) : [];
@@ -195,7 +213,7 @@ function setStart(draft) {
     .filter(({ end }) => end >= draft.time)
     .sort((first, second) => first.start - second.start);
   const entry = target && isWithin(draft.time, target) ? target : (coming ?? target);
-  if (entry) moveBoundary(draft, entry, "start");
+  if (entry) setBoundary(draft, entry, "start");
 }
 
 function split(draft, entry) {
@@ -245,19 +263,56 @@ function remove(draft, entry) {
 function markInterval(draft) {
   const interval = findJustWatched(draft);
   if (interval) proposeMark(draft, createMark(draft, interval));
-  else notify(draft, "Nothing is marked: the time before this frame was never played.");
+  else notify(draft, "Nothing is marked: the time before this frame was not watched.");
 }
 
 function markRecording(draft) {
   if (draft.question?.isWhole) return confirm(draft);
-  dropPending(draft);
+  dropTransient(draft);
   proposeMark(draft, createMark(draft, wholeOf(recordingOf(draft))), { isWhole: true });
 }
 
 function confirm(draft) {
   const { question } = draft;
-  dropPending(draft);
-  if (question) putMark(draft, question.mark, question.old);
+  dropTransient(draft);
+  if (question?.mark) putMark(draft, question.mark, question.old);
+  draft.toListInMarks = question?.newClass;
+}
+
+function setClasses(draft, classes, message) {
+  const isIn = (list, label) => list.some(({ name }) => name === label);
+  const added = classes.find(({ name }) => !isIn(draft.classes, name));
+  draft.classes = classes;
+  draft.openBouts = draft.openBouts.filter(({ label }) => isIn(classes, label));
+  if (message) notify(draft, message);
+  if (!added) return;
+  draft.recordings = draft.recordings.map((recording) => ({ ...recording, watched: [] }));
+  draft.playedFrom = undefined;
+  if (!added.numMarkedWithout) return;
+  pause(draft);
+  draft.question = { newClass: added.name };
+  notify(
+    draft,
+    `You have marked time in ${count(added.numMarkedWithout, "recording")}. Do you know that ` +
+      `'${added.name}' never occurs in that time? Y counts it as absent there. ` +
+      "N leaves that time to be watched and marked again.",
+  );
+}
+
+// Take the rows whose marks the server has rewritten. Undo would restore their former classes.
+function setEntries(draft, recordings) {
+  draft.recordings = draft.recordings.map((recording, number) => ({
+    ...recording,
+    table: indexTable(recordings[number].entries, recording.table.misses, draft.isReview),
+  }));
+  // A class is often added for the selected event.
+  const { selected } = draft;
+  const { events, openMisses } = recordingOf(draft).table;
+  draft.selected = [...events, ...openMisses].find((event) =>
+    ["start", "end", "label", "subject"].every((field) => event[field] === selected?.[field]),
+  );
+  draft.lastEdit = undefined;
+  draft.undone = [];
 }
 
 function setSubject(draft, subject) {
@@ -310,7 +365,7 @@ const COMMANDS = {
   remove: withTarget(remove),
   split: withTarget(split),
   setStart,
-  setEnd: withTarget((draft, entry) => moveBoundary(draft, entry, "end")),
+  setEnd: withTarget((draft, entry) => setBoundary(draft, entry, "end")),
   chooseClass: unlessBoutIsOpen(withTarget(chooseClass)),
   giveToNextAnimal: withTarget(giveToNextAnimal),
   markInterval: unlessBoutIsOpen(markInterval),
@@ -318,25 +373,21 @@ const COMMANDS = {
     if (draft.openBouts.length) draft.openBouts = draft.openBouts.slice(0, -1);
     else undo(draft);
   },
+  redo: unlessBoutIsOpen(redo),
   decline() {},
   cancel(draft) {
     deselect(draft);
     draft.openBouts = [];
   },
-  setClasses(draft, classes, message) {
-    draft.classes = classes;
-    draft.openBouts = draft.openBouts.filter(({ label }) =>
-      classes.some(({ name }) => name === label),
-    );
-    if (message) notify(draft, message);
-  },
+  setClasses,
+  setEntries,
   saveFailed(draft) {
     pause(draft);
     draft.isStopped = true;
   },
 };
 
-// These actions complete what is pending, or leave it alone.
+// These actions complete what has begun, or leave it alone.
 const CONTINUATIONS = {
   frameShown,
   mediaLoaded: (draft, number, media) => changeRecording(draft, number, { media }),

@@ -1,8 +1,8 @@
 // The editor's state, and what can be read from it.
 //
 // An entry is a row of the table, {start, end, label, subject, cells}: an event, or a mark, which
-// declares an interval reviewed or fully annotated. A likely miss is no row, and has a score.
-// annotations/review_table.py defines the rows.
+// declares an interval complete for the classes that it lists. A likely miss is no row, and has a
+// score. annotations/review_table.py defines the rows.
 import { contains, isWithin, subtract, union } from "./editor_intervals.mjs";
 
 export const BACKGROUND = "nothing";
@@ -17,25 +17,29 @@ export function createState({ isReview, maxDoublings }, recordings, classes) {
     isReview,
     maxSpeed: 2 ** maxDoublings,
     classes,
-    recordings: recordings.map(({ name, subjects, entries, misses }, number) => ({
-      name,
-      number,
-      subjects,
-      media: undefined, // {seconds, fps, animals, skeleton} once loaded; null if unreadable
-      watched: [], // the intervals that were played on this page
-      table: indexTable(
-        entries,
-        misses.map(([start, end, label, score, subject]) => ({
-          start,
-          end,
-          label,
-          score,
-          subject,
-          cells: {},
-        })),
-        isReview,
-      ),
-    })),
+    recordings: recordings.map(
+      ({ name, subjects, seconds, entries, misses, progress }, number) => ({
+        name,
+        number,
+        subjects,
+        seconds,
+        progress, // as an earlier page saved it, if any did
+        media: undefined, // {seconds, fps, animals, skeleton} once loaded; null if unreadable
+        watched: progress?.watched ?? [], // the intervals that were played
+        table: indexTable(
+          entries,
+          misses.map(([start, end, label, score, subject]) => ({
+            start,
+            end,
+            label,
+            score,
+            subject,
+            cells: {},
+          })),
+          isReview,
+        ),
+      }),
+    ),
     number: undefined, // of the open recording
     subject: "",
 
@@ -54,12 +58,16 @@ export function createState({ isReview, maxDoublings }, recordings, classes) {
     openBouts: [], // {start, label, subject}, and pressedAt while the key is down
     drag: undefined, // {entry, side}
     notice: undefined, // {text, time}
-    question: undefined, // {mark, old, isWhole}: a mark of unwatched time, to be confirmed
+    // {mark, old, isWhole}: mark unwatched time? Or {newClass}: is it absent from marked time?
+    question: undefined,
     lastEdit: undefined, // {number, removed, added, selected, previous}, for undo
+    undone: [], // such edits, for redo
+    lastBoundary: undefined, // {bout, side}: the shared boundary that a key has set last
     isStopped: false, // An edit could not be saved.
 
     // What the last transition asks of the page:
     toSave: [], // {number, removed, added}
+    toListInMarks: undefined, // a new class that is absent from all marked time
     toLoad: undefined, // the number of a recording, whose media the action needs
   };
 }
@@ -79,7 +87,7 @@ export const listBehaviours = (state) =>
     .filter((name) => name !== BACKGROUND)
     .sort();
 
-function covers(mark, label) {
+export function covers(mark, label) {
   try {
     return JSON.parse(mark.cells[CLASSES]).includes(label);
   } catch {
@@ -113,17 +121,15 @@ export function indexTable(entries, misses, isReview) {
     misses,
     events,
     marks,
-    unchecked: new Set(events.filter((event) => isReview && !statusOf(event) && !isMarked(event))),
+    pending: new Set(events.filter((event) => isReview && !statusOf(event) && !isMarked(event))),
     openMisses: misses.filter((miss) => !isMarked(miss) && !isSettled(miss)),
   };
 }
 
 // Return the marks that hold for all classes: one that was added later has not been looked for.
-export function listCompleteMarks(state) {
+export function listCompleteMarks(state, recording = recordingOf(state)) {
   const behaviours = listBehaviours(state);
-  return recordingOf(state).table.marks.filter((mark) =>
-    behaviours.every((name) => covers(mark, name)),
-  );
+  return recording.table.marks.filter((mark) => behaviours.every((name) => covers(mark, name)));
 }
 
 // Return the parts of an interval that were neither played nor marked.
@@ -143,6 +149,14 @@ export function findJustWatched(state) {
   if (!interval || interval.start >= state.time) return undefined;
   if (state.time === recording.media.seconds) return interval;
   return { start: interval.start, end: Math.min(interval.end, state.time) };
+}
+
+// Return what a later page needs to continue in the open recording.
+export function progressOf(state) {
+  const { speed, subject } = state;
+  const time = state.playedFrom ?? state.time; // the frame on screen
+  const { watched } = recordingOf(state);
+  return { watched, classes: listBehaviours(state), time, speed, subject };
 }
 
 // The subject "" stands for all animals.

@@ -1,6 +1,15 @@
 // Descriptions of the editor's state, for its messages and its page.
-import { totalSeconds } from "./editor_intervals.mjs";
-import { BACKGROUND, confidenceOf, isMiss, recordingOf, statusOf } from "./editor_state.mjs";
+import { subtract, totalSeconds } from "./editor_intervals.mjs";
+import {
+  BACKGROUND,
+  confidenceOf,
+  isMiss,
+  listCompleteMarks,
+  recordingOf,
+  statusOf,
+} from "./editor_state.mjs";
+
+const ROUNDING_SECONDS = 0.01; // as in observations/scored_recording.py
 
 export const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
 // A single frame is not rounded to nothing.
@@ -11,7 +20,7 @@ export function clock(seconds) {
   return `${Math.floor(tenths / 600)}:${((tenths % 600) / 10).toFixed(1).padStart(4, "0")}`;
 }
 
-export function titleOf(state, label) {
+function titleOf(state, label) {
   return state.classes.find(({ name }) => name === label)?.title ?? label;
 }
 
@@ -29,9 +38,16 @@ export const describe = (state, entry) => `${nameOf(state, entry)}, ${describeTi
 export function describeInFull(state, entry) {
   const facts = [isMiss(entry) ? "likely miss" : statusOf(entry)];
   const percent = Math.min(99, Math.round(100 * confidenceOf(entry)));
-  if (recordingOf(state).table.unchecked.has(entry)) facts.push("not checked");
+  if (recordingOf(state).table.pending.has(entry)) facts.push("pending");
   if (!Number.isNaN(percent)) facts.push(`confidence ${percent} %`);
   return `${describe(state, entry)}\n${facts.filter(Boolean).join(", ")}`;
+}
+
+export function describeMarked(state, recording) {
+  const { seconds } = recording.media ?? recording;
+  const whole = { start: 0, end: seconds - ROUNDING_SECONDS };
+  const unmarked = totalSeconds(subtract(whole, listCompleteMarks(state, recording)));
+  return `${Math.floor(100 * (1 - unmarked / whole.end))} % marked`;
 }
 
 export function describeOpenBout(state, bout) {

@@ -146,7 +146,7 @@ export class Timeline {
 
   #drawBars(state, target, subjects, lanePx) {
     const { classes, drag, time } = state;
-    const { marks, events, openMisses, unchecked } = recordingOf(state).table;
+    const { marks, events, openMisses, pending } = recordingOf(state).table;
     const lanes = new Map(classes.map(({ name }, lane) => [name, lane]));
     const visible = { start: this.#start, end: this.#start + this.#seconds };
     const locate = (entry) => {
@@ -168,7 +168,7 @@ export class Timeline {
       const { colour } = classes[lanes.get(entry.label)];
       if (!isBehaviour(entry)) fill(colour, x, y + h / 2 - 2, w, 4);
       else if (isMiss(entry)) outline(bar, colour, 1);
-      else fill(unchecked.has(entry) ? `${colour}70` : colour, x, y, w, h);
+      else fill(pending.has(entry) ? `${colour}70` : colour, x, y, w, h);
     }
     const targetBar = this.bars.find(({ entry }) => entry === target);
     if (targetBar) outline(targetBar, "#000", 2);

@@ -37,6 +37,7 @@ class PlaylistItem(NamedTuple):
     subjects: Sequence[str] = ()  # those that were searched; otherwise the tracks name them
     misses: Sequence[Miss] = ()
     alias: str = ""  # shown instead of the path
+    seconds: float = 0
 
 
 class Playlist(NamedTuple):
@@ -77,10 +78,11 @@ def open_annotations(path: Path, options: CsvOptions) -> Playlist:
             file = _choose_table(video, options, recording)
             table = tables.setdefault(file, EventTable(file, Path(options.root)))
             _check_editable(video, recording, table)
+            seconds = _measure_length(video)
         except (ConfigError, *RECORDING_ERRORS) as error:
             problems.append(error)
         else:
-            items.append(PlaylistItem(video, table))
+            items.append(PlaylistItem(video, table, seconds=seconds))
             opened.append(recording)
     if not items:
         raise problems[0]
@@ -101,12 +103,16 @@ def _check_editable(video: Path, recording: StudyRecording, table: EventTable) -
             f"{table.path.name} has annotations for it. Correct them in the program that wrote "
             "them, give an event table in --table, or move the file to another folder"
         )
+
+
+def _measure_length(video: Path) -> float:
     seconds, fps = recording_length(video)
     if are_few_frames(fps, seconds):
         raise ConfigError(
             f"{video}: expected a recording or a folder of clips, found an image or a video of "
             "only a few frames"
         )
+    return seconds
 
 
 def _choose_table(video: Path, options: CsvOptions, recording: StudyRecording) -> Path:

@@ -60,7 +60,9 @@ def open_review(
     editable = EventTable(path, path.parent, [*review.recordings], moved_videos)
     videos, sidecar = editable.find_videos(), review.sidecar
     items = [
-        PlaylistItem(videos[name], editable, recording.subjects, recording.misses)
+        PlaylistItem(
+            videos[name], editable, recording.subjects, recording.misses, seconds=recording.seconds
+        )
         for name, recording in review.recordings.items()
         if name in videos
     ]

@@ -1,7 +1,7 @@
 """Reading and editing a recording's event table from the labelling interface."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -14,6 +14,13 @@ from pipelines.annotations.event_table import (
     time_units,
 )
 from pipelines.annotations.observation import Annotations, Observation
+from pipelines.annotations.review_table import (
+    CLASSES,
+    DISMISSED,
+    STATUS,
+    decode_classes,
+    encode_classes,
+)
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, checked, seconds_text
 from pipelines.annotations.variable_columns import is_missing_value, read_variable_columns
@@ -26,6 +33,7 @@ from pipelines.video.video_files import path_cell
 
 COLUMNS = ("video", "start", "end", "label")
 Values = dict[str, str]
+MarkClasses = frozenset[str] | None  # A mark without a list holds for all classes.
 # The end of a background row without times. JSON has no infinity.
 OPEN_END = 1e9
 
@@ -80,6 +88,30 @@ class EventTable:
         self._refresh()
         return {entry.label for entry, _ in self._rows} - {NOTHING}
 
+    def list_marks(self) -> list[tuple[str, MarkClasses]]:
+        """Return the recording and the classes of each mark."""
+        self._refresh()
+        marks = (values for entry, values in self._rows if _is_mark(entry))
+        return [(values["video"], self._read_classes(values)) for values in marks]
+
+    def edit_marks(self, change: Callable[[MarkClasses], MarkClasses]) -> None:
+        """Change the classes of the marks of all recordings, in one write."""
+
+        def change_row(row: Row) -> Row:
+            entry, values = row
+            if not _is_mark(entry) or (classes := change(self._read_classes(values))) is None:
+                return row
+            return _with_cells(row, {CLASSES: encode_classes(classes)})
+
+        def rewrite() -> None:
+            if any(change(classes) != classes for _, classes in self.list_marks()):
+                self._write([*map(change_row, self._rows)], [CLASSES])
+
+        update_file(self.path, rewrite)
+
+    def _read_classes(self, values: Values) -> MarkClasses:
+        return decode_classes(values.get(CLASSES, ""), str(self.path))
+
     def edit(self, video: Path, removed: Sequence[Entry], added: Sequence[Entry]) -> None:
         """Replace some rows of a video in one write, and preserve all others."""
         update_file(self.path, lambda: self._edit(video, removed, added))
@@ -106,12 +138,16 @@ class EventTable:
         rows[position:position] = new_rows
         self._keep_shared_cells(rows, old_rows, shared_columns)
         filled = (name for _, values in new_rows for name, text in values.items() if text)
-        columns = [*dict.fromkeys([*self._table.columns, *filled])]
+        self._write(rows, [*filled])
+        self._videos[names[0]] = video
+
+    def _write(self, rows: list[Row], needed_columns: Sequence[str]) -> None:
+        columns = [*dict.fromkeys([*self._table.columns, *needed_columns])]
         content = csv_bytes(columns, (values for _, values in rows), self._table.form)
         check_unedited(self.path, self._digest or "")
         write_bytes(self.path, content)
         record_path(self.path).unlink(missing_ok=True)  # of a blank table of clips
-        self._rows, self._digest, self._videos[names[0]] = rows, digest_of(content), video
+        self._rows, self._digest = rows, digest_of(content)
         self._table = self._table._replace(columns=columns)
 
     def _list_shared_columns(self) -> list[str]:
@@ -187,6 +223,11 @@ class EventTable:
 def read_rows(path: Path, table: Table) -> list[Row]:
     pairs = zip(table_events(path, table), table.rows, strict=True)
     return [(_make_entry(event, row.values), row.values) for event, row in pairs]
+
+
+def _is_mark(entry: Entry) -> bool:
+    is_dismissal = entry.cells.get(STATUS, "").casefold() == DISMISSED
+    return entry.label == NOTHING and entry.start < entry.end and not is_dismissal
 
 
 def _with_cells(row: Row, cells: Values) -> Row:

@@ -159,7 +159,7 @@ test("a mark holds for the classes of its time", () => {
   assert.deepEqual(numClasses(), [3]);
 });
 
-test("a review resumes at its first unchecked event, past an unreadable recording", () => {
+test("a review resumes at its first pending event, past an unreadable recording", () => {
   const { entries } = perform(review("1 2 rear", "5 6 rear"), "ArrowDown", "Enter").view;
   const editor = new HeadlessEditor(
     true,
@@ -173,10 +173,50 @@ test("a review resumes at its first unchecked event, past an unreadable recordin
   assert.deepEqual([number, time], [1, 4.5]);
 });
 
-test("a new class's detection is unchecked inside an earlier round's mark", () => {
+test("a new class's detection is pending inside an earlier round's mark", () => {
   const cells = { review_status: "reviewed", reviewed_classes: '["groom"]' };
   const mark = { ...detection(0, 20, "nothing"), cells };
   const entries = [mark, detection(1, 2, "groom"), detection(5, 6, "rear")];
   const editor = new HeadlessEditor(true, [{ entries, media }], CLASSES);
-  assert.deepEqual([...editor.state.recordings[0].table.unchecked], [entries[2]]);
+  assert.deepEqual([...editor.state.recordings[0].table.pending], [entries[2]]);
+});
+
+for (const [steps, ...rows] of [
+  [[9, "Shift-O"], "2 9 groom corrected", "9 18 rear"],
+  [[7, "Shift-O"], "2 7 groom corrected", "7 18 rear"],
+  [[9, "Shift-I"], "2 9 groom", "9 18 rear corrected"],
+  [[7, "Shift-I"], "2 7 groom", "7 18 rear corrected"],
+  [[7, "Shift-O", 8.5, "Shift-O"], "2 8.5 groom corrected", "8.5 18 rear"],
+  [[7, "Shift-O", 8.5, "Shift-I"], "2 7 groom corrected", "8.5 18 rear corrected"],
+  [[5, "Shift-O"], "2 5 groom corrected", "8 18 rear"],
+  [[11, "Shift-O"], "2 8 groom", "8 11 rear corrected"],
+  [[9, "Shift-O", "Control-z"], "2 8 groom", "8 18 rear"],
+]) {
+  test(`bouts that touch at 8 s: ${steps}`, () => {
+    assertRows(perform(review("2 8 groom", "8 18 rear"), " ", ...steps), ...rows);
+  });
+}
+
+test("a short bout's own end is nearer than the shared boundary", () => {
+  const editor = perform(review("2 8 groom", "8 9.5 rear"), " ", 9, "Shift-O");
+  assertRows(editor, "2 8 groom", "8 9 rear corrected");
+});
+
+test("two animals share no boundary", () => {
+  const editor = perform(review("2 8 groom hen", "8 18 rear cock"), " ", 9, "Shift-O");
+  assertRows(editor, "2 9 groom hen corrected", "8 18 rear cock");
+});
+
+test("redo repeats what was undone, until another edit", () => {
+  const editor = perform(review("1 2 groom", "5 6 rear"), " ", 2, "Delete", 6, "Delete");
+  assertRows(perform(editor, "Control-z", "Control-z", "Control-Shift-Z"), "5 6 rear");
+  assertRows(perform(editor, 7, "Shift-O", "Control-Shift-Z"), "5 7 rear corrected");
+});
+
+test("no recording is watched for a new class", () => {
+  const editor = perform(review(), " ", Infinity, "PageDown", " ", 16);
+  editor.send("setClasses", listClasses(["groom", "rear", "sniff"]));
+  assert.match(perform(editor, Infinity, "Shift-W").view.message, /\b16\.0 s/);
+  assert.match(perform(editor, "PageUp", "Shift-W").view.message, /\b20\.0 s/);
+  assert.deepEqual(editor.edits, []);
 });

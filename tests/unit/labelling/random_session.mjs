@@ -10,6 +10,7 @@ const KEYS = [
   ..."ArrowLeft ArrowRight ArrowRight ArrowUp ArrowDown ArrowDown Home PageUp PageDown".split(" "),
   ..."Enter Enter Delete Escape Escape Escape Escape Control-z Control-z".split(" "),
   ...[..."ACGILMMMORSUW"].map((letter) => `Shift-${letter}`),
+  "Control-Shift-Z",
   ...CLASS_KEYS,
 ];
 const NUM_STEPS = 120;
@@ -153,7 +154,7 @@ export class RandomSession {
     for (const edit of this.editor.edits.splice(0)) {
       const ledger = this.ledgers[edit.number];
       for (const [invariant, holds] of Object.entries(INVARIANTS)) {
-        if (name !== "Control-z" && !holds(ledger, edit, input))
+        if (!name.startsWith("Control") && !holds(ledger, edit, input))
           this.violations.push({ invariant, input, edit });
       }
       ledger.save(edit);

@@ -1,16 +1,26 @@
 """Annotating recordings in the browser, and the table that is edited."""
 
+import json
 from pathlib import Path
 
 import numpy as np
 import pytest
+from werkzeug.exceptions import BadRequest
 
 from pipelines.annotations.timed_events import Event
+from pipelines.cli import label
 from pipelines.data.generate_demo import write_video
 from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.labelling.annotate_recording import Editor
 from pipelines.labelling.labelled_clips import ClipFolder
 from pipelines.labelling.playlist import has_recordings, open_annotations
+from pipelines.labelling.saved_progress import (
+    Interval,
+    RecordingProgress,
+    load_progress,
+    save_progress,
+)
 from pipelines.settings.datasets import CsvOptions
 from pipelines.studies.event_labels import Entry, EventTable
 from tests.unit.labelling.conftest import write_clip
@@ -195,8 +205,96 @@ def test_a_variable_stays_with_its_animal():
 def test_every_new_class_gets_an_answer(editor):
     page = editor(open_annotations(VIDEO, OPTIONS))
 
-    for name in ("NA", "hug", "Hug", "hug", "Fully annotated", "nothing"):
+    for name in ("NA", "hug", "Hug", "hug", "Marked time", "nothing"):
         page.add_class(name)
         assert name in page.browser.ask("notice.textContent")
 
     assert page.browser.ask("editor.state.classes.map(({name}) => name)") == ["nothing", "hug"]
+
+
+def post(route, content, **arguments):
+    handlers = Editor(open_annotations(VIDEO, OPTIONS), "day").list_handlers()
+    return handlers[f"POST {route}"](sent=json.dumps(content).encode(), **arguments).json
+
+
+def marked_classes():
+    return [classes for _, classes in EventTable(TABLE, TABLE.parent).list_marks()]
+
+
+def test_a_change_of_classes_reaches_the_marks_of_recordings_that_are_not_open():
+    write_clip(Path("cam1/night.avi"), "down", 5)
+    TABLE.write_text("video,start,end,label\nnight.avi,1,2,sit\nnight.avi,,,nothing\n")
+
+    post("class", {"name": "sit", "is_point": True})
+    assert marked_classes() == [None]
+    assert post("class", {"name": "eat"})[-1]["numMarkedWithout"] == 1
+    assert marked_classes() == [{"sit"}]
+    post("absent", {"name": "eat"})
+    assert marked_classes() == [{"sit", "eat"}]
+    post("class", {"name": "eat", "is_point": None})
+    assert marked_classes() == [{"sit"}]
+    with pytest.raises(BadRequest, match="sit"):
+        post("class", {"name": "sit", "is_point": None})
+
+
+@pytest.mark.slow
+def test_a_late_class_is_absent_from_marked_time_only_after_a_yes(editor):
+    page = editor(open_annotations(VIDEO, OPTIONS))
+    page.add_class("sit")
+    page.press("Shift-W", "y")
+
+    page.add_class("eat")
+    page.press("y")
+    assert "100 %" in page.browser.ask("recording.textContent")
+    page.add_class("dig")
+    page.press("n", "y", "Control-z")
+
+    assert marked_classes() == [{"sit", "eat"}]
+    assert "(0 %" in page.browser.ask("recording.textContent")
+
+
+def test_watched_time_holds_for_the_classes_and_events_that_were_shown():
+    TABLE.write_text("video,start,end,label\nday.avi,1,2,sit\n")
+    items, watched = open_annotations(VIDEO, OPTIONS).items, [Interval(0, 9)]
+    save_progress(items[0], RecordingProgress(watched, frozenset(["sit", "eat"]), 9, 2, ""))
+
+    assert load_progress(items, ["sit"])[0].watched == watched
+    assert load_progress(items, ["sit", "dig"])[0].watched == []
+    TABLE.write_text("video,start,end,label\nday.avi,4,5,sit\n")
+    assert load_progress(items, ["sit"]) == [None]
+
+
+@pytest.mark.slow
+def test_a_restart_during_playback_keeps_the_place_and_the_watched_time(editor):
+    write_clip(night := Path("cam1/night.avi"), "down", 25)
+    TABLE.write_text("video,start,end,label\nnight.avi,0,1,sit\n")
+    page = editor(open_annotations(VIDEO.parent, OPTIONS))
+    page.press("PageDown", "ArrowDown", "Delete", "Escape", "+", "+", "Shift-U")
+    page.wait_until(4)
+
+    page = editor(open_annotations(VIDEO.parent, OPTIONS))
+    page.press("Shift-M")
+
+    assert page.browser.ask("[editor.state.number, editor.state.speed]") == [1, 4]
+    assert page.time >= 3.5
+    assert saved(night) == [(0, pytest.approx(page.time, abs=0.3), "nothing", "")]
+
+
+@pytest.mark.parametrize("folder", [".", "cam1"])
+def test_a_named_table_is_in_the_working_folder_unless_the_recordings_have_it(folder, monkeypatch):
+    def serve(playlist, *_):
+        playlist.items[0].table.edit(VIDEO, [], [Entry(len(served), 9, "sit")])
+        served.append(playlist.items[0].table.read(VIDEO))
+        raise SystemExit
+
+    served = []
+    monkeypatch.setattr(label, "_serve", serve)
+    if folder == "cam1":
+        Path("cam1/anna.csv").write_text("video,start,end,label\n")
+
+    for _ in range(2):
+        with pytest.raises(SystemExit):
+            label.label_here(VIDEO.parent, None, table=Path("anna.csv"))
+
+    assert [*Path().rglob("anna.csv")] == [Path(folder, "anna.csv")]
+    assert served[-1] == [Event(0, 9, "sit"), Event(1, 9, "sit")]

@@ -71,7 +71,7 @@ def test_every_correction_has_a_key_and_can_be_undone(editor):
 
     assert saved() == [
         (1, 4, "groom", "accepted"),
-        (6, 8, "rear", "corrected"),
+        (6, 8.1, "rear", "corrected"),
         (8.1, 10.1, "groom", "corrected"),
         (0, 7, "nothing", "reviewed"),
         (2, 3, "groom", ""),

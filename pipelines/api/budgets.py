@@ -121,6 +121,9 @@ def time_budget(
         log.log(
             logging.WARNING if caveats.warnings or caveats.validities else logging.INFO, "%s", note
         )
+    for note in budget.find_units().notes if by else ():
+        log.warning("%s", note)
+        notes.append(note)
     if methods := describe_methods(budget.recordings, budget.criterion):
         log.info("Methods: %s", methods)
     notes += caveats.validation

@@ -32,7 +32,7 @@ from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.observations.caveats import warn_of_training_recordings
 from pipelines.observations.compare_observers import Compared, compare, read_pairs
 from pipelines.observations.criterion import choose_criterion
-from pipelines.observations.independence import describe_units
+from pipelines.observations.independence import Units
 from pipelines.observations.totals import PairedTotal, TotalAgreement, compare_totals, pair_totals
 from pipelines.web_pages import svg
 
@@ -102,7 +102,7 @@ def agreement(
         list_names(second_observations), list_names(second_tiers or tiers), modifiers
     )
     moved_videos = list_moved_videos(videos)
-    pairs, skipped, assumptions, observations, on_reviews = read_pairs(
+    pairs, skipped, assumptions, observations, on_reviews, units = read_pairs(
         first_source._replace(selection=first_selection, videos=moved_videos),
         second_source._replace(selection=second_selection, videos=moved_videos),
     )
@@ -110,8 +110,7 @@ def agreement(
     criterion = choose_criterion(criterion, observations)
     pairs = [pair.apply_criterion(criterion) for pair in pairs]
     paired = pair_totals(pairs)
-    notes = [*on_reviews, *_list_notes(observations, criterion)]
-    notes += describe_units([*dict.fromkeys(total[:3] for total in paired)])
+    notes = [*on_reviews, *_list_notes(observations, criterion), *units.notes]
     for note in notes:
         log.warning("%s", note)
     table = pd.DataFrame([row._replace(label=row.label or "all classes") for row in compare(pairs)])
@@ -120,7 +119,7 @@ def agreement(
         "skipped": {**skipped},
         "assumptions": as_records(assumptions),
         "notes": notes,
-        "totals": [row._asdict() for row in compare_totals(paired)],
+        "totals": [row._asdict() for row in compare_totals(paired, units)],
         "paired_totals": [total._asdict() for total in paired],
         "files": [*map(str, outputs.values())],
     }
@@ -133,7 +132,7 @@ def agreement(
             "notes": [*notes, *skipped_notes(skipped)],
             "assumptions": describe_assumptions(assumptions, max_shown=len(assumptions)),
         }
-        _write(outputs, table, paired, criterion, content)
+        _write(outputs, table, paired, units, criterion, content)
     return table
 
 
@@ -177,6 +176,7 @@ def _write(
     outputs: Mapping[str, Path],
     table: pd.DataFrame,
     paired: Sequence[PairedTotal],
+    units: Units,
     criterion: BoutCriterion,
     content: Mapping[str, object],
 ) -> None:
@@ -185,7 +185,7 @@ def _write(
     from pipelines.web_pages.total_plots import plot_agreement
     from pipelines.web_pages.totals_section import render_totals
 
-    files, totals, cells = {}, compare_totals(paired), agreement_cells(table)
+    files, totals, cells = {}, compare_totals(paired, units), agreement_cells(table)
     if "plot" in outputs:
         files[outputs["plot"]] = plot_agreement(paired, totals, DIFFERENCE).encode()
     if "table" in outputs:
@@ -196,7 +196,7 @@ def _write(
             **content,
             "name": report.stem,
             "minutes": table.attrs["seconds"] / 60,
-            "totals": render_totals(paired, DIFFERENCE),
+            "totals": render_totals(paired, units, DIFFERENCE),
             "titles": TITLES,
             "rows": cells,
         }

@@ -45,6 +45,7 @@ from pipelines.io.parquet import read_rows, read_stamp, write_rows
 from pipelines.io.progress import Progress
 from pipelines.io.scores import score_text
 from pipelines.observations.compare_observers import Pair
+from pipelines.observations.independence import Units
 from pipelines.observations.metrics import Agreement, Tally, agreement, by_group, tally
 from pipelines.observations.validation import Validation
 from pipelines.video.frame_size import short_side_px
@@ -87,14 +88,19 @@ def classes_of(tested: Sequence[Tested]) -> list[str]:
     return sorted({event.label for one in tested for event in one.true})
 
 
-def tallies_of(tested: Sequence[Tested]) -> list[Tally]:
-    classes = classes_of(tested)
+def units_of(tested: Sequence[Tested]) -> Units:
+    return Validation(pairs_of(tested)).find_units()
+
+
+def tallies_of(tested: Sequence[Tested], units: Units | None = None) -> list[Tally]:
+    """Return a tally for each independent unit. For a part of a study, give the study's `units`."""
+    classes, units = classes_of(tested), units or units_of(tested)
     tallies = [
         tally(true, [event.event for event in detected], classes, one.judged(subject))
         for one in tested
         for subject, true, detected in one.by_subject()
     ]
-    return by_group(tallies, (one.group for one in tested for _ in one.subjects))
+    return by_group(tallies, (units.by_video[one.path] for one in tested for _ in one.subjects))
 
 
 def pairs_of(tested: Sequence[Tested]) -> list[Pair]:

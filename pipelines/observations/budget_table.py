@@ -13,10 +13,11 @@ from pipelines.observations.caveats import (
     list_caveats,
     list_detected,
 )
+from pipelines.observations.independence import Units, find_units
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import COLUMNS, budget_rows, time_budget
 from pipelines.observations.totals import MEASURES
-from pipelines.observations.variables import ByVariable
+from pipelines.observations.variables import ByVariable, find_variable
 
 REVIEWED = "reviewed"
 MAX_VALIDATION_LINES = 3  # in the terminal
@@ -36,6 +37,16 @@ class StudyBudget(NamedTuple):
             label for part in detected for label in part.scheme.behaviours - part.scheme.added
         }
         return assign_colours(self.classes, model_classes)
+
+    def find_units(self) -> Units:
+        groups = self.variables.get(find_variable(self.variables, "group") or "", {})
+        return find_units(
+            [
+                (recording.video, subject, groups.get((recording.video, subject), ""))
+                for recording in self.recordings
+                for subject in recording.observed.subjects
+            ]
+        )
 
     def list_caveats(self) -> Caveats:
         caveats = list_caveats(self.recordings, self.criterion)

@@ -27,6 +27,7 @@ from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, wi
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError, DatasetError, listed, option
 from pipelines.observations import metrics
 from pipelines.observations.chapters import Sides, joined_chapters
+from pipelines.observations.independence import Animal, Units, find_units
 from pipelines.observations.reading import ADD_EMPTY, report_duration
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.subjects import (
@@ -36,6 +37,7 @@ from pipelines.observations.subjects import (
     report_marker_subjects,
     score_animals,
 )
+from pipelines.observations.variables import read_group
 from pipelines.studies.study import Study, StudySource, read_studies
 from pipelines.studies.study_recordings import reconcile, unify_spellings
 from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline
@@ -152,6 +154,7 @@ class ComparisonInput(NamedTuple):
     assumptions: Sequence[Assumption]
     observations: Sequence[Observation]  # of both sides, in the compared recordings
     notes: Sequence[str]
+    units: Units
 
 
 def read_pairs(first: StudySource, second: StudySource) -> ComparisonInput:
@@ -182,17 +185,16 @@ def read_pairs(first: StudySource, second: StudySource) -> ComparisonInput:
             ]
             recordings.append((both[0].name, _place_sides(sides, duration, assumptions)))
         scored = [*_score_sides(joined_chapters(recordings), assumptions)]
+    units = find_units(_list_animals(scored, 0), _list_animals(scored, 1))
     scored, notes = _keep_reviewed(scored)
     pairs, left_out = _pairs(scored)
-    if left_out:
-        names = listed(sorted(left_out))
-        log.warning(f"Not compared in the recordings where only one file observes them: {names}")
+    _warn_of_left_out(pairs, left_out)
     if not _measure_common_time(scored):
         problem = f"expected time that both {files} cover, found none"
         raise DatasetError("\n".join([problem, *notes, *skipped_notes(skipped)[:3]]))
     _check_common_classes(pairs, bool(left_out and not notes), files)
     compared = [observation for _, sides in recordings for observation in chain(*sides)]
-    return ComparisonInput(pairs, skipped, assumptions, compared, notes)
+    return ComparisonInput(pairs, skipped, assumptions, compared, notes, units)
 
 
 def _place_sides(
@@ -315,6 +317,14 @@ def _score_sides(
         yield _ScoredSides(name, scored, False)
 
 
+def _list_animals(recordings: Sequence[_ScoredSides], side_index: int) -> list[Animal]:
+    return [
+        (name, subject, read_group(sides[side_index], subject))
+        for name, sides, _ in recordings
+        for subject in sides[side_index].observed.subjects or [""]
+    ]
+
+
 def _share_subjects(name: str, sides: Sequence[Sequence[Observation]], markers: set[str]) -> bool:
     named = []
     for side in sides:
@@ -329,7 +339,7 @@ def _share_subjects(name: str, sides: Sequence[Sequence[Observation]], markers: 
 
 
 def _keep_reviewed(recordings: list[_ScoredSides]) -> tuple[list[_ScoredSides], list[str]]:
-    """Leave out a review's unreviewed time, in which a model would stand in for the reviewer."""
+    """Leave out a review's unmarked time, in which a model would stand in for the reviewer."""
     studies = [[recording.sides[index] for recording in recordings] for index in (0, 1)]
     sources = [{row.source for side in study for row in side.observed.rows} for study in studies]
     are_reviews = [
@@ -347,7 +357,7 @@ def _keep_reviewed(recordings: list[_ScoredSides]) -> tuple[list[_ScoredSides], 
         reviewed.append(recording._replace(sides=sides))
     compared, total = _measure_common_time(reviewed), _measure_common_time(recordings)
     note = (
-        f"A review is compared only where it is marked as reviewed: {compared / 60:.1f} of "
+        f"A review is compared only where it is marked: {compared / 60:.1f} of "
         f"{total / 60:.1f} minutes ({100 * compared / (total or 1):.0f} %)."
     )
     return reviewed, [note]
@@ -360,9 +370,9 @@ def _measure_common_time(recordings: Sequence[_ScoredSides]) -> float:
     )
 
 
-def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], set[str]]:
-    """Return a pair for each recording and subject, and the behaviours that some pair lacks."""
-    pairs, left_out = [], set[str]()
+def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], dict[str, set[str]]]:
+    """Return a pair for each recording and subject, and the behaviours left out by recording."""
+    pairs, left_out = [], dict[str, set[str]]()
     labels = {
         row.label for _, sides, _ in recordings for side in sides for row in side.observed.rows
     }
@@ -372,15 +382,25 @@ def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], set[str]]:
         for subject in [None] if is_pooled else subjects:
             pair, uncompared = _pair(sides, subject, labels)
             pairs.append(pair._replace(video=name, group=sides[0].group or sides[1].group))
-            left_out |= uncompared
+            if uncompared:
+                left_out.setdefault(name, set()).update(uncompared)
     return pairs, left_out
+
+
+def _warn_of_left_out(pairs: Sequence[Pair], left_out: Mapping[str, set[str]]) -> None:
+    compared = {pair.video for pair in pairs if pair.observed}
+    if videos := sorted({pair.video for pair in pairs} - compared):
+        log.warning(f"{listed(videos, 5)}: left out, since no time is observed in both files")
+    if videos := sorted(compared & left_out.keys()):
+        labels = listed(sorted({label for video in videos for label in left_out[video]}))
+        log.warning(f"{listed(videos, 5)}: compared without what only one file observes: {labels}")
 
 
 def _warn_of_subjects(name: str, sides: Sequence[ScoredRecording], is_pooled: bool) -> None:
     if is_pooled:
         labels = {event.label for side in sides for event in side.events}
         if any(side.observed.is_partly_observed(label) for side, label in product(sides, labels)):
-            log.warning(f"{name}: subjects are pooled, also where only some were labelled")
+            log.warning(f"{name}: subjects are pooled, also where only some were observed")
         return
     first, second = ({event.subject for event in side.events} - {""} for side in sides)
     if in_one_file := (first ^ second).intersection(*(side.observed.subjects for side in sides)):

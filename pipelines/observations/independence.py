@@ -1,77 +1,99 @@
-"""The independent units of a study, whose number sets the width of a confidence interval."""
+"""The independent units of a study, whose number sets the width of a confidence interval.
 
-from collections import Counter
-from collections.abc import Iterator, Sequence
+They are decided once, from all its recordings. A behaviour or a treatment then counts the units of
+its own recordings.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
+from typing import NamedTuple
 
 from pipelines.io.errors import listed
 
-# The video, subject and group of a measured value.
+# A video, with one of its subjects and one of its groups; either may be "".
 Animal = tuple[str, str, str]
 
 
-def find_units(animals: Sequence[Animal]) -> tuple[str, list[str]]:
-    """Return the kind of unit (group, animal or recording), and the unit of each value.
+class Units(NamedTuple):
+    kind: str  # group, animal or recording
+    by_video: Mapping[str, str]  # A unit is named after its first video.
+    notes: Sequence[str]  # on the subjects and groups that recur
 
-    Without a group, recordings that have a subject in common are one unit:
 
-    >>> find_units([("day1", "m1", ""), ("day2", "m1", ""), ("day3", "m2", "")])
-    ('animal', ['day1', 'day1', 'day3'])
+def find_units(*sides: Sequence[Animal]) -> Units:
+    """Join the recordings that have a group, or a subject on either side, in common.
 
-    If that leaves a single unit, the names may be roles, and the recordings count:
+    >>> find_units([("day1", "m1", ""), ("day2", "m1", ""), ("day3", "m2", "")])[:2]
+    ('animal', {'day1': 'day1', 'day2': 'day1', 'day3': 'day3'})
 
-    >>> find_units([("nest1", "male", ""), ("nest2", "male", "")])
-    ('recording', ['nest1', 'nest2'])
+    If a side's subjects would join all recordings that have any, they are roles, and join none:
+
+    >>> find_units([("nest1", "male", ""), ("nest2", "male", "")])[:2]
+    ('recording', {'nest1': 'nest1', 'nest2': 'nest2'})
     """
-    videos = [video for video, _, _ in animals]
-    linked = _link_recordings([(video, subject) for video, subject, group in animals if not group])
-    units = [group or linked[video] for video, _, group in animals]
-    if len({*units}) in (1, len({*videos})):
-        return "recording", videos
-    members = {(unit, subject) for unit, (_, subject, _) in zip(units, animals, strict=True)}
-    has_groups = any(group for _, _, group in animals) or len(members) > len({*units})
-    return "group" if has_groups else "animal", units
+    videos = sorted({video for video, _, _ in chain(*sides)})
+    groups = _list_videos((video, group) for video, _, group in chain(*sides))
+    links, roles, subjects, is_one_animal = list[set[str]](), set[str](), set[str](), False
+    for side in sides:
+        by_subject = _list_videos((video, subject) for video, subject, _ in side)
+        num_units = _count(_join(by_subject.values()))
+        if num_units == 1:
+            roles |= _list_recurring(by_subject)
+        elif recurring := _list_recurring(by_subject):
+            links += by_subject.values()
+            subjects |= recurring
+            is_one_animal |= num_units == len(by_subject)
+    by_group, units = _join(groups.values(), videos), _join([*groups.values(), *links], videos)
+    notes = []
+    if roles and _count(units) == len(videos):
+        notes.append(
+            f"The recordings of {listed(sorted(roles), 3)} count as independent. If they show the "
+            "same animals, the intervals are too narrow: name the animals in a column `group`."
+        )
+    if shared_groups := _list_recurring(groups):
+        notes.append(
+            f"The recordings of a group ({listed(sorted(shared_groups), 3)}) count as one "
+            "independent unit. If the column `group` has treatments instead of animals or cages, "
+            "rename it."
+        )
+    if units != by_group:
+        notes.append(
+            f"The recordings of a subject ({listed(sorted(subjects), 3)}) count as one independent "
+            "unit. If they show different animals, give these different names."
+        )
+    if _count(units) == len(videos):
+        return Units("recording", units, notes)
+    return Units("animal" if is_one_animal and not shared_groups else "group", units, notes)
 
 
-def _link_recordings(animals: Sequence[tuple[str, str]]) -> dict[str, str]:
-    """Map each video to one of those that common subjects connect it to, by union-find."""
-    parents, first_videos = {video: video for video, _ in animals}, dict[str, str]()
+def _list_videos(names: Iterable[tuple[str, str]]) -> dict[str, set[str]]:
+    """Return the videos of each subject or group."""
+    videos: dict[str, set[str]] = {}
+    for video, name in names:
+        if name:
+            videos.setdefault(name, set()).add(video)
+    return videos
 
-    def find_root(video: str) -> str:
-        while parents[video] != video:
-            parents[video] = parents[parents[video]]
-            video = parents[video]
-        return video
 
-    for video, subject in animals:
-        if subject:
-            parents[find_root(video)] = find_root(first_videos.setdefault(subject, video))
-    return {video: find_root(video) for video in parents}
+def _list_recurring(videos_by_name: Mapping[str, set[str]]) -> set[str]:
+    return {name for name, videos in videos_by_name.items() if len(videos) > 1}
+
+
+def _join(links: Iterable[set[str]], videos: Iterable[str] = ()) -> dict[str, str]:
+    """Map these videos, and those in `links`, to the first of their connected component."""
+    from scipy.cluster.hierarchy import DisjointSet  # slow to load
+
+    components = DisjointSet(videos)
+    for first, *linked in links:
+        for video in (first, *linked):
+            components.add(video)
+            components.merge(first, video)
+    return {video: unit[0] for unit in map(sorted, components.subsets()) for video in unit}
+
+
+def _count(units: Mapping[str, str]) -> int:
+    return len({*units.values()})
 
 
 def count_units(number: int, kind: str) -> str:
     return f"{number} {kind}{'' if number == 1 else 's'}"
-
-
-def describe_units(animals: Sequence[Animal]) -> Iterator[str]:
-    """Say what counts as independent, if subjects or groups recur in several recordings."""
-    kind, _ = find_units(animals)
-    has_groups = any(group for _, _, group in animals)
-    names = {(video, group if has_groups else subject) for video, subject, group in animals}
-    counts = Counter(name for _, name in names if name)
-    if not (repeated := listed(sorted(name for name in counts if counts[name] > 1), 3)):
-        return
-    if kind == "recording":
-        yield (
-            f"The recordings of {repeated} count as independent. If they show the same animals, "
-            "the intervals of the totals are too narrow: name the animals in a column `group`."
-        )
-    elif has_groups:
-        yield (
-            f"The recordings of a group ({repeated}) count as one independent unit. If the column "
-            "`group` has treatments instead of animals or cages, rename it."
-        )
-    else:
-        yield (
-            f"The recordings of a subject ({repeated}) count as one independent unit. If they show "
-            "different animals, name these in a column `group`."
-        )

@@ -13,7 +13,7 @@ from pipelines.annotations.search_record import Verdict
 from pipelines.annotations.timed_events import Event
 from pipelines.evaluation.intervals import NORMAL_QUANTILE, estimate_icc, estimate_mean
 from pipelines.observations.compare_observers import Pair
-from pipelines.observations.independence import count_units, find_units
+from pipelines.observations.independence import Units, count_units, find_units
 
 # The compared columns of a time budget, and their names in reports.
 MEASURES = {"total": "time", "events": "bouts", "mean_duration": "bout duration"}
@@ -110,19 +110,23 @@ def _measure(events: Iterable[Event], label: str) -> dict[str, float]:
     return {measure: round(value, 6) for measure, value in values.items()}
 
 
-def compare_totals(totals: Iterable[PairedTotal]) -> list[TotalAgreement]:
-    """Return a row for each behaviour and measure."""
+def compare_totals(
+    totals: Iterable[PairedTotal], units: Units | None = None
+) -> list[TotalAgreement]:
+    """Return a row for each behaviour and measure. Without `units`, the totals are the study."""
+    totals = [*totals]
+    units = units or find_units([total[:3] for total in totals])
     by_kind = defaultdict(list)
     for total in totals:
         by_kind[total.label, total.measure].append(total)
-    return [*map(_compare, by_kind.values())]
+    return [_compare(of_kind, units) for of_kind in by_kind.values()]
 
 
-def _compare(totals: Sequence[PairedTotal]) -> TotalAgreement:
+def _compare(totals: Sequence[PairedTotal], units: Units) -> TotalAgreement:
     ratings = np.array([(total.first, total.second) for total in totals])
     first_mean, second_mean = ratings.mean(axis=0).tolist()
     differences = ratings[:, 1] - ratings[:, 0]
-    unit, clusters = find_units([total[:3] for total in totals])
+    clusters = [units.by_video[total.video] for total in totals]
     bias, bias_low, bias_high = estimate_mean(differences, clusters)
     spread = NORMAL_QUANTILE * float(differences.std(ddof=1)) if len(totals) > 1 else math.nan
     row = TotalAgreement(
@@ -139,7 +143,7 @@ def _compare(totals: Sequence[PairedTotal]) -> TotalAgreement:
         bias + spread,
         *estimate_icc(ratings, len({*clusters})),
         n_independent=len({*clusters}),
-        unit=unit,
+        unit=units.kind,
         n_zero=int(np.sum(~ratings.any(axis=1))),
     )
     return row._replace(verdict=_judge(row, totals, clusters), slope=_fit_slope(totals))

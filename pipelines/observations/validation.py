@@ -10,6 +10,7 @@ from pipelines.annotations.bouts import NO_CRITERION, BoutCriterion
 from pipelines.annotations.search_record import Validity
 from pipelines.observations import totals
 from pipelines.observations.compare_observers import Pair
+from pipelines.observations.independence import Units, find_units
 
 
 class Validation(msgspec.Struct, frozen=True):
@@ -17,6 +18,16 @@ class Validation(msgspec.Struct, frozen=True):
 
     pairs: Sequence[Pair] = ()  # Annotations and cross-validated detections of each animal.
     training_digests: Sequence[str] = ()  # Sampled hashes of the training recordings.
+
+    def find_units(self) -> Units:
+        """Return the independent units. Without tracks, only the annotations name the animals."""
+        return find_units(
+            [
+                (pair.video, subject, pair.group)
+                for pair in self.pairs
+                for subject in {pair.subject, *(event.subject for event in pair.first)}
+            ]
+        )
 
     def summarise(self, criterion: BoutCriterion = NO_CRITERION) -> tuple[Validity, ...]:
         paired = totals.pair_totals([pair.apply_criterion(criterion) for pair in self.pairs])
@@ -29,7 +40,7 @@ class Validation(msgspec.Struct, frozen=True):
                 _round(row.icc),
                 row.n_independent,
             )
-            for row in totals.compare_totals(paired)
+            for row in totals.compare_totals(paired, self.find_units())
         )
 
 
@@ -73,7 +84,7 @@ def describe_validation(rows: Sequence[Validity]) -> list[str]:
         {row.n_independent for row in rows if row.verdict != "not validated"} - {0}
     ):
         number = f"{counts[0]} to {counts[-1]}" if len(counts) > 1 else counts[0]
-        lines.append(f"These verdicts rest on {number} independent recordings or groups.")
+        lines.append(f"These verdicts rest on {number} independent units.")
     return lines
 
 

@@ -233,6 +233,11 @@ def find_variable(variables: ByVariable, name: str) -> str | None:
     return next((spelled for spelled in variables if spelled.casefold() == name.casefold()), None)
 
 
+def read_group(recording: ScoredRecording, subject: str) -> str:
+    """Return an animal's variable `group`, as its annotations give it."""
+    return _read_annotated(recording.observations, subject, {"group": "group"}).get("group", "")
+
+
 def _read_annotated(
     observations: Sequence[Observation], subject: str, spellings: dict[str, str]
 ) -> dict[str, str]:

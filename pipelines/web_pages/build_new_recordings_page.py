@@ -135,6 +135,7 @@ def _report(
         "caveats": caveats,
         "methods": describe_methods(recordings, budget.criterion),
         "criterion": budget.criterion.describe(),
+        "on_units": budget.find_units().notes if plotted else (),
         "plots": {variable: plot_each_behaviour(budget, variable) for variable in plotted},
         "num_events": sum(len(recording.events) for recording in recordings) - num_continued,
         "num_recordings": len(recordings),

@@ -23,6 +23,7 @@ from pipelines.events.learn_events import (
     read_validation,
     read_variants,
     tallies_of,
+    units_of,
 )
 from pipelines.io.atomic import write_text
 from pipelines.io.colours import assign_colours
@@ -60,6 +61,7 @@ def main(args: BuildRecordingPage) -> None:
     classes, reviewed = classes_of(tested), read_reviewed(args.tested)
     shown = tested[:: -(-len(tested) // MAX_RECORDINGS)]
     agreement = metrics.agreement(tallies_of(tested))
+    validation = read_validation(args.tested)
     track_use = read_track_use(args.tested)
     skipped = dict.fromkeys(args.missing, "the video is missing")
     skipped |= read_skipped_recordings(args.tested)
@@ -84,7 +86,7 @@ def main(args: BuildRecordingPage) -> None:
         "num_reviewed": len(reviewed),
         "change": compare_with_previous(args.out, tested),
         "totals": render_totals(
-            pair_totals(read_validation(args.tested).pairs), "detected minus annotated"
+            pair_totals(validation.pairs), validation.find_units(), "detected minus annotated"
         ),
         "budgets": budgets(tested, classes),
         **shared_parts(
@@ -153,6 +155,9 @@ def notes(
             "metrics are optimistic for new ones: give those recordings the same group in the "
             "event table."
         )
+    units = units_of(tested)
+    if len({*units.by_video.values()}) < len({one.group for one in tested}):
+        lines += units.notes
     counts = {name: sum(e.label == name for one in tested for e in one.true) for name in classes}
     few = [f"{name} ({count})" for name, count in counts.items() if count < FEW_EVENTS]
     if few:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.annotations.intervals import shared
-from pipelines.events.learn_events import Tested, pairs_of, tallies_of
+from pipelines.events.learn_events import Tested, pairs_of, tallies_of, units_of
 from pipelines.io.atomic import write_bytes
 from pipelines.observations import metrics
 from pipelines.observations.totals import TotalAgreement, compare_totals, pair_totals
@@ -46,7 +46,8 @@ def _compare(previous: Sequence[Tested], current: Sequence[Tested]) -> BeforeAnd
             )
             before.append(common._replace(found=old.found))
             after.append(common)
-    old_tallies, new_tallies = tallies_of(before), tallies_of(after)
+    units = units_of(current)
+    old_tallies, new_tallies = tallies_of(before, units), tallies_of(after, units)
     if not any(counts.true_events.any() for counts in new_tallies):
         return None
     scores = zip(
@@ -57,7 +58,7 @@ def _compare(previous: Sequence[Tested], current: Sequence[Tested]) -> BeforeAnd
         strict=False,
     )
     old_totals, new_totals = (
-        {row.name: row for row in compare_totals(pair_totals(pairs_of(side)))}
+        {row.name: row for row in compare_totals(pair_totals(pairs_of(side)), units)}
         for side in (before, after)
     )
     return BeforeAndAfter(

@@ -5,12 +5,13 @@ from collections.abc import Sequence
 from markupsafe import Markup
 
 from pipelines.observations import totals
+from pipelines.observations.independence import Units
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.total_plots import plot_agreement
 
 
-def render_totals(paired: Sequence[totals.PairedTotal], difference: str) -> Markup:
-    rows = totals.compare_totals(paired)
+def render_totals(paired: Sequence[totals.PairedTotal], units: Units, difference: str) -> Markup:
+    rows = totals.compare_totals(paired, units)
     content = {
         "difference": difference,
         "titles": totals.TITLES,

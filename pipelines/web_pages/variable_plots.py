@@ -12,10 +12,8 @@ import numpy as np
 from pipelines.annotations.skipped import name_animal
 from pipelines.evaluation.intervals import estimate_mean
 from pipelines.observations.budget_table import StudyBudget
-from pipelines.observations.independence import find_units
 from pipelines.observations.time_budget import Budget, time_budget
 from pipelines.observations.totals import MEASURES
-from pipelines.observations.variables import find_variable
 from pipelines.web_pages.recording_names import shorten_names
 from pipelines.web_pages.svg import LINE_PX, WIDTH_PX, Figure, text_width_px, wrap
 from pipelines.web_pages.total_plots import AXES_WIDTH_PX, COLUMN_PX, ROW_PX, Axes
@@ -30,7 +28,7 @@ CLUSTER_CAPTION = " In brackets: independent animals, recordings or groups."
 
 class Animal(NamedTuple):
     video: str
-    group: str
+    unit: str
     level: str
     row: Budget
 
@@ -72,15 +70,14 @@ def plot_each_behaviour(budget: StudyBudget, variable: str) -> dict[str, str]:
 def list_panels(budget: StudyBudget, variable: str) -> dict[str, list[Panel]]:
     """Return each behaviour's panels, one for each measure of whole recordings."""
     level_of = budget.variables[variable]
-    group_of = budget.variables.get(find_variable(budget.variables, "group") or "", {})
+    units = budget.find_units().by_video
     names = shorten_names(recording.video for recording in budget.recordings)
     by_label = defaultdict[str, list[Animal]](list)
     for recording in budget.recordings:
         video = recording.video
         for row in time_budget(recording, budget.classes):
             if level := level_of.get((video, row.subject)):
-                group = group_of.get((video, row.subject), "")
-                by_label[row.label].append(Animal(names[video], group, level, row))
+                by_label[row.label].append(Animal(names[video], units[video], level, row))
     levels, colours = _order_levels(level_of.values()), budget.colours
     return {
         label: [_make_panel(animals, measure, levels, colours[label]) for measure in MEASURES]
@@ -115,9 +112,7 @@ def _measure(rows: Sequence[Budget], measure: str) -> tuple[str, Sequence[float 
 def _make_strip(values: Mapping[Animal, float]) -> Strip:
     if not values:
         return Strip({})
-    _, clusters = find_units(
-        [(animal.video, animal.row.subject, animal.group) for animal in values]
-    )
+    clusters = [animal.unit for animal in values]
     by_name = {name_animal(animal.video, animal.row.subject): values[animal] for animal in values}
     estimate = estimate_mean(np.array([*values.values()], float), clusters)
     return Strip(by_name, len({*clusters}), *estimate)

@@ -294,7 +294,7 @@ def test_reviews_are_compared_where_both_were_reviewed():
     assert (compared.attrs["seconds"], compared["matched"].sum()) == (10, 0)
     assert agreement("first.csv", first).attrs["seconds"] == 30
     assert agreement(write("t.csv", "a.avi,1,4,groom,"), unmarked).attrs["seconds"] == SECONDS
-    with pytest.raises(PipelineError, match="reviewed"):
+    with pytest.raises(PipelineError, match="marked"):
         agreement(first, unmarked)
 
 

@@ -1,0 +1,87 @@
+"""A study's independent units, as verdicts, intervals and plots count them."""
+
+import re
+from pathlib import Path
+
+import pandas as pd
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pipelines import agreement, time_budget
+from pipelines.annotations.timed_events import Event
+from pipelines.events import learn_events
+from pipelines.observations.independence import find_units
+from pipelines.observations.validation import Validation
+from tests.unit.labelling.conftest import write_clip
+
+NAMES = st.sampled_from(["", *"abcde"])
+SIDES = st.lists(st.tuples(st.sampled_from("12345678"), NAMES, NAMES), min_size=1, max_size=12)
+
+
+@pytest.fixture
+def mice(tmp_path, monkeypatch):
+    """Three mice, in six, two and two recordings. Only the first one rears."""
+    monkeypatch.chdir(tmp_path)
+    rows = [(f"{day}.avi", 0, (1 + day) / 11, mouse) for day, mouse in enumerate("aaaaaabbcc")]
+    table = pd.DataFrame(rows, columns=["video", "start", "end", "subject"])
+    for video in table["video"]:
+        write_clip(Path(video), "down")
+    return pd.concat([table.assign(label="groom"), table[:6].assign(label="rear")])
+
+
+def count_units(first, second):
+    totals = agreement(first, second).attrs["totals"]
+    assert {row["verdict"] for row in totals} == {"inconclusive"}
+    return {(row["label"], row["measure"]): row["n_independent"] for row in totals}
+
+
+@given(SIDES, SIDES, st.sets(st.integers(0, 11)))
+def test_saying_which_recordings_belong_together_splits_no_unit(first, second, omitted):
+    """So it never raises n, of the study or of any part."""
+    fewer_groups = [(*row[:2], "" if i in omitted else row[2]) for i, row in enumerate(first)]
+    no_subjects = [(video, "", group) for video, _, group in first]
+    units = find_units(first, second)
+
+    for sides in ([fewer_groups, second], [no_subjects, second], [first]):
+        for video, first_video in find_units(*sides).by_video.items():
+            assert units.by_video[video] == units.by_video[first_video]
+    assert units == find_units(second[::-1], first[::-1])
+
+
+@pytest.mark.parametrize("track", ["", "track_0"])
+def test_either_side_names_the_animals(mice, track):
+    model = mice.assign(subject=track)
+
+    counts = count_units(mice, model)
+
+    assert (counts["groom", "total"], counts["rear", "mean_duration"]) == (3, 1)
+    assert counts == count_units(model, mice)
+
+
+@pytest.mark.parametrize(("groups", "number"), [("xxxxxxxxxx", 1), ("uvwxyz    ", 3)])
+def test_groups_only_join_recordings(mice, groups, number):
+    grouped = mice.assign(group=pd.Series([*groups]).str.strip())
+
+    assert count_units(mice, grouped)["groom", "total"] == number
+
+
+@pytest.mark.parametrize(("by", "size"), [("dose", "n = 4 (2)"), ("Group", "n = 4 (1)")])
+def test_a_level_with_one_unit_has_one(mice, by, size):
+    events = mice[:10].assign(**{by: ["high"] * 6 + ["low"] * 4})
+
+    notes = time_budget(events, "plot.svg", by=by).attrs["notes"]
+
+    assert {*re.findall(r"n = [^<]+", Path("plot.svg").read_text("utf-8"))} == {"n = 6 (1)", size}
+    assert any("`group`" in note for note in notes) == (by == "Group")
+
+
+@pytest.mark.parametrize("is_tracked", [False, True])
+def test_cross_validation_counts_the_same_units(is_tracked):
+    tested = []
+    for video, mouse in zip("123456", "aabbcc", strict=True):
+        events, tracks = [Event(1, 2, "rear", mouse)], [mouse if is_tracked else ""]
+        tested.append(learn_events.Tested(video, 9, video, events, [], [], tracks))
+
+    assert len(learn_events.tallies_of(tested)) == 3
+    assert Validation(learn_events.pairs_of(tested)).summarise()[0].n_independent == 3

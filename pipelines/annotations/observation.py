@@ -80,6 +80,8 @@ class Review(NamedTuple):
     marks: Sequence[Mark] = ()
     checked: Sequence[Event] = ()  # single events that were accepted, corrected or added
     decisions: Sequence[tuple[Event, Decision]] | None = None  # None without the original events
+    is_blind: bool = False
+    earlier_models: Sequence[str] = ()
 
     @property
     def intervals(self) -> list[Span]:

@@ -45,6 +45,8 @@ class _Recording(msgspec.Struct, omit_defaults=True):
     # Only in a review: the detections that it was given, and a checksum of their search.
     proposed: list[Event] | None = None
     search_digest: str = ""
+    is_blind: bool = False  # whether the editor made all its corrections with --blind
+    earlier_models: tuple[str, ...] = ()  # checksums of those whose detections were corrected
 
 
 class Sidecar(msgspec.Struct, omit_defaults=True):

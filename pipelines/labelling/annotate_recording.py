@@ -15,6 +15,7 @@ from pipelines.annotations.timed_events import NOTHING
 from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.io.colours import assign_colours
 from pipelines.io.csv_rows import clean_cell
+from pipelines.labelling.blinding import record_blinding
 from pipelines.labelling.local_server import Handler, as_json, decoded
 from pipelines.labelling.playback import Playback
 from pipelines.labelling.playlist import Playlist, PlaylistItem
@@ -44,6 +45,7 @@ class Editor:
         self._playlist, self._title, self._recent_keys = playlist, title, recent_keys
         self._tables = [*dict.fromkeys(item.table for item in playlist.items)]
         self._open_playback = lru_cache(maxsize=4)(Playback)
+        self._edited_indices = set[int]()
         self._lock = threading.Lock()  # for the tables and the keys
 
     def list_handlers(self) -> dict[str, Handler]:
@@ -117,6 +119,9 @@ class Editor:
     def _edit(self, index: int, sent: bytes) -> Response:
         item, edit = self._find_item(index), decoded(sent, Edit)
         with self._lock:
+            if self._playlist.is_review and index not in self._edited_indices:
+                record_blinding(item)
+                self._edited_indices.add(index)
             item.table.edit(item.path, edit.removed, edit.added)
         return as_json(True)
 

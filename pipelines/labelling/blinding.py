@@ -6,11 +6,13 @@ from functools import partial
 
 from werkzeug.wrappers import Response
 
-from pipelines.annotations.observed_file import digest_recording
-from pipelines.io.atomic import digest_of
+from pipelines.annotations.observed_file import digest_recording, observed_path
+from pipelines.io.atomic import digest_of, update_file, write_bytes
 from pipelines.io.errors import PipelineError
 from pipelines.labelling.local_server import Handler
 from pipelines.labelling.playlist import Playlist, PlaylistItem
+from pipelines.studies.earlier_reviews import ReviewedRecording
+from pipelines.studies.search_tables import SearchTable, require_sidecar
 
 TITLE = "Blind scoring"
 
@@ -24,6 +26,22 @@ def blind_playlist(playlist: Playlist) -> Playlist:
 
 def _hash_item(item: PlaylistItem) -> str:
     return digest_of(ascii([item.path.parts[-2:], digest_recording(item.path)]).encode())
+
+
+def record_blinding(item: PlaylistItem) -> None:
+    """Before a review is edited, record whether all of this recording's edits are blind."""
+    path = item.table.path
+
+    def update_sidecar() -> None:
+        sidecar, videos = require_sidecar(path), item.table.find_videos()
+        for name, recording in sidecar.recordings.items():
+            if videos.get(name) != item.path or recording.is_blind == bool(item.alias):
+                continue
+            if recording.is_blind or not ReviewedRecording(SearchTable(path), name).has_corrections:
+                recording.is_blind = bool(item.alias)
+                write_bytes(observed_path(path), sidecar.encode())
+
+    update_file(path, update_sidecar)
 
 
 def blind_handlers(handlers: Mapping[str, Handler]) -> dict[str, Handler]:

@@ -1,5 +1,6 @@
 """What a budget or comparison must say about detected events: their review and validation."""
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from pathlib import Path
@@ -33,7 +34,9 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
     searches = list_searches(unreviewed)
     if any(observation.search is None for observation in unreviewed):
         searches.append(SearchRecord())
-    warnings = [*warn_of_unused_reviews(unreviewed), *chain(*(search.notes for search in searches))]
+    warnings = [*warn_of_unused_reviews(unreviewed)]
+    for search in searches:
+        warnings += [note for note in search.notes if not _is_settled(note, detected)]
     sentences, validities = list[str](), list[Validity]()
     models = {search.identity: search for search in searches}
     for search in models.values():
@@ -55,6 +58,14 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
         warnings.append(f"These events are from {len(models)} different models or settings.")
         validities = []
     return Caveats(_describe_review(detected), [*dict.fromkeys(warnings)], sentences, validities)
+
+
+def _is_settled(note: str, recordings: Sequence[ScoredRecording]) -> bool:
+    """Return whether a search's warning names all its recordings, and they are fully marked."""
+    if re.search(r" and \d+ more", note):
+        return False
+    named = [recording for recording in recordings if Path(recording.video).name in note]
+    return bool(named) and not any(recording.needs_review for recording in named)
 
 
 def list_detected(recordings: Iterable[ScoredRecording]) -> list[Observation]:

@@ -1,12 +1,14 @@
 """The methods paragraph of a time budget whose detections were reviewed."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from pipelines.annotations.bouts import BoutCriterion
 from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Observation
+from pipelines.annotations.timed_events import Event
 from pipelines.io.provenance import NAME
+from pipelines.io.version import __version__
 from pipelines.observations.caveats import (
     list_detected,
     measure_review,
@@ -26,8 +28,11 @@ def describe_methods(recordings: Sequence[ScoredRecording], criterion: BoutCrite
     sentences = [
         f"Behaviours were detected with {NAME} in {len(detected)} "
         f"recording{'s' if len(detected) > 1 else ''} ({total / 60:.1f} minutes).",
+        f"The statistics were computed with its version {__version__}.",
+        *_describe_models(observations),
         f"A person reviewed {reviewed / 60:.1f} minutes ({percent:.0f} %) for false positives and "
         "false negatives, with the detections shown.",
+        *_describe_blinding(observations),
         _describe_decisions(observations),
     ]
     if is_partial:
@@ -39,22 +44,47 @@ def describe_methods(recordings: Sequence[ScoredRecording], criterion: BoutCrite
     return " ".join(sentences)
 
 
+def _describe_models(observations: Sequence[Observation]) -> Iterator[str]:
+    earlier = [
+        model for part in observations if part.review for model in part.review.earlier_models
+    ]
+    current = [part.search.model for part in observations if part.search]
+    models = [model[:8] for model in dict.fromkeys([*earlier, *current]) if model]
+    if len(models) > 1:
+        yield f"The detections came from {len(models)} models (checksums {', '.join(models)})."
+
+
+def _describe_blinding(observations: Sequence[Observation]) -> Iterator[str]:
+    videos = {part.video for part in observations}
+    if blind := {part.video for part in observations if part.review and part.review.is_blind}:
+        scope = "" if blind == videos else f" for {len(blind)} of the {len(videos)} recordings"
+        yield f"The review was blind{scope}: file names were hidden, and the order was shuffled."
+
+
 def _describe_decisions(observations: Sequence[Observation]) -> str:
-    decisions = set()
+    decisions = set[tuple[str, Event, str]]()
     for part in observations:
         if not part.review:
             decisions |= {(part.video, event, "unchecked") for event in part.events}
         elif part.review.decisions is None:
             return "The original detections are not available, so changes were not counted."
         else:
-            decisions |= {
-                (part.video, event, decision)
-                for event, decision in part.review.decisions
-                if within([event], part.intervals, is_closed=True)
-            }
+            for event, decision in part.review.decisions:
+                if within([event], part.intervals, is_closed=True):
+                    is_manual = decision == "added" and event.label in part.scheme.added
+                    decisions.add((part.video, event, "manual" if is_manual else decision))
     counts = Counter(decision for *_, decision in decisions)
-    return (
+    manual_labels = sorted(
+        {event.label for _, event, decision in decisions if decision == "manual"}
+    )
+    on_manual = ""
+    if num_manual := counts.pop("manual", 0):
+        on_manual = (
+            f"The model does not detect {', '.join(manual_labels)}, of which the reviewer "
+            f"annotated {num_manual} event{'s' if num_manual > 1 else ''}. "
+        )
+    return on_manual + (
         f"Of {counts.total() - counts['added']} detections, the reviewer accepted "
         f"{counts['accepted']}, changed {counts['changed']}, deleted {counts['deleted']} and left "
-        f"{counts['unchecked']} unchecked, and added {counts['added']} that the model had missed."
+        f"{counts['unchecked']} pending, and added {counts['added']} that the model had missed."
     )

@@ -209,7 +209,11 @@ def _add_decisions(review: SearchTable, reading: Annotations) -> Annotations:
         if observation.review and recording and recording.proposed is not None:
             decisions = [*review.read_corrections(observation.video).list_decisions()]
             observation = observation._replace(
-                review=observation.review._replace(decisions=decisions)
+                review=observation.review._replace(
+                    is_blind=recording.is_blind,
+                    earlier_models=recording.earlier_models,
+                    decisions=decisions,
+                )
             )
         observations.append(observation)
     remarks = [*reading.remarks, *review.report_outdated(search)]

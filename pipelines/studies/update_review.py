@@ -148,6 +148,7 @@ def _merge_recording(
     if old.review.identity != search.identity:
         old.review.freeze_classes(old.name)
     corrections = old.review.read_corrections(old.name)
+    earlier_models = _list_earlier_models(search, old)
     message = f"the corrections of {old.review.path} are kept; the rest is now from {search.path}"
     if before.proposed is None and old.review is review and review.identity == search.identity:
         # Legacy (0.9): it is unknown which of the two tables was edited, so the review counts.
@@ -183,9 +184,18 @@ def _merge_recording(
     if columns := _list_replaced_variables(old_rows, search.rows[name]):
         message += f". The two differ in {listed(columns)}, and the values of {search.path} count"
     _record_search(search, review, name, _list_proposed(corrections, undecided))
+    review.recordings[name].is_blind = before.is_blind
+    review.recordings[name].earlier_models = earlier_models
     if old.review is not review:
         _record_earlier(review, old.review)
     return message
+
+
+def _list_earlier_models(search: SearchTable, old: ReviewedRecording) -> tuple[str, ...]:
+    models, record = old.review.recordings[old.name].earlier_models, old.review.sidecar.search
+    if record and record.identity != search.identity and old.has_corrections:
+        return (*models, record.model)
+    return models
 
 
 def _restart_recording(

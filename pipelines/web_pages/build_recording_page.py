@@ -130,7 +130,7 @@ def notes(
     where = settings if settings.exists() else "the settings"
     if not _has_annotated_intervals(tested, reviewed):
         lines.append(
-            "No interval is fully annotated, so false positives can't be counted reliably: the "
+            "No interval is marked, so false positives can't be counted reliably: the "
             "metrics below treat all unannotated time as background. If every event is "
             f"annotated, set fully_marked: true below root in {where}."
         )
@@ -140,7 +140,7 @@ def notes(
         )
     if partial := sorted({gap.label for one in tested for gap in one.unobserved} - {""}):
         lines.append(
-            f"These classes are labelled in only part of the annotated time: {', '.join(partial)}. "
+            f"These classes are observed in only part of the annotated time: {', '.join(partial)}. "
             "Each is trained, evaluated and shown only there."
         )
     groups = {one.group for one in tested if one.true}

@@ -20,7 +20,7 @@ class Lane(NamedTuple):
     name: str
     events: Sequence[Event | DetectedEvent]
     observed: Sequence[Span]
-    unreviewed: Sequence[Span] = ()  # time that a model searched, but nobody reviewed
+    unreviewed: Sequence[Span] = ()  # time that a model searched, but nobody marked
 
 
 class Timeline(NamedTuple):
@@ -70,7 +70,7 @@ def draw_ethograms(timelines: Sequence[Timeline], colours: Mapping[str, str]) ->
 
     legend = [*colours.items(), ("observed", OBSERVED_COLOUR)]
     if any(lane.unreviewed for lane in lanes):
-        legend[-1:] = [("reviewed", OBSERVED_COLOUR), ("not reviewed", UNREVIEWED_COLOUR)]
+        legend[-1:] = [("marked", OBSERVED_COLOUR), ("not marked", UNREVIEWED_COLOUR)]
     corners = _lay_out_legend([name for name, _ in legend], left)
     y = corners[-1][1] + LANE_PX
     lanes_px = sum(lane_px[lane.name] for lane in lanes)

@@ -77,7 +77,7 @@ def clips_tutorial(browser: Browser, folder: Path) -> None:
 
 def recordings_tutorial(browser: Browser, folder: Path) -> None:
     with running([MOTION, "label", "recordings/"], cwd=folder) as address:
-        EditorPage(browser, address).press(*["ArrowRight"] * 4)
+        EditorPage(browser, address).press("Home", *["ArrowRight"] * 4)
         browser.wait_for("editor.state.isShown")
         save(browser, "recordings_annotation")
     motion(folder, "train recordings/")

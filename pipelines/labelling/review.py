@@ -13,6 +13,7 @@ from pipelines.io.atomic import update_file
 from pipelines.io.csv_rows import TABLE_ENDINGS
 from pipelines.io.errors import ConfigError, listed, warn_of_unused
 from pipelines.labelling.playlist import Playlist, PlaylistItem
+from pipelines.labelling.saved_progress import progress_path
 from pipelines.studies.earlier_reviews import report_continued
 from pipelines.studies.event_labels import EventTable, read_editable
 from pipelines.studies.search_tables import SearchTable, report_changed_recordings
@@ -48,6 +49,8 @@ def open_review(
 ) -> Playlist:
     """Start or resume the review of a search; for the arguments, see `find_review`."""
     path = find_review(events, table)
+    if not path.exists():  # It may have been deleted, to start again.
+        progress_path(path).unlink(missing_ok=True)
     if path == events:
         review = SearchTable(path)
         review.recover_proposed(search := review.read_search())

@@ -34,7 +34,7 @@ class RecordingProgress(msgspec.Struct, rename="camel"):
 
 def save_progress(item: PlaylistItem, progress: RecordingProgress) -> None:
     progress.saved_at, progress.content_digest = time.time(), _digest_content(item)
-    path = _progress_path(item)
+    path = progress_path(item.table.path)
     with suppress(OSError, MachineError):  # A read-only study can still be played.
         write_bytes(path, msgspec.json.encode(_read(path) | {_name(item): progress}))
 
@@ -46,7 +46,7 @@ def load_progress(
     read = cache(_read)
 
     def load(item: PlaylistItem) -> RecordingProgress | None:
-        progress = read(_progress_path(item)).get(_name(item))
+        progress = read(progress_path(item.table.path)).get(_name(item))
         if not progress or progress.content_digest != _digest_content(item):
             return None
         if not progress.classes.issuperset(classes):
@@ -63,8 +63,8 @@ def _digest_content(item: PlaylistItem) -> str:
     return digest_of(ascii(content).encode())
 
 
-def _progress_path(item: PlaylistItem) -> Path:
-    return item.table.path.with_name(f".{item.table.path.name}.progress")
+def progress_path(table: Path) -> Path:
+    return table.with_name(f".{table.name}.progress")
 
 
 def _name(item: PlaylistItem) -> str:

@@ -12,6 +12,12 @@ from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.labelling.add_reviewed import add_reviewed
 from pipelines.labelling.review import open_review
+from pipelines.labelling.saved_progress import (
+    Interval,
+    RecordingProgress,
+    load_progress,
+    save_progress,
+)
 from pipelines.settings.datasets import CsvOptions
 from pipelines.studies.event_labels import Entry
 from tests.searches import SECONDS, searched, write_search
@@ -259,3 +265,13 @@ def test_neither_a_users_file_nor_an_earlier_review_is_overwritten(recordings):
     mark(0, 8)
     with pytest.raises(PipelineError, match=r"a\.avi"):
         add_reviewed(EVENTS, TRAINING)
+
+
+def test_a_deleted_review_starts_without_watched_time():
+    items = open_review(EVENTS).items
+    save_progress(items[0], RecordingProgress([Interval(0, 9)], frozenset(), 9, 1, ""))
+    assert load_progress(open_review(EVENTS).items, [])[0]
+
+    items[0].table.path.unlink()
+
+    assert not load_progress(open_review(EVENTS).items, [])[0]

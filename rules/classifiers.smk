@@ -184,7 +184,7 @@ rule classify_vectors:
     conda:
         ENVIRONMENT
     resources:
-        **LONG,
+        **growing(8000, 720, vectors_mb=computed(planned_work.svm_vectors_mb)),
     params:
         settings=settings_of(classifiers.classify_vectors),
     shell:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import numpy as np
 from numpy.typing import NDArray
+from scipy.linalg import eigh
 from sklearn.exceptions import ConvergenceWarning
 from sklearn.svm import LinearSVC
 
@@ -29,6 +30,7 @@ from pipelines.training.clip_sources import open_clip_source
 from pipelines.trajectories.encode_fisher import stream_vectors
 
 MAX_ITERATIONS = 10000
+BLOCK_COLUMNS = 2048  # Dimensions that are converted to float64 at a time.
 
 
 class ClassifyVectors(Arguments):
@@ -70,10 +72,13 @@ def main(args: ClassifyVectors) -> None:
     train = _with_vector(videos.train, vectors, "left out of training")
     _with_vector(scored, vectors, "predicted as videos without motion")
     zeros = np.zeros_like(vectors[train[0]])
+    train_vectors = np.stack([vectors[key] for key in train])
+    scored_vectors = np.stack([vectors.get(key, zeros) for key in scored])
+    vectors.clear()  # UCF101's Fisher vectors take 3 GB.
     all_margins = svm_margins(
-        np.stack([vectors[key] for key in train]),
+        train_vectors,
         [videos.label[key] for key in train],
-        np.stack([vectors.get(key, zeros) for key in scored]),
+        scored_vectors,
         len(videos.classes),
         args.svm.cost,
         args.seed,
@@ -109,9 +114,9 @@ def _with_vector(
 
 
 def svm_margins(
-    vectors: FloatArray,
+    vectors: NDArray[np.floating],
     labels: Sequence[int],
-    unseen: FloatArray,
+    unseen: NDArray[np.floating],
     num_classes: int,
     cost: float,
     seed: int,
@@ -125,13 +130,36 @@ def svm_margins(
             f"the {len(labels)} training videos with a vector are of {len(set(labels))} class; "
             "expected two or more, see the tables of skipped videos next to the vectors"
         )
-    model = LinearSVC(C=cost, random_state=seed, max_iter=MAX_ITERATIONS)
+    is_dual = len(vectors) < vectors.shape[1]  # As scikit-learn chooses.
+    if vectors.shape[1] > max(len(vectors), BLOCK_COLUMNS):
+        vectors, unseen = _in_span(vectors, unseen)
+    model = LinearSVC(C=cost, dual=is_dual, random_state=seed, max_iter=MAX_ITERATIONS)
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", ConvergenceWarning)
-        model.fit(vectors.astype(np.float64), np.asarray(labels))
+        model.fit(np.asarray(vectors, np.float64), np.asarray(labels))
     if caught:
         log.warning("the SVM did not converge in %d iterations", MAX_ITERATIONS)
     return class_margins(model, unseen.astype(np.float64), num_classes)
+
+
+def _in_span(
+    vectors: NDArray[np.floating], unseen: NDArray[np.floating]
+) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
+    """Return both sets in an orthonormal basis of the span of `vectors`, by uncentred kernel PCA.
+
+    This keeps all inner products with `vectors`, and so the SVM. Fitting takes 24 bytes per value,
+    and Fisher vectors have several times more dimensions than there are videos.
+    """
+    gram, products = np.zeros((len(vectors), len(vectors))), np.zeros((len(unseen), len(vectors)))
+    for start in range(0, vectors.shape[1], BLOCK_COLUMNS):
+        columns = slice(start, start + BLOCK_COLUMNS)
+        block = vectors[:, columns].astype(np.float64)
+        gram += block @ block.T
+        products += unseen[:, columns] @ block.T
+    eigenvalues, eigenvectors = eigh(gram)
+    # Identical videos leave eigenvalues that are only rounding errors.
+    lengths = np.sqrt(np.maximum(eigenvalues, 1e-14 * max(eigenvalues[-1], 1)))
+    return np.multiply(eigenvectors, lengths, order="C"), products @ eigenvectors / lengths
 
 
 if __name__ == "__main__":

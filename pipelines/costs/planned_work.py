@@ -47,6 +47,8 @@ MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_spl
 LONG_STRIDE = 4
 # The peak memory of `fit_clusters`, in multiples of its sample.
 UNIT_COPIES = 6
+# PCA axes of trajectory descriptors that explain 90 % of their variance, on two clips of UCF101.
+TYPICAL_PCA_AXES = 110
 
 
 def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
@@ -316,6 +318,17 @@ def vectors_mb(plan: Plan, stage: str, source: str) -> int:
     work = _clustering(plan, plan.stages[stage])
     videos = _videos(plan, "", {"source": source}) if work else ()
     return math.ceil(1000 * work.memory_gb(sum(part.num_videos for part in videos))) if work else 0
+
+
+def svm_vectors_mb(plan: Plan, stage: str) -> int:
+    """Return the memory in MB for the two copies of the vectors that `classify_vectors` reads."""
+    svm = plan.stages[stage]
+    vectors = _earlier(plan, svm, "vectors")
+    size: int = vectors.settings["sketch"]["size"]
+    if svm.settings["svm"]["vectors"] == "fisher":
+        mixture = _earlier(plan, vectors, "encoder").settings["gmm"]
+        size = 2 * mixture["num_components"] * TYPICAL_PCA_AXES
+    return math.ceil(2 * 4 * size * _counted(plan, svm.made_from["dataset"]).num_videos / 1e6)
 
 
 def units_mb(plan: Plan, stage: str, source: str) -> int:

@@ -1,5 +1,8 @@
+import tracemalloc
+
 import numpy as np
 import pytest
+from sklearn.svm import LinearSVC
 
 from pipelines.classifiers import classify_vectors
 from pipelines.classifiers.classify_vectors import svm_margins
@@ -108,3 +111,18 @@ def test_two_classes_of_three_leave_the_third_impossible():
     np.testing.assert_array_equal(margins[:, 0], -margins[:, 2])
     assert margins[[0, 2]].argmax(axis=1).tolist() == [0, 2]
     assert (as_probabilities(margins)[:, 1] == 0).all()
+
+
+def test_long_vectors_give_liblinears_margins_without_a_copy():
+    vectors = np.random.default_rng(0).standard_normal((40, 20_000), np.float32) / 140
+    vectors[3], vectors[4], vectors[-1] = vectors[0], 0, 0
+    train, unseen, labels = vectors[:30], vectors[30:], [0, 1, 2] * 10
+
+    tracemalloc.start()
+    margins = svm_margins(train, labels, unseen, 3, cost=100.0, seed=0)
+    peak_bytes = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+
+    peer = LinearSVC(C=100, random_state=0, max_iter=10_000).fit(train, labels)
+    np.testing.assert_allclose(margins, peer.decision_function(unseen), atol=1e-6)
+    assert peak_bytes < train.nbytes

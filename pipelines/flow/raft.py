@@ -134,7 +134,7 @@ def load_weights(module: nn.Module, variant: str, path: str | None) -> str:
     `path` is a local checkpoint, which may be from the original release (princeton-vl/RAFT). If it
     is None, ptlflow's checkpoint is downloaded once into torch's cache.
     """
-    file = Path(path) if path else _library_file(variant)
+    file = Path(path) if path else published_checkpoint(variant)
     if not file.is_file():
         raise ConfigError(f"motion.raft.weights: {file} is not a file; {_REMEDY} or to null")
     # Checkpoints may omit BatchNorm's step counters, which inference does not use.
@@ -151,7 +151,7 @@ def load_weights(module: nn.Module, variant: str, path: str | None) -> str:
     return json.dumps({"licence": licence, "name": file.name, "sha256": digest})
 
 
-def _library_file(variant: str) -> Path:
+def published_checkpoint(variant: str) -> Path:
     """Return the path of ptlflow's checkpoint in torch's cache, downloading it if needed."""
     model = import_ptlflow().get_model_reference(MODELS[variant])
     # Trained on FlyingChairs and FlyingThings3D.

@@ -171,7 +171,7 @@ def _published_transformer(encoder: str) -> Transformer:
 
 def _image_side(encoder: str) -> int:
     """Return the input side in px from the preprocessor; config.json has the training size."""
-    processor = _read(encoder, *PROCESSORS)
+    processor = read_processor(encoder)
     size = processor["crop_size"] if processor.get("do_center_crop") else processor["size"]
     return int(size["height"])
 
@@ -187,7 +187,7 @@ def clip_settings(encoder: str) -> dict[str, Any]:
     kind, size = read_config(encoder)["model_type"], transformer(encoder)
     if reason := why_frozen_only(encoder):
         raise ConfigError(f"encoder {encoder}: expected V-JEPA 2 or VideoMAE, {reason}")
-    processor = _read(encoder, *PROCESSORS)
+    processor = read_processor(encoder)
     resized = processor.get("size", size.side_px)
     height = min(resized.values()) if isinstance(resized, dict) else resized
     num_frames = min(TRAINED_FRAMES, size.num_frames) if kind == "vjepa2" else size.num_frames
@@ -210,6 +210,10 @@ def read_config(encoder: str) -> dict[str, Any]:
             "folder of a published encoder, or fetch its files again"
         )
     return config
+
+
+def read_processor(encoder: str) -> dict[str, Any]:
+    return _read(encoder, *PROCESSORS)
 
 
 def check_name(setting: str, encoder: str) -> None:

@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.plan.job import Snakemake, Wildcards
 from pipelines.plan.stage import scratch_file
@@ -25,6 +26,17 @@ ANY_NUMBER_OF_GPUS = 1_000_000
 TIMEOUT_SECONDS = 60
 # A line of `sinfo`. "32+" means that the nodes have 32 cores or more.
 _NODES = re.compile(r"^(\S+)\|(\w+)\|(\S+)\|(\d+)\+?\|(.*)", re.MULTILINE)
+# The jobstep plugin (0.6.1) starts `srun` without SLURM_CONF, which some sites depend on.
+SRUN_WRAPPER = Path(".snakemake/bin/srun")
+_SRUN_SCRIPT = b'#!/bin/sh\nexport SLURM_CONF="$PIPELINE_SLURM_CONF"\nexec "$PIPELINE_SRUN" "$@"\n'
+
+
+def pass_on_slurm_conf() -> None:
+    """In a job, put the wrapper of `srun` first in PATH, unless a parent process has done so."""
+    srun, conf = shutil.which("srun"), os.getenv("SLURM_CONF")
+    if srun and conf and "PIPELINE_SRUN" not in os.environ:
+        path = f"{SRUN_WRAPPER.parent.absolute()}{os.pathsep}{os.environ['PATH']}"
+        os.environ.update(PIPELINE_SRUN=srun, PIPELINE_SLURM_CONF=conf, PATH=path)
 
 
 def ask(*command: str) -> str | None:
@@ -98,7 +110,12 @@ class Cluster:
         def count(wildcards: Wildcards) -> int:
             return gpus(wildcards) if callable(gpus) else gpus
 
-        def runtime(wildcards: Wildcards, rulename: str) -> int:
+        gpu_resources = dict(compute["gpu_resources"])
+        gpu_runtime: int | str | None = gpu_resources.pop("runtime", None)
+
+        def runtime(wildcards: Wildcards, rulename: str) -> int | str:
+            if gpu_runtime is not None and count(wildcards):
+                return gpu_runtime
             # Above its partition's limit, a job would be refused or would never start.
             named = self._workflow.get_rule(rulename).resources.get("slurm_partition").raw
             partitions = self._listed(named or (self._gpu if count(wildcards) else self._cpu))
@@ -112,7 +129,7 @@ class Cluster:
             resources["slurm_account"] = account
         if gpus:
             resources["gpu"] = gpus
-            for name, value in compute["gpu_resources"].items():
+            for name, value in gpu_resources.items():
                 resources[name] = if_gpu(value, account if name == "slurm_account" else None)
         return resources
 
@@ -155,6 +172,10 @@ class Cluster:
                 "found no sbatch; run this on a login node of a Slurm cluster (some need `module "
                 "load slurm`), or without the Slurm profile"
             )
+        with atomic_path(SRUN_WRAPPER) as script:
+            script.write_bytes(_SRUN_SCRIPT)
+            with suppress(OSError):  # The shell skips a file that is not executable.
+                script.chmod(0o755)
         # A preempted job goes back into the queue, and resumes from its checkpoint. This is not in
         # the profile, where --slurm-no-requeue could not override it.
         settings.requeue = not settings.no_requeue
@@ -231,7 +252,11 @@ ADVICE = {
     r"OUT_OF_MEMORY|oom.kill|Out Of Memory|exceeded.*memory": (
         "For more memory, add --set-resources {rule}:mem_mb=MB."
     ),
-    r"time limit|TimeLimit|MaxWall": "For less time, add --set-resources {rule}:runtime=MINUTES.",
+    r"(Max|Grp)Submit": "Add --jobs N, with fewer jobs than your cluster lets you submit at once.",
+    # Every refusal by a policy ends with "size and/or time limits", whatever its reason.
+    r"(?<!and/or )time limit|TimeLimit|MaxWall": (
+        "For less time, add --set-resources {rule}:runtime=MINUTES."
+    ),
     r"invalid partition|No partition|Partition(Down|Inactive)": (
         "Set compute.slurm_partition or compute.slurm_gpu_partition (`sinfo` lists the choices), "
         "unless your profile names a partition."

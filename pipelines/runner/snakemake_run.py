@@ -46,12 +46,12 @@ from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.jobs import run_job
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
-from pipelines.runner.slurm import Cluster, check_nodes
+from pipelines.runner.slurm import Cluster, check_nodes, pass_on_slurm_conf
 from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
 from pipelines.runner.terminal import Terminal
 from pipelines.runner.time_limits import TimeLimits
-from pipelines.runner.trials import choose_device, try_stages
+from pipelines.runner.trials import choose_device, fetch_weights, try_stages
 
 # The time estimate is printed only for runs of at least this many seconds.
 MIN_FORECAST_SECONDS = 10
@@ -106,6 +106,8 @@ class SnakemakeRun:
             )
         self._environment = job_environment(plan.settings, project_folder())
         is_slurm_job = workflow.remote_exec and "SLURM_JOB_ID" in os.environ
+        if is_slurm_job:
+            pass_on_slurm_conf()
         if is_slurm_job and plan.settings.compute["device"] == "auto":
             # A job that holds a GPU must not train on its few cores instead.
             self._environment["PIPELINE_DEVICE"] = "cuda"
@@ -270,6 +272,8 @@ class SnakemakeRun:
             device_memory.check_fit(device_memory.memory_needs(plan, jobs), budget_gb)
         if is_local and (warning := shared_memory_warning(plan, jobs)):
             logger.warning(warning)
+        if not is_local:
+            fetch_weights(jobs, self._environment)
         self._try_code(jobs, budget_gb)
 
     def _try_code(self, jobs: dict[Job, Demand], budget_gb: float | None) -> None:

@@ -1,7 +1,7 @@
 """A real Slurm of three nodes on loopback, two with fake GPUs, torn down by its own process ids.
 
-Several slurmd of one machine are told apart by name and port. `srun` inside a job finds its
-configuration in /etc/slurm alone, so only one such cluster stands at a time, and none where a
+Several slurmd of one machine are told apart by name and port. Slurm's programs find the
+configuration in /etc/slurm, so only one such cluster stands at a time, and none where a
 Slurm is configured already.
 """
 

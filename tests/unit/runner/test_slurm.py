@@ -2,6 +2,7 @@
 
 import logging
 import os
+import subprocess
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -123,6 +124,45 @@ def test_gpu_jobs_alone_get_the_gpu_resources(submit):
         ("1234", None, "batch"),
         ("lab_gpu", "gpu:1", "accel"),
     ]
+
+
+def test_a_time_limit_for_gpu_jobs_leaves_the_others_theirs(submit):
+    jobs = [
+        submit(BATCH + ACCEL, gpus, gpu_resources={"runtime": 600})
+        for gpus in (0, lambda wildcards: 0, 1)
+    ]
+
+    assert [job["runtime"] for job in jobs] == [240, 240, 600]
+
+
+@pytest.mark.parametrize(
+    ("reason", "option"),
+    [
+        ("QOSMaxSubmitJobPerUserLimit", "--jobs"),
+        ("AssocGrpSubmitJobsLimit", "--jobs"),
+        ("QOSMaxWallDurationPerJobLimit", "runtime="),
+        ("QOSMaxMemoryPerJob", "mem_mb="),
+    ],
+)
+def test_the_advice_on_a_refusal_follows_its_reason(reason, option):
+    message = (
+        f"sbatch: error: {reason}\nsbatch: error: Batch job submission failed: Job violates "
+        "accounting/QOS policy (job submit limit, user's size and/or time limits)"
+    )
+
+    assert option in slurm.advice("finetune", message)
+
+
+def test_srun_gets_the_configuration_that_the_plugin_removes(submit, monkeypatch):
+    submit(BATCH, 0)
+    monkeypatch.setattr(slurm.shutil, "which", lambda name: "printenv")
+    os.environ.update(PATH=os.defpath, SLURM_CONF="my site/slurm.conf")
+
+    slurm.pass_on_slurm_conf()
+    del os.environ["SLURM_CONF"]
+
+    output = subprocess.check_output(["srun", "SLURM_CONF"], env=os.environ)
+    assert output == b"my site/slurm.conf\n"
 
 
 @pytest.fixture

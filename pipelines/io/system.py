@@ -181,6 +181,17 @@ def limited_memory(num_bytes: int) -> Iterator[bool]:
         resource.setrlimit(resource.RLIMIT_AS, (soft, hard))
 
 
+def allow_open_files(num_files: int) -> int:
+    """Raise the soft limit on open files to `num_files`; return how many of them it allows."""
+    if sys.platform != "win32":  # Its C runtime allows 8,192.
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if hard != resource.RLIM_INFINITY:
+            num_files = min(num_files, hard)
+        if soft != resource.RLIM_INFINITY and soft < num_files:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (num_files, hard))
+    return num_files
+
+
 # Paths. Stored and hashed paths have `/`, which Windows accepts as well.
 
 

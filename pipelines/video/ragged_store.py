@@ -9,6 +9,7 @@ from functools import cached_property
 from itertools import islice, pairwise
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, NamedTuple
+from weakref import WeakSet
 
 import h5py
 import numpy as np
@@ -17,10 +18,16 @@ from numpy.typing import NDArray
 from pipelines.io import hdf5
 from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ConfigError, ContractError, remedy
+from pipelines.io.system import allow_open_files
 from pipelines.settings.values import Size
 
-# Kinetics has 480 shards. Each open one costs 1 to 2 MB of buffers and a file descriptor.
-MAX_OPEN_SHARDS = 64
+# Opening a shard takes as long as decoding a clip, so a process keeps two stores of Kinetics' size
+# (480 shards) open. Each open shard costs a file descriptor, and 0.5 MB besides its caches.
+MAX_OPEN_SHARDS = 1024
+NUM_SPARE_FILES = 192  # Descriptors for everything else, such as the loader's shared memory.
+# A store with more shards divides the chunk caches of this many among them.
+NUM_CHUNK_CACHES = 64
+METADATA_CACHE_BYTES = 32_768  # Of each shard. HDF5's default would keep its whole chunk index.
 CHUNK_BYTES = 65_536
 # Writes are batched: one h5py call takes as long as encoding a frame.
 PACKETS_PER_WRITE = 64
@@ -74,6 +81,7 @@ class ShardReader(ABC):
     cached_chunks: ClassVar[dict[str, int]]  # HDF5 chunk cache size per dataset, in chunks
     bytes_per_pixel: int  # of a decoded row
     max_gap_rows: ClassVar[int] = 7  # Rows separated by at most this gap are read in one call.
+    _readers: ClassVar["WeakSet[ShardReader]"] = WeakSet()  # These share `MAX_OPEN_SHARDS`.
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         self.paths = [Path(path) for path in paths]
@@ -161,27 +169,39 @@ class ShardReader(ABC):
             self._open = OrderedDict()
             self._process = os.getpid()
         if shard not in self._open:
+            self._make_room()
             self._open[shard] = self._open_datasets(shard)
-            if len(self._open) > MAX_OPEN_SHARDS:
-                _, oldest = self._open.popitem(last=False)
-                oldest["file"].close()
         self._open.move_to_end(shard)
         return self._open[shard][name]
+
+    def _make_room(self) -> None:
+        """At the limit, close the least recently used shard of the store with the most open."""
+        self._readers.add(self)
+        limit = max(1, allow_open_files(MAX_OPEN_SHARDS + NUM_SPARE_FILES) - NUM_SPARE_FILES)
+        open_shards = [reader._open for reader in self._readers]
+        while sum(map(len, open_shards)) >= limit:
+            # This releases the file. h5py's `close` would visit the objects of all open files.
+            max(open_shards, key=len).popitem(last=False)
 
     def damage(self, shard: int) -> Any:  # noqa: ANN401 - a context manager
         """Return a context that converts read errors to a ContractError naming the shard."""
         return hdf5.damaged_as_contract_error(self.paths[shard], self.rule)
 
     def _open_datasets(self, shard: int) -> dict[str, Any]:
+        cache_share = min(1, NUM_CHUNK_CACHES / len(self.paths))
         with self.damage(shard):
             source = h5py.File(self.paths[shard], "r")
+            metadata_cache = source.id.get_mdc_config()
+            metadata_cache.set_initial_size = False
+            metadata_cache.min_size = metadata_cache.max_size = METADATA_CACHE_BYTES
+            source.id.set_mdc_config(metadata_cache)
             opened: dict[str, Any] = {"file": source}
             for name, num_chunks in self.cached_chunks.items():
                 if name not in self._chunk_bytes[shard]:
                     continue  # It belongs to another codec.
                 chunk_bytes = self._chunk_bytes[shard][name]
                 access = h5py.h5p.create(h5py.h5p.DATASET_ACCESS)
-                access.set_chunk_cache(521, num_chunks * chunk_bytes, 0.75)
+                access.set_chunk_cache(521, int(cache_share * num_chunks) * chunk_bytes, 0.75)
                 handle = h5py.h5d.open(source.id, name.encode(), access)
                 # Unless it is read-only, h5py queries shape and dtype on every read.
                 opened[name] = h5py.Dataset(handle, readonly=True)

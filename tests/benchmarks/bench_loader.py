@@ -1,13 +1,11 @@
 """The training loader at the papers' clips, with one worker and without the frame cache.
 
 It counts the CPU time of the worker and of the training's process, up to the transfer to a GPU.
-Shards are opened again as often as on Kinetics.
 """
 
 from functools import partial
-from itertools import cycle, islice
+from itertools import count, cycle, islice
 from pathlib import Path
-from unittest.mock import patch
 
 import av
 import numpy as np
@@ -18,15 +16,14 @@ from pipelines.clips.clip_dataset import ClipDataset, build_loader, step_batches
 from pipelines.flow.extract_flow import FlowShardWriter, FlowStore
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import FlowConfig
-from pipelines.video import ragged_store
 from pipelines.video.frame_store import FrameShardWriter, FrameStore
 from tests.benchmarks.contest import Contest, benchmark, cpu_seconds
 from tests.benchmarks.material import original, tvl1, videos
 
 CLIPS, FRAMES = ClipConfig(), FramesConfig()
 CLIPS_PER_VIDEO, BATCH_SIZE, NUM_BATCHES = 3, 16, 12
-# With one of eight shards open, as with 64 of Kinetics' 480, most videos are in a closed one.
 NUM_SHARDS, NUM_FRAMES = 8, 300
+KINETICS_SHARDS = 480
 
 
 class Peer(torch.utils.data.Dataset):
@@ -83,9 +80,8 @@ def write_shards(name):
 def clips_per_cpu_second(dataset):
     keys = step_batches(2 * NUM_SHARDS, BATCH_SIZE, 0, 0, NUM_BATCHES)
     start = cpu_seconds()
-    with patch.object(ragged_store, "MAX_OPEN_SHARDS", 1):
-        for _ in build_loader(dataset, keys, 1, 0):
-            pass
+    for _ in build_loader(dataset, keys, 1, 0):
+        pass
     return NUM_BATCHES * BATCH_SIZE * CLIPS_PER_VIDEO / (cpu_seconds() - start)
 
 
@@ -101,3 +97,31 @@ def contest(name):
 for name, target in {"jpeg": 4, "h264": 3, "flow jpeg": None, "flow lossless": None}.items():
     peer = "PyAV and torchvision, from the videos" if target else ""
     benchmark(f"the papers' clips, {name}", "clips/s", peer, target)(partial(contest, name))
+
+
+def epochs_from(num_shards):
+    """Return the measurement of an epoch in one process, which like a worker stays for the next."""
+    frames = original(videos()[0], FRAMES.size, 2 * CLIPS.num_frames)
+    paths = [Path(f"loader-{number}-of-{num_shards}.h5") for number in range(num_shards)]
+    for number, path in enumerate(paths):
+        with FrameShardWriter(path, FRAMES.size, FRAMES.jpeg_quality, {}) as writer:
+            for video in range(number, KINETICS_SHARDS, num_shards):
+                writer.add(str(video), 30.0, enumerate(frames))
+    store, seeds = FrameStore(paths), count()
+    # With one clip per video, a change of shard weighs most.
+    dataset = ClipDataset(sorted(store.num_frames), store, None, CLIPS, 1, raw=True)
+
+    def epoch():
+        num_steps = KINETICS_SHARDS // BATCH_SIZE
+        keys = step_batches(KINETICS_SHARDS, BATCH_SIZE, next(seeds), 0, num_steps)
+        start = cpu_seconds()
+        for _ in build_loader(dataset, keys, 0, 0):
+            pass
+        return KINETICS_SHARDS / (cpu_seconds() - start)
+
+    return epoch
+
+
+@benchmark("clips from 480 shards", "clips/s", "the same videos in 4 shards", 0.9)
+def many_shards():
+    return Contest(epochs_from(KINETICS_SHARDS), epochs_from(4))

@@ -1,4 +1,8 @@
+import gc
+import multiprocessing
+import resource
 from pathlib import Path
+from weakref import WeakSet
 
 import numpy as np
 import pytest
@@ -45,6 +49,7 @@ def test_shards_of_different_sizes_are_refused(tmp_path, write_shard):
 
 def test_number_of_open_files_is_bounded(tmp_path, write_shard, monkeypatch):
     monkeypatch.setattr(ragged_store, "MAX_OPEN_SHARDS", 1)
+    monkeypatch.setattr(ragged_store.ShardReader, "_readers", WeakSet())
     paths = [write_shard(tmp_path / f"{n}.h5", [name]) for n, name in enumerate(["c", "a/1"])]
     store = FrameStore(paths)
     before = num_open_files()
@@ -55,6 +60,26 @@ def test_number_of_open_files_is_bounded(tmp_path, write_shard, monkeypatch):
     del store
 
     assert num_open_files() == before
+
+
+@pytest.mark.parametrize(("hard_limit", "num_open"), [(30, 12), (9, 5)])
+def test_stores_share_what_the_hard_limit_allows(tmp_path, write_shard, hard_limit, num_open):
+    """The limits count from the files that are open already."""
+    stores = [FrameStore([write_shard(tmp_path / f"{n}.h5", ["c"])]) for n in range(12)]
+
+    def read_all():
+        before = num_open_files()
+        ragged_store.NUM_SPARE_FILES, ragged_store.ShardReader._readers = before + 4, WeakSet()
+        resource.setrlimit(resource.RLIMIT_NOFILE, (before + 1, before + hard_limit))
+        for store in 2 * stores:
+            store.read("c", np.array([0]))
+        assert num_open_files() == before + num_open
+
+    gc.collect()  # Other tests' stores must not close their files meanwhile.
+    process = multiprocessing.get_context("fork").Process(target=read_all)
+    process.start()
+    process.join()
+    assert process.exitcode == 0
 
 
 def row(value: int) -> np.ndarray:

@@ -30,6 +30,7 @@ from pipelines.models.device import arithmetic, is_compilation_enabled, uncompil
 from pipelines.models.recomputation import preserved_statistics
 from pipelines.settings.former import without_former_values
 from pipelines.settings.training import RecipeConfig
+from pipelines.training.diagnostics import Diagnostics, Step
 from pipelines.training.distributed import (
     accumulating,
     broadcast,
@@ -139,6 +140,7 @@ class Run:
     best_state: dict[str, Tensor] = field(default_factory=dict)
     num_micro_batches: int = 1  # parts of each batch, see `pipelines.training.fitting`
     is_recomputed: bool = False  # whether the task has activation checkpointing
+    grad_norm: float = math.nan  # L2 norm of the latest gradient, before clipping
     # Durations of the latest steps, with the wait for the next step's data.
     step_seconds: deque[float] = field(default_factory=lambda: deque(maxlen=200))
 
@@ -261,13 +263,13 @@ def train(
     label: str,
     measures: Mapping[str, Measure] = MappingProxyType({}),
     report: Callable[[Mapping[str, float]], None] = ignore_row,
-    report_step: Callable[[int, float, float], None] | None = None,
+    report_step: Callable[[int, Mapping[str, float]], None] | None = None,
 ) -> None:
     """Train `run` in place to the end of its schedule, resuming from a checkpoint if present.
 
     `validate` computes the validation score, and `measures` further history columns. `report`
-    receives every history row, starting with the restored ones. `report_step` receives the number,
-    loss and learning rate of every step.
+    receives every history row, starting with the restored ones. `report_step` receives the number
+    of every step with its loss, learning rate and `Diagnostics`, before a checkpoint is saved.
     """
     # Read the run's seed first: resuming overwrites it with the seed of the last step.
     seed = torch.initial_seed()
@@ -280,6 +282,7 @@ def train(
     network, saved = data_parallel(task), time.monotonic()
     groups = in_groups(batches(run.step * count, num_steps * count), count)
     group, threads = next(groups, None), torch.get_num_threads()
+    diagnostics = Diagnostics(device)
     with (
         ThreadPoolExecutor(
             1, initializer=_share_settings, initargs=(threads, device)
@@ -304,13 +307,16 @@ def train(
                     for module in (getattr(task.model, "backbone", None), *task.projection_heads())
                 )
                 values = take_step(run, network, group, device, step_info, checkpoints.folder)
+            computed = time.monotonic()
             wait([upcoming])
+            waited_seconds = time.monotonic() - computed
             task.after_step()
             run.step_seconds.append(time.monotonic() - started)
             run.step += 1
             run.add(values | {"learning_rate": rate})
+            measured = diagnostics.add(Step(run.step_seconds[-1], waited_seconds, run.grad_norm))
             if report_step:
-                report_step(run.step, values["loss"], rate)
+                report_step(run.step, {"loss": values["loss"], "learning_rate": rate} | measured)
 
             if is_validated:
                 # Batch norm's running statistics differ between processes; use those of rank 0.
@@ -322,7 +328,8 @@ def train(
                     if validate is not None:
                         row["validation_score"] = validate(task)
                 run.record(row)
-                summary = " ".join(f"{name} {v:.4g}" for name, v in row.items() if name != "step")
+                logged = (row | diagnostics.end_interval()).items()
+                summary = " ".join(f"{name} {v:.4g}" for name, v in logged if name != "step")
                 log.info("step %d of %d: %s", run.step, num_steps, summary)
                 report(row)
 
@@ -399,10 +406,13 @@ def take_step(
                 run.scaler.scale(outputs["loss"] * (share * num_processes())).backward()
     run.scaler.unscale_(optimizer)
     optimised = (value for group in optimizer.param_groups for value in group["params"])
+    gradients = [value.grad for value in optimised if value.grad is not None]
     # A sum is finite only if every entry is.
-    sums = [value.grad.sum() for value in optimised if value.grad is not None]
+    sums = [gradient.sum() for gradient in gradients]
+    norm = nn.utils.get_total_norm([gradient.to_dense() for gradient in gradients])
     scalars = [value for _, outputs in parts for value in outputs.values()]
-    numbers = iter(_on_host([*scalars, *sums], device))
+    numbers = iter(_on_host([norm, *scalars, *sums], device))
+    run.grad_norm = next(numbers)
     values = weighted_means(
         [(share, {name: next(numbers) for name in outputs}) for share, outputs in parts]
     )

@@ -12,7 +12,14 @@ from pathlib import Path
 from pipelines.io.atomic import open_to_append, write_text
 
 HISTORY, STEPS, TENSORBOARD = "history.csv", "steps.csv", "tensorboard"
-STEPS_HEADER = "step,loss,learning_rate\n"
+# The columns of steps.csv after `step`, with their names in TensorBoard.
+STEP_COLUMNS = {
+    "loss": "step_loss",
+    "learning_rate": None,
+    "grad_norm": "step_grad_norm",
+    "data_wait": "step_data_wait",
+    "gpu_peak_gb": "step_gpu_peak_gb",
+}
 
 
 class LiveCurves:
@@ -63,31 +70,42 @@ class LiveCurves:
                 self._events.add_scalar(name, row[name], step)
             self._events.flush()
 
-    def add_step(self, step: int, loss: float, learning_rate: float) -> None:
+    def add_step(self, step: int, values: Mapping[str, float]) -> None:
         """Log one optimiser step, counted from 1."""
         if not self._has_steps:
             self._keep_steps_before(step)
             self._has_steps = True
-        self._append(STEPS, f"{step},{loss:.6g},{learning_rate:.6g}\n")
-        if self._events:
-            self._events.add_scalar("step_loss", loss, step)
+        self._append(STEPS, _step_line(step, values))
+        self._add_step_events(step, values)
+
+    def _add_step_events(self, step: int, values: Mapping[str, float]) -> None:
+        for name, value in values.items():
+            if self._events and (tag := STEP_COLUMNS[name]):
+                self._events.add_scalar(tag, value, step)
 
     def _keep_steps_before(self, step: int) -> None:
         """Drop the steps that an interrupted run logged after its last checkpoint."""
         path = self._folder / STEPS
         lines = path.read_text("utf-8", "replace").splitlines(True) if path.exists() else []
-        valid_lines = []
+        header, valid_lines = ["step", *STEP_COLUMNS], []
         for line in lines[1:]:
+            # Legacy (0.10): a line may have only the first three columns.
+            cells = zip(header, line.strip().split(","), strict=False)
             try:
-                number, loss, _ = map(float, line.split(","))
-            except ValueError:
+                values = {name: float(text) for name, text in cells if text}
+                number = int(values.pop("step"))
+            except (KeyError, ValueError):
                 continue
             if number < step and line.endswith("\n"):
-                valid_lines.append(line)
-                if self._events:
-                    self._events.add_scalar("step_loss", loss, int(number))
-        write_text(path, "".join([STEPS_HEADER, *valid_lines]))
+                valid_lines.append(_step_line(number, values))
+                self._add_step_events(number, values)
+        write_text(path, "".join([",".join(header), "\n", *valid_lines]))
 
     def _append(self, name: str, text: str) -> None:
         with open_to_append(self._folder / name) as file:
             file.write(text)
+
+
+def _step_line(step: int, values: Mapping[str, float]) -> str:
+    cells = (f"{values[name]:.6g}" if name in values else "" for name in STEP_COLUMNS)
+    return f"{step},{','.join(cells)}\n"

@@ -133,3 +133,17 @@ def test_the_live_curves_equal_the_history(publish, tmp_path):
     history = read_history(tmp_path / "out/h.parquet")
     assert pd.read_csv(tmp_path / "out/history.csv")["loss"].tolist() == history["loss"].tolist()
     assert pd.read_csv(tmp_path / "out/steps.csv")["loss"].tolist() == [5, 4.5, 4, 3.5, 3, 2.5]
+
+
+def test_diagnostics_are_live_but_not_in_the_history(publish, tmp_path, caplog):
+    caplog.set_level("INFO")
+    publish(factor=-3.0, recipe=msgspec.structs.replace(RECIPE, clip_grad_norm=1.0))
+
+    steps, history = (
+        pd.read_csv(tmp_path / "out/steps.csv"),
+        read_history(tmp_path / "out/h.parquet"),
+    )
+    assert steps["grad_norm"].tolist() == [3] * 6
+    assert steps["data_wait"].between(0, 1).all()
+    assert "grad_norm 3" in caplog.text
+    assert {*steps} & {*history} == {"step", "loss", "learning_rate"}

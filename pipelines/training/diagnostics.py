@@ -1,0 +1,72 @@
+"""Gradient norm, wait for data and GPU memory, for the log and the live curves.
+
+They never enter a history or a checkpoint, which must be reproducible.
+"""
+
+import logging
+import math
+from collections import deque
+from collections.abc import Collection
+from statistics import fmean
+from typing import NamedTuple
+
+import torch
+
+from pipelines.training.distributed import rank
+
+log = logging.getLogger(__name__)
+
+# Workers deliver their batches in bursts, so the advice is based on this many steps.
+NUM_JUDGED_STEPS = 200
+MAX_DATA_WAIT = 0.5
+
+
+class Step(NamedTuple):
+    seconds: float  # Including the wait.
+    waited_seconds: float  # For the next step's batches.
+    grad_norm: float
+
+
+def data_wait(steps: Collection[Step]) -> float:
+    """Return the share of these steps' time that was spent waiting for data."""
+    seconds = sum(step.seconds for step in steps)
+    return sum(step.waited_seconds for step in steps) / seconds if seconds else 0.0
+
+
+class Diagnostics:
+    """The measurements of one process."""
+
+    def __init__(self, device: torch.device) -> None:
+        self._device = device
+        self._interval: list[Step] = []
+        self._latest: deque[Step] = deque(maxlen=NUM_JUDGED_STEPS)
+        self._may_advise = device.type != "cpu" and rank() == 0
+
+    def add(self, step: Step) -> dict[str, float]:
+        """Record a step, and return its values for the live curves."""
+        self._interval.append(step)
+        self._latest.append(step)
+        is_judged = self._may_advise and len(self._latest) == NUM_JUDGED_STEPS
+        if is_judged and (share := data_wait(self._latest)) > MAX_DATA_WAIT:
+            self._may_advise = False
+            log.warning(
+                f"the GPU waits for data {100 * share:.0f} % of the time. If there are cores for "
+                "them, raise compute.num_workers and run the same command again; the training "
+                "resumes"
+            )
+        return self._summary([step])
+
+    def end_interval(self) -> dict[str, float]:
+        """Return the values of the steps since the last call."""
+        steps, self._interval = self._interval, []
+        return self._summary(steps)
+
+    def _summary(self, steps: Collection[Step]) -> dict[str, float]:
+        values = {"data_wait": data_wait(steps)}
+        # In float16, steps with an overflowing gradient are skipped.
+        if norms := [step.grad_norm for step in steps if math.isfinite(step.grad_norm)]:
+            values["grad_norm"] = fmean(norms)
+        if self._device.type == "cuda":
+            # The allocator counts on the host, so this does not wait for the GPU.
+            values["gpu_peak_gb"] = torch.cuda.max_memory_allocated(self._device) / 1e9
+        return values

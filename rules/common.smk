@@ -31,6 +31,7 @@ from pipelines.io.provenance import project_folder, results_version
 from pipelines.plan import classifiers, data, evaluation, events, figures, flow, inference
 from pipelines.plan import (
     links,
+    monitor,
     pretraining,
     runs,
     student,

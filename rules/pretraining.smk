@@ -1,6 +1,8 @@
 rule pretrain:
     """Train a recipe on a source's videos without their labels."""
     input:
+        # The inputs `watched_*`: labelled videos for the nearest-neighbour score.
+        unpack(computed(monitor.monitor_inputs)),
         index=files(INDEX),
         frames=files(FRAMES),
         flow=files(FLOW),
@@ -15,10 +17,6 @@ rule pretrain:
         image_features=files(
             "results/image_teacher/features/{image_features}/{dataset}/shard-{shard}.h5"
         ),
-        # Labelled videos for the nearest-neighbour score during training.
-        watched_manifest=files("results/data/{watched_dataset}/splits/{watched_split}.parquet"),
-        watched_index=files("results/frames/{watched_frames}/{watched_dataset}/index.parquet"),
-        watched_frames=files("results/frames/{watched_frames}/{watched_dataset}/shard-{shard}.h5"),
     output:
         out="results/pretraining/{stage}/{recipe}/{source}/seed{seed}/model.pt",
         history="results/pretraining/{stage}/{recipe}/{source}/seed{seed}/history.parquet",

@@ -120,6 +120,12 @@ def _training(plan: Plan, stage: Stage) -> Training:
     )
 
 
+def _pretraining(plan: Plan, stage: Stage) -> Training:
+    training = _training(plan, stage)
+    kept = training.recipe.schedule.kept_at(plan.settings.compute["kept_checkpoints"])
+    return replace(training, num_models=1 + len(kept))
+
+
 def _trained_share(backbone: str, trainable: Trainable) -> float:
     """Return the share of a backbone's operations from its first trained stage on; 1 if unknown."""
     operations = {
@@ -297,9 +303,10 @@ def _clustering(plan: Plan, stage: Stage) -> Clustering | None:
     return Clustering(size, kmeans["num_clusters"], kmeans["num_iterations"], times)
 
 
-TRAININGS = ("train_teacher", "self_train", "distill_motion", "train_supervised", "pretrain")
+PRETRAININGS = ("self_train", "distill_motion", "train_supervised", "pretrain")
 WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
-    **dict.fromkeys([*TRAININGS, "finetune", "finetune_detector"], _training),
+    **dict.fromkeys(PRETRAININGS, _pretraining),
+    **dict.fromkeys(["train_teacher", "finetune", "finetune_detector"], _training),
     **dict.fromkeys(["track_trajectories", "sample_descriptors", "encode_fisher"], _tracking),
     **dict.fromkeys(["test_model", "retrieve"], _testing),
     "decode_frames": lambda _, stage: Decoding(_frames(stage), codec_of(stage)),

@@ -220,6 +220,7 @@ class Training(Task):
     loading: tuple[Loading, ...] = ()
     is_probe: bool = False  # A linear probe has no backward pass through the backbone.
     trained_share: float = 1.0  # Of the backbone's operations, from its first trained stage on.
+    num_models: int = 1  # The final network and the kept checkpoints.
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         recipe, steps = self.recipe, self.recipe.schedule.length
@@ -236,14 +237,16 @@ class Training(Task):
         if self.tera_operations is not None:
             # The backward pass takes twice as many operations as the forward pass.
             operations = (1 if self.is_probe else 3) * num_clips * self.tera_operations
-            volume = _operations(operations, "model", ("model", size), 1)
+            volume = _operations(operations, "model", ("model", size), self.num_models)
             return volume._replace(loaded_mp=loaded)
         learning = "evaluate" if self.is_probe else training_work(recipe.precision)
         speeds = [(learning, self.backbone)]
         if self.has_teacher:
             speeds.append(("evaluate", self.backbone))
         amount = num_clips * clip_mp(self.clips)
-        volume = Volume(amount, "MP of clips", tuple(speeds), "model", ("model", size), 1)
+        volume = Volume(
+            amount, "MP of clips", tuple(speeds), "model", ("model", size), self.num_models
+        )
         # The backward pass, two thirds of a step, ends at the first trained stage.
         effort = 1.0 if self.is_probe else (1 + 2 * self.trained_share) / 3
         return volume._replace(loaded_mp=loaded, effort=effort)

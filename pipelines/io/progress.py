@@ -23,6 +23,7 @@ _LINE = re.compile(r": (\d+) of (\d+) (\w+)(?: in [\d.]+ s)?, [\d.]+ \3/s(?:, (\
 
 # Messages of a training that the workflow looks for in its log; a step follows each.
 CHECKPOINT_SAVED, RESUMED = "saved a checkpoint after step", "resumed after step"
+WAITS_FOR_DATA = "the GPU waits for data"  # A warning that is shown before its job ends.
 
 log = logging.getLogger(__name__)
 

@@ -8,11 +8,11 @@ from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.models.encoder_files import check_name, local_digests
 from pipelines.plan.flow import clip_stores
+from pipelines.plan.monitor import configured_monitor, with_legacy_monitor
 from pipelines.plan.networks import R50_BY_LAYOUT, network_stage
 from pipelines.plan.plan import Plan, file_digest
 from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.trajectories import cluster_vectors, vectors_of
-from pipelines.plan.video import frames_for
 from pipelines.settings.sections import Section, as_given, canonical
 
 
@@ -32,12 +32,7 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
     if values["prior"] == "trajectories":
         made_from["clusters"] = cluster_vectors(plan, preset, source)
         made_from |= vectors_of(plan, preset, source)
-    if watched := values.get("neighbour_score"):
-        named_at = f"presets.{preset}.{place}.neighbour_score"
-        check_one_of(f"{named_at}.dataset", watched["dataset"], plan.settings.datasets)
-        plan.datasets.check_split(f"{named_at}.split", watched["dataset"], watched["split"])
-        made_from |= {"watched_dataset": watched["dataset"], "watched_split": watched["split"]}
-        made_from["watched_frames"] = frames_for(plan, preset, f"{place}.clips")
+    monitor, values["neighbour_score"] = configured_monitor(plan, preset, recipe), None
     backbone = plan.setting(preset, "backbones.appearance")
     settings = {"backbone": backbone, "recipe": as_given(values), "seed": seed}
     if "code" in values:
@@ -45,10 +40,9 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
         # Only the user's code knows what these mean, even if one is called `frame_size` or `root`.
         settings["recipe"]["options"] = values["options"]
         made_from["content"] = digest_of(canonical(values["options"]).encode())
-        stage = Stage(settings, command="pretrain_own", **made_from)
-        return network_stage(plan, preset, stage)
-    stage = Stage(settings, command=f"pretrain_{values['objective']}", **made_from)
-    return network_stage(plan, preset, stage)
+    command = "pretrain_own" if "code" in values else f"pretrain_{values['objective']}"
+    stage = network_stage(plan, preset, Stage(settings, command, **made_from))
+    return with_legacy_monitor(plan, stage, monitor)
 
 
 def _check_room_to_move(place: str, recipe: Section) -> None:

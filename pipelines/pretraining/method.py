@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import torch
+from msgspec.structs import replace
 from torch import Tensor
 from torch.utils.data import Dataset
 
@@ -55,15 +56,15 @@ def knn_monitor(args: "PretrainArguments") -> Mapping[str, Measure]:
     Each video is represented by the mean feature of `VALIDATION_CLIPS` evenly spaced clips.
     """
     config, manifest = args.recipe.neighbour_score, args.watched_manifest
-    if (config is None) != (manifest is None):
+    if config and manifest is None:
         raise ConfigError(
-            "neighbour_score and --watched-manifest, --watched-index, --watched-frames must be "
-            "given together or not at all"
+            "neighbour_score needs --watched-manifest, --watched-index and --watched-frames"
         )
-    if config is None or manifest is None:
+    if manifest is None:
         return {}
+    split = config.split if config else manifest.stem
     source = clip_sources.open_clip_source(args.watched_index, args.watched_frames)
-    videos = read_labelled_videos(manifest, config.split, source.num_frames, QUERY_FRACTION, SEED)
+    videos = read_labelled_videos(manifest, split, source.num_frames, QUERY_FRACTION, SEED)
     if not videos.validation:
         raise DatasetError(
             f"the k-NN monitor needs gallery and query videos, found "
@@ -85,7 +86,11 @@ def knn_monitor(args: "PretrainArguments") -> Mapping[str, Measure]:
     @torch.no_grad()
     def score(task: Task) -> float:
         task.eval()
-        gallery, queries = features(task, videos.train), features(task, videos.validation)
+        # A user's backbone may draw random numbers in evaluation mode too.
+        with torch.random.fork_rng(
+            [device()] if device().type == "cuda" else [], device_type="cuda"
+        ):
+            gallery, queries = features(task, videos.train), features(task, videos.validation)
         return neighbour_top1(*gallery, *queries)
 
     return {"neighbour_top1": score}
@@ -121,10 +126,19 @@ class PretrainArguments(TrainingArguments, kw_only=True):
     vectors: Files = ()  # shards of Fisher vectors
     image_network: Path | None = None  # weights of the image teacher
     image_features: Files = ()  # shards of its features
-    watched_manifest: Path | None = None  # labelled videos for the k-NN monitor
+    watched_manifest: Path | None = None  # labelled videos for the k-NN monitor, as SPLIT.parquet
     watched_index: Files = ()  # frame index tables for the k-NN monitor
     watched_frames: Files = ()  # frame shards for the k-NN monitor
     recipe: PretrainingRecipe
+
+    is_pretraining = True
+
+    def inputs(self) -> list[Path]:
+        """Leave out the monitor's files, so that a training resumes with another monitor."""
+        # Legacy (0.10): a monitor in the recipe is part of the training's identity.
+        if self.recipe.neighbour_score or not self.watched_manifest:
+            return super().inputs()
+        return replace(self, watched_manifest=None, watched_index=(), watched_frames=()).inputs()
 
 
 @dataclass(frozen=True)

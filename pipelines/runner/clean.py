@@ -8,6 +8,7 @@ folder is missing or empty, the drive may be unplugged, so they are kept too.
 
 import shutil
 import sys
+from collections.abc import Collection
 from contextlib import nullcontext
 from pathlib import Path
 
@@ -17,8 +18,10 @@ from pipelines.features import step_source
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.features_store import CACHES
 from pipelines.io.provenance import results_version
+from pipelines.plan.monitor import MONITOR_RECORD
 from pipelines.plan.stage import ADDRESS, LAST_ADDRESSES, SETTINGS, SETTINGS_FOLDER, Stage
 from pipelines.runner.machine import hold_for_run
+from pipelines.settings.training import KEPT_FOLDER
 
 RESULTS = Path("results")
 # Legacy (0.3): the features of recordings, before they were results.
@@ -34,7 +37,9 @@ def unused_folders() -> list[Path]:
     texts += [str(path.readlink()) for path in RESULTS.rglob("*") if path.is_symlink()]
     for text in texts:
         for address in folders.keys() & ADDRESS.findall(text):
-            texts.append((folders.pop(address) / SETTINGS).read_text("utf-8"))
+            folder = folders.pop(address)
+            for path in folder / SETTINGS, *folder.glob(f"*/*/*/{MONITOR_RECORD}"):
+                texts.append(path.read_text("utf-8"))
     return sorted({*folders.values()} - _latest_step_features())
 
 
@@ -68,6 +73,20 @@ def _offline_note() -> str:
         f"\n{decimal(sum(map(_size, offline)))} are features of recordings in {listed(places, 3)}, "
         "which is missing or empty. They are kept, in case a drive is unplugged. To have them "
         "removed, create that folder with any file in it."
+    )
+
+
+def _checkpoints_note(unused: Collection[Path]) -> str:
+    num_bytes = sum(
+        path.stat().st_size
+        for path in RESULTS.glob(f"*training/**/{KEPT_FOLDER}/*.pt")
+        if not path.is_symlink() and not any(folder in unused for folder in path.parents)
+    )
+    if not num_bytes:
+        return ""
+    return (
+        f"\n{decimal(num_bytes)} are intermediate networks of current trainings, in folders named "
+        f"{KEPT_FOLDER}. You can delete those that no entry of `weights` names."
     )
 
 
@@ -119,4 +138,4 @@ def clean(remove: bool) -> None:
             f"\n{decimal(cached)} in {caches} save time when videos are added. You can delete "
             "these caches when nothing runs."
         )
-    sys.stdout.write(f"{summary}{_offline_note()}\n")
+    sys.stdout.write(f"{summary}{_checkpoints_note(folders)}{_offline_note()}\n")

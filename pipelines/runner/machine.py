@@ -3,6 +3,7 @@
 None of these affects a content hash.
 """
 
+import json
 import logging
 import os
 import platform
@@ -45,6 +46,7 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         "PIPELINE_DEVICE": compute["device"],
         memory_budget.VARIABLE: compute["device_memory_gb"] or "",
         "PIPELINE_CHECKPOINT_SECONDS": compute["checkpoint_seconds"] or "",
+        "PIPELINE_KEPT_CHECKPOINTS": json.dumps(compute["kept_checkpoints"]),
         "PIPELINE_JOBS_PER_GPU": compute["jobs_per_gpu"],
         "PIPELINE_TENSORBOARD": int(compute["tensorboard"]),
         "PIPELINE_SYNC_BATCH_NORM": compute["sync_batch_norm"],

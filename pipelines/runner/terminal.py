@@ -27,7 +27,7 @@ from rich.text import Text
 
 from pipelines.costs.durations import duration, with_start
 from pipelines.features import step_source
-from pipelines.io.progress import LOG_SECONDS, RESUMED, Logged, logged_progress
+from pipelines.io.progress import LOG_SECONDS, RESUMED, WAITS_FOR_DATA, Logged, logged_progress
 from pipelines.plan.stage import SETTINGS, Stage
 from pipelines.plan.training import parse_teacher
 from pipelines.runner.jobs import COMMAND_FAILED
@@ -154,6 +154,7 @@ NAME_WIDTH, OTHER_WIDTHS = 38, (20, 22, 20)
 # A line that `pipelines.io.command` logs.
 _WARNING = re.compile(r"^\d\d:\d\d:\d\d WARNING (.+)", re.MULTILINE)
 NUM_WARNINGS = 3
+_NEWS = re.compile(f"(?:{RESUMED}|{WAITS_FOR_DATA}).*")
 
 
 class RunningJob:
@@ -164,24 +165,25 @@ class RunningJob:
         self._started = time.monotonic()
         # An earlier job may have left its progress in the same log.
         self._logged, self._logged_at = logged_progress(log), 0.0
-        self._known_resumption = self._resumption()
+        self._known_lines = self._news_lines()
+        self._shown_news: list[str] = []
 
     @property
     def seconds(self) -> float:
         return time.monotonic() - self._started
 
-    def _resumption(self) -> str:
-        """Return the log's line on resuming, with its time, or ""."""
+    def _news_lines(self) -> set[str]:
+        """Return the lines with `_NEWS` near the start of the log, with their times."""
         with suppress(OSError), self.log.open(encoding="utf-8", errors="replace") as lines:
-            return next((line for line in islice(lines, 100) if RESUMED in line), "")
-        return ""
+            return {line for line in islice(lines, 500) if _NEWS.search(line)}
+        return set()
 
     def news(self) -> str:
-        """Return, only once, that this job has resumed from a checkpoint; otherwise ""."""
-        before, self._known_resumption = self._known_resumption, (line := self._resumption())
-        return (
-            f"{self.name}: {line[line.index(RESUMED) :].strip()}" if line and line != before else ""
-        )
+        """Return, only once, that this job has resumed or waits for data; otherwise ""."""
+        before, self._known_lines = self._known_lines, self._news_lines()
+        messages = _NEWS.findall("".join(sorted(self._known_lines - before)))
+        self._shown_news += messages
+        return "\n".join(f"{self.name}: {message}" for message in messages)
 
     def progress(self) -> Logged | None:
         """Return the last logged progress, extrapolated to now."""
@@ -202,7 +204,9 @@ class RunningJob:
         measured = re.findall(r"top-1 [\d.]+ % on \d+ test videos", text)
         if recalls := re.findall(r"R@\d+ [\d.]+ %", text):
             measured = [", ".join(recalls)]
-        logged = _WARNING.findall(text)
+        logged = [
+            line for line in _WARNING.findall(text) if not line.endswith((*self._shown_news,))
+        ]
         more = len(logged) - NUM_WARNINGS
         warnings = logged[:NUM_WARNINGS] + ([f"{more} more in {self.log}"] if more > 0 else [])
         return f": {measured[0]}" if len(measured) == 1 else "", warnings

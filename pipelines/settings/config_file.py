@@ -171,6 +171,9 @@ class ComputeConfig(Config):
     # Interval between training checkpoints; null means 60 on a CPU, and 600 on a GPU, which waits
     # while they are written.
     checkpoint_seconds: Positive | None = None
+    # [Intermediate networks](long_runs.md) that each pretraining keeps, at equal intervals; null
+    # means 5 if its schedule counts epochs, as the papers' do, and otherwise 0.
+    kept_checkpoints: Annotated[int, Meta(ge=0)] | None = None
     # Delete decoded frames after the last job of the run that reads them. Request all tables in one
     # command: a later run decodes the frames again and then repeats every job of its tables that
     # reads them, including finished training jobs.

@@ -35,7 +35,7 @@ class NeighbourConfig(Config):
 
     At each validation, a quarter of the split's training videos are classified by their 20 nearest
     neighbours among the rest, and the accuracy is logged as neighbour_top1. It uses no test videos
-    and affects neither training nor checkpoint selection.
+    and affects neither training nor checkpoint selection, so changing it repeats no training.
     """
 
     dataset: str  # A labelled dataset.

@@ -126,6 +126,8 @@ class OptimizerConfig(Config):
 
 # Epochs at which MotionFit lowers the learning rate (section 4.2).
 EPOCHS_OF_DROPS = (40, 60, 80)
+# The default of compute.kept_checkpoints, and their folder beside model.pt.
+NUM_KEPT_CHECKPOINTS, KEPT_FOLDER = 5, "checkpoints"
 
 
 class ScheduleConfig(Config):
@@ -147,6 +149,17 @@ class ScheduleConfig(Config):
     warmup_start: Share | None = None
     # Validations without improvement before a `plateau` drop. Video LA's official code uses 5.
     patience: Annotated[int, Meta(ge=0)] = 5
+
+    def kept_at(self, num_kept: int | None) -> list[int]:
+        """Return the epochs or steps after which compute.kept_checkpoints keeps the network.
+
+        >>> ScheduleConfig(length=600).kept_at(None), ScheduleConfig(length=3).kept_at(9)
+        ([100, 200, 300, 400, 500], [1, 2])
+        """
+        if num_kept is None:
+            num_kept = NUM_KEPT_CHECKPOINTS if self.unit == "epochs" else 0
+        num_intervals = min(num_kept + 1, self.length)
+        return [self.length * number // num_intervals for number in range(1, num_intervals)]
 
     def check(self, key_path: str) -> None:
         """Raise a ConfigError for inconsistent values. Called only for stages that will run."""

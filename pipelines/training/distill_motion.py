@@ -22,6 +22,8 @@ class DistillMotion(ClipTrainingArguments, kw_only=True):
     teacher: Path  # trained optical flow network
     recipe: DistillationRecipe
 
+    is_pretraining = True
+
 
 def main(args: DistillMotion) -> None:
     prepare(args.seed)

@@ -83,17 +83,23 @@ def shares_by_depth(backbone: Backbone, decay: float) -> dict[nn.Parameter, floa
     }
 
 
-def in_steps(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) -> ScheduleConfig:
-    """Convert a schedule from epochs to steps, at `ceil(num_videos / videos_per_step)` per epoch.
+def steps_per_unit(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) -> Fraction:
+    """Return 1 for a schedule in steps, and `ceil(num_videos / videos_per_step)` for epochs.
 
     If a step has more samples than there are videos, it spans several epochs.
     """
+    if schedule.unit == "steps":
+        return Fraction(1)
+    epoch = Fraction(num_videos, videos_per_step)
+    return Fraction(math.ceil(epoch)) if epoch > 1 else epoch
+
+
+def in_steps(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) -> ScheduleConfig:
+    """Convert a schedule from epochs to steps."""
     schedule.check("schedule")
     if schedule.unit == "steps":
         return schedule
-    epoch = Fraction(num_videos, videos_per_step)
-    if epoch > 1:
-        epoch = Fraction(math.ceil(epoch))
+    epoch = steps_per_unit(schedule, num_videos, videos_per_step)
     return msgspec.structs.replace(
         schedule,
         unit="steps",

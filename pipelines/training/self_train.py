@@ -30,6 +30,8 @@ class SelfTrain(ClassAndOrderArguments, kw_only=True):
     init_from: Path | None = None  # checkpoint; random weights if omitted
     recipe: SelfTrainingRecipe
 
+    is_pretraining = True
+
 
 def main(args: SelfTrain) -> None:
     prepare(args.seed)

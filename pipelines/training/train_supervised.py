@@ -22,6 +22,8 @@ class TrainSupervised(ClipTrainingArguments, kw_only=True):
     recipe: SupervisedRecipe
     synthetic: dict[str, DemoConfig] | None = None  # datasets labelled with their true motions
 
+    is_pretraining = True
+
 
 def main(args: TrainSupervised) -> None:
     prepare(args.seed)

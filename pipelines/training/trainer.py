@@ -1,5 +1,7 @@
 """Shared steps of all training commands: seeding, training and saving the model."""
 
+import json
+import math
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
@@ -7,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from statistics import mean
-from typing import Any
+from typing import Any, ClassVar
 
 import msgspec
 import pandas as pd
@@ -28,7 +30,7 @@ from pipelines.models.memory import budget_gb
 from pipelines.models.recomputation import recompute_activations
 from pipelines.models.weights import ModelMeta, save_model
 from pipelines.settings.clips import ClipConfig
-from pipelines.settings.training import RecipeConfig, ValidationConfig
+from pipelines.settings.training import KEPT_FOLDER, RecipeConfig, ValidationConfig
 from pipelines.training import clip_sources, distributed
 from pipelines.training.batch_figure import draw_next_batch
 from pipelines.training.engine import (
@@ -45,7 +47,7 @@ from pipelines.training.fitting import Fit, choose_fit
 from pipelines.training.history_remarks import failure
 from pipelines.training.history_store import write_history
 from pipelines.training.live_curves import LiveCurves
-from pipelines.training.optimizer import build_optimizer, in_steps, shares_by_depth
+from pipelines.training.optimizer import build_optimizer, in_steps, shares_by_depth, steps_per_unit
 from pipelines.training.tasks import Classification, Task
 
 # The speed of smaller batches says more about Python's overhead than about the device.
@@ -81,6 +83,8 @@ class TrainingArguments(clip_sources.ClipArguments, kw_only=True):
     state: Output = Path("scratch/training")  # folder for checkpoints of unfinished runs
     out: Output  # trained network to write, .pt
     history: Output  # training curve to write, parquet
+
+    is_pretraining: ClassVar[bool] = False  # whether compute.kept_checkpoints applies
 
 
 @dataclass(frozen=True)
@@ -121,6 +125,14 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
     is_first = distributed.rank() == 0
     if is_first:
         draw_next_batch(task, training.clips, args.history.parent)
+    kept_paths = _kept_paths(args, training.num_videos)
+
+    def report_step(curves: LiveCurves, step: int, values: Mapping[str, float]) -> None:
+        curves.add_step(step, values)
+        if path := kept_paths.get(step):
+            _save(path, task.model.state_dict(), step, args, training, identity, _split_note(run))
+            log.info("kept the network as %s", path)
+
     with LiveCurves(args.history.parent, has_tensorboard) if is_first else nullcontext() as curves:
         if curves:
             curves.add_settings(identity["config"])
@@ -134,7 +146,7 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
             module_of(args).rsplit(".", 1)[-1],
             training.measures,
             curves.add_interval if curves else ignore_row,
-            curves.add_step if curves else None,
+            partial(report_step, curves) if curves else None,
         )
         if training.precise_bn_batches:
             recompute_statistics(run, training.batches, training.precise_bn_batches, device())
@@ -210,15 +222,44 @@ def _new_run(task: Task, recipe: RecipeConfig, num_videos: int, fit: Fit) -> Run
     return Run(task, optimizer, recipe, **fit._asdict())
 
 
+def _kept_paths(args: TrainingArguments, num_videos: int) -> dict[int, Path]:
+    """Return the files of the config key compute.kept_checkpoints, by step."""
+    if not args.is_pretraining:
+        return {}
+    num_kept = json.loads(os.environ.get("PIPELINE_KEPT_CHECKPOINTS", "null"))
+    schedule, folder = args.recipe.schedule, args.out.parent / KEPT_FOLDER
+    num_steps = steps_per_unit(schedule, num_videos, args.recipe.videos_per_step)
+    return {
+        math.ceil(number * num_steps): folder / f"{schedule.unit.removesuffix('s')}{number}.pt"
+        for number in schedule.kept_at(num_kept)
+    }
+
+
 def _publish(
     run: Run, args: TrainingArguments, training: Training, identity: Mapping[str, str]
 ) -> None:
-    state, step = run.final_weights()
-    notes = {"step": str(step), "num_videos": str(training.num_videos)}
-    if training.validate is not None:
-        notes["best_validation_score"] = f"{run.best_score:.6f}"
-    if (num_parts := max(row.get(MICRO_BATCHES, 1) for row in run.history)) > 1:
-        notes[MICRO_BATCHES] = f"{num_parts:g}"
+    notes = {"best_validation_score": f"{run.best_score:.6f}"} if training.validate else {}
+    write_history(args.history, run.history, identity)
+    _save(args.out, *run.final_weights(), args, training, identity, notes | _split_note(run))
+    if predicate := failure(pd.DataFrame(run.history)):
+        log.warning("this training %s; check its learning rate and its loss", predicate)
+
+
+def _split_note(run: Run) -> dict[str, str]:
+    """Return the note of a model whose batches were split to fit the device."""
+    num_parts = max(row.get(MICRO_BATCHES, 1) for row in [*run.history, run.sums])
+    return {MICRO_BATCHES: f"{num_parts:g}"} if num_parts > 1 else {}
+
+
+def _save(
+    path: Path,
+    state: dict[str, torch.Tensor],
+    step: int,
+    args: TrainingArguments,
+    training: Training,
+    identity: Mapping[str, str],
+    notes: Mapping[str, str],
+) -> None:
     model = training.task.model
     meta = ModelMeta(
         args.backbone,
@@ -226,13 +267,10 @@ def _publish(
         model.num_classes,
         args.recipe.dropout,
         training.classes,
-        notes,
+        {"step": str(step), "num_videos": str(training.num_videos), **notes},
     )
-    write_history(args.history, run.history, identity)
     has_adapters = any(isinstance(layer, Adapter) for layer in model.modules())
-    save_model(args.out, meta, merged(state) if has_adapters else state, identity)
-    if predicate := failure(pd.DataFrame(run.history)):
-        log.warning("this training %s; check its learning rate and its loss", predicate)
+    save_model(path, meta, merged(state) if has_adapters else state, identity)
 
 
 def _record_speed(run: Run, args: TrainingArguments, clips: ClipConfig) -> None:

@@ -198,6 +198,8 @@ Other files:
 - `results/.{target}_scores.json` holds the scores that the report shows as "92 % last time".
 - `history.csv`, `steps.csv`, `tensorboard/` and `batch.png` beside a training's history are its
   [live curves and its first batch](figures.md#training-curves).
+- `checkpoints/` beside a pretraining's model holds [intermediate networks](long_runs.md) in the
+  same format, and `.monitor.json` lists the inputs of its k-NN monitor.
 - `scratch/` holds checkpoints of interrupted training jobs, and `non_finite.json` with the step
   and the videos that produced a NaN.
 - `scratch/` also holds caches of single videos' features, from which a changed shard is rebuilt:

@@ -147,3 +147,15 @@ def test_diagnostics_are_live_but_not_in_the_history(publish, tmp_path, caplog):
     assert steps["data_wait"].between(0, 1).all()
     assert "grad_norm 3" in caplog.text
     assert {*steps} & {*history} == {"step", "loss", "learning_rate"}
+
+
+def test_only_a_pretraining_keeps_the_networks_of_its_epochs(publish, tmp_path, monkeypatch):
+    model = (publish() / "out/model.pt").read_bytes()
+    assert not (tmp_path / "out/checkpoints").exists()
+
+    monkeypatch.setattr(trainer.TrainingArguments, "is_pretraining", True)
+
+    assert (publish() / "out/model.pt").read_bytes() == model
+    paths = (tmp_path / "out/checkpoints").iterdir()
+    weights = {path.name: load_stored_model(path, "").state["weight"].item() for path in paths}
+    assert weights == {"epoch1.pt": 4, "epoch2.pt": 3}

@@ -1,0 +1,110 @@
+"""The inputs of a pretraining's k-NN monitor, which is no part of its content hash.
+
+Snakemake repeats a job whose list of inputs has changed. So each job's monitor is recorded beside
+its outputs, and follows the configuration only until the job has finished.
+"""
+
+import copy
+import json
+from functools import cache
+from pathlib import Path
+
+from snakemake.io import ancient
+
+from pipelines.io.errors import check_one_of
+from pipelines.plan.plan import Plan
+from pipelines.plan.stage import SETTINGS, Stage, write_if_changed
+from pipelines.plan.video import frames_for
+from pipelines.settings.sections import Section, merged, nested
+
+FOLDER, MONITOR_RECORD = Path("results/pretraining"), ".monitor.json"
+Inputs = dict[str, list[str]]  # Paths, by the name of the rule's input.
+
+
+def configured_monitor(plan: Plan, preset: str, recipe: str) -> Section:
+    """Return the dataset, split and frames of a recipe's monitor; {} if it has none."""
+    monitor = plan.setting(preset, "pretraining").get(recipe, {}).get("neighbour_score")
+    if not monitor:
+        return {}
+    place = f"presets.{preset}.pretraining.{recipe}.neighbour_score"
+    check_one_of(f"{place}.dataset", monitor["dataset"], plan.settings.datasets)
+    plan.datasets.check_split(f"{place}.split", monitor["dataset"], monitor["split"])
+    return {
+        "watched_dataset": monitor["dataset"],
+        "watched_split": monitor["split"],
+        "watched_frames": frames_for(plan, preset, f"pretraining.{recipe}.clips"),
+    }
+
+
+@cache
+def monitor_inputs(plan: Plan, stage: str, recipe: str, source: str, seed: int) -> Inputs:
+    """Return a job's `watched_manifest`, `watched_index` and `watched_frames`."""
+    folder, made_from = (
+        FOLDER / stage / recipe / source / f"seed{seed}",
+        plan.stages[stage].made_from,
+    )
+    record, presets = folder / MONITOR_RECORD, sorted(plan.stages.names[stage])
+    inputs = json.loads(record.read_bytes()) if record.exists() else _paths(plan, made_from)
+    is_finished = (folder / "model.pt").exists() or (folder / "history.parquet").exists()
+    is_fixed = is_finished or "watched_dataset" in made_from
+    if presets and plan.datasets.is_main_process and not is_fixed:
+        monitors = (configured_monitor(plan, preset, recipe) for preset in presets)
+        recorded, inputs = inputs, _paths(plan, next(filter(None, monitors), {}))
+        if inputs != recorded and not plan.is_dry:
+            write_if_changed(record, json.dumps(inputs))
+    # A newer file repeats the training only if it is also trained on.
+    trained = tuple(f"results/frames/{made_from['index']}/{name}/" for name in made_from["dataset"])
+    return {
+        name: [path if path.startswith(trained) else ancient(path) for path in paths]
+        for name, paths in inputs.items()
+    }
+
+
+def _paths(plan: Plan, monitor: Section) -> Inputs:
+    if not (dataset := monitor.get("watched_dataset")):
+        return {"watched_manifest": [], "watched_index": [], "watched_frames": []}
+    frames = f"results/frames/{monitor['watched_frames']}/{dataset}"
+    return {
+        "watched_manifest": [f"results/data/{dataset}/splits/{monitor['watched_split']}.parquet"],
+        "watched_index": [f"{frames}/index.parquet"],
+        "watched_frames": [f"{frames}/shard-{shard}.h5" for shard in plan.datasets.shards(dataset)],
+    }
+
+
+def with_legacy_monitor(plan: Plan, stage: Stage, configured: Section) -> Stage:
+    """Legacy (0.10): a training that began with a monitor in its hash keeps both."""
+    # Release 0.2 recognises its results by all their arguments.
+    if configured and any(FOLDER.glob("*/*/*/*/.provenance")):
+        return _with_monitor(stage, configured)
+    if not (monitors := _hashed_monitors(plan)):
+        return stage
+    candidates = (_with_monitor(stage, monitor) for monitor in [configured, {}, *monitors])
+    return next((candidate for candidate in candidates if _has_begun(plan, candidate)), stage)
+
+
+@cache
+def _hashed_monitors(plan: Plan) -> list[Section]:
+    stages = map(Stage.read, sorted(FOLDER.glob(f"*/{SETTINGS}")))
+    return [
+        {key: value for key, value in stage.made_from.items() if key.startswith("watched_")}
+        for stage in stages
+        if "watched_dataset" in stage.made_from
+    ]
+
+
+def _with_monitor(stage: Stage, monitor: Section) -> Stage:
+    stage = copy.deepcopy(stage)
+    if monitor:
+        stage.made_from |= monitor
+        setting = {"dataset": monitor["watched_dataset"], "split": monitor["watched_split"]}
+        stage.settings["recipe"]["neighbour_score"] = setting
+    return stage
+
+
+def _has_begun(plan: Plan, stage: Stage) -> bool:
+    """Look for a training's files under both hashes that `addressed` may give it."""
+    plan.stages.add_code(stage)
+    without_unread = copy.copy(stage)
+    without_unread.settings = merged(stage.settings, nested(stage.unread))
+    addresses = stage.address(), without_unread.address()
+    return any(any(FOLDER.glob(f"{address}/*/*/seed*/[!.]*")) for address in addresses)

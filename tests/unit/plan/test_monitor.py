@@ -1,0 +1,48 @@
+from pathlib import Path
+
+import pytest
+
+from pipelines.costs.planned_work import WORK
+from pipelines.plan.monitor import monitor_inputs
+from pipelines.plan.pretraining import pretrain
+
+JOB = "mosi", "demo_smoke.split1", 0
+MONITOR = {"dataset": "demo_smoke", "split": "split1"}
+
+
+@pytest.fixture
+def planned(make_plan):
+    def plan_and_hash(monitor):
+        plan = make_plan(presets={"smoke": {"pretraining": {"mosi": {"neighbour_score": monitor}}}})
+        return plan, pretrain(plan, "smoke", *JOB)
+
+    return plan_and_hash
+
+
+def test_a_training_with_a_monitor_in_its_hash_keeps_its_folder_and_inputs(planned):
+    plan, address = planned(MONITOR)
+    assert planned(None)[1] == address
+    stage = plan.stages[address]  # As release 0.10 stored it:
+    stage.settings["recipe"]["neighbour_score"] = MONITOR
+    stage.made_from |= {f"watched_{key}": value for key, value in MONITOR.items()}
+    stage.made_from["watched_frames"] = stage.made_from["frames"]
+    folder = Path("results/pretraining", stage.address(), "mosi/demo_smoke.split1/seed0")
+    folder.mkdir(parents=True)
+    (folder / "steps.csv").touch()
+    (folder.parents[2] / "settings.json").write_text(stage.text())
+
+    for monitor in MONITOR, None:
+        plan, legacy_address = planned(monitor)
+        assert legacy_address == stage.address() != address
+        assert all(monitor_inputs(plan, legacy_address, *JOB).values())
+
+
+@pytest.mark.parametrize(
+    ("preset", "num_kept", "num_models"), [("paper", None, 6), ("paper", 0, 1), ("smoke", None, 1)]
+)
+def test_the_forecast_counts_kept_checkpoints(make_plan, preset, num_kept, num_models):
+    plan = make_plan(compute={"kept_checkpoints": num_kept})
+
+    assert (
+        WORK["pretrain"](plan, plan.stages[pretrain(plan, preset, *JOB)]).num_models == num_models
+    )

@@ -25,6 +25,16 @@ is_clone = (ROOT / "pipelines").is_dir()
 if is_clone:
     sys.path.insert(0, str(ROOT))
 
+try:
+    from pipelines.runner.snakemake_run import SnakemakeRun
+except ModuleNotFoundError as error:
+    logger.error(
+        f"The Python of this Snakemake, {sys.executable}, lacks {error.name}. The workflow plans "
+        "its jobs with its own packages, even with --sdm conda. In its clone, run `make setup` and "
+        "`. .venv/bin/activate`, then repeat the command; that environment includes Snakemake."
+    )
+    raise SystemExit(1) from None
+
 from pipelines.costs import loader_memory, planned_work, table_jobs
 from pipelines.costs.hardware import count_workers
 from pipelines.io.provenance import project_folder, results_version
@@ -46,7 +56,6 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping, wildcard_patterns
 from pipelines.plan.table_targets import table_targets
 from pipelines.runner.configuration import read_configuration
-from pipelines.runner.snakemake_run import SnakemakeRun
 from pipelines.settings.load import read_settings
 
 if not is_clone:

@@ -1,5 +1,8 @@
 """What Snakemake passes on from files and the command line; tests/unit/settings has the rest."""
 
+import subprocess
+import sys
+
 import pytest
 
 pytestmark = pytest.mark.slow
@@ -44,3 +47,16 @@ def test_json_with_tabs_is_read_as_it_is(workspace):
 
     assert answer.returncode == 0, answer.stdout
     assert "seed7" in answer.stdout
+
+
+@pytest.mark.slow
+def test_a_snakemake_without_our_packages_is_told_what_to_install(workspace):
+    work = workspace()
+    program = "import sys; sys.modules['msgspec'] = None; from snakemake.cli import main; main()"
+    command = [sys.executable, "-c", program, "-n", *work.arguments()]
+
+    answer = subprocess.run(command, cwd=work.folder, capture_output=True, text=True, check=False)
+
+    assert answer.returncode == 1
+    assert "make setup" in answer.stdout + answer.stderr
+    assert "ModuleNotFoundError" not in answer.stdout + answer.stderr

@@ -9,7 +9,9 @@ from itertools import product
 from typing import NamedTuple
 
 ANIMALS = ("cock", "hen")
-DETECTABLE, ADDED = ("groom", "rear"), "jump"
+# A point event, a class that people add late, and that of a second model.
+POINT, ADDED, SOCIAL = "call", "jump", "attack"
+DETECTABLE = "groom", "rear", POINT
 SLOTS, SLOT_SECONDS = range(4), 5
 
 
@@ -21,7 +23,7 @@ class Cell(NamedTuple):
 
     def times(self, duration):
         start = self.slot * SLOT_SECONDS + 1
-        return start, start + duration
+        return start, start if self.behaviour == POINT else start + duration
 
 
 def cells(videos, behaviours=DETECTABLE, slots=SLOTS):
@@ -32,7 +34,7 @@ class Scoring:
     """One person's work. `bouts` and `proposed` map cells to durations."""
 
     def __init__(self):
-        self.bouts, self.proposed = {}, {}
+        self.bouts, self.proposed, self.searches = {}, {}, {}
         self.searched, self.marked, self.checked = set(), set(), set()
 
     def set_bout(self, cell, duration, is_checked=False):
@@ -40,17 +42,27 @@ class Scoring:
         self.bouts.pop(cell, None)
         self.checked.discard(cell)
         if duration:
-            self.bouts[cell] = duration
+            self.bouts[cell] = 1 if cell.behaviour == POINT else duration  # as kappa counts it
             if is_checked:
                 self.checked.add(cell)
 
-    def take_search(self, videos, detections):
-        """Take the detections wherever the person has decided nothing."""
-        self.searched = cells(videos)
-        for cell in self.searched - self.marked - self.checked:
-            if self.bouts.get(cell) == self.proposed.get(cell):
-                self.set_bout(cell, detections.get(cell))
-                self.proposed[cell] = detections.get(cell)
+    def take_search(self, model, videos, behaviours, detections):
+        """Take the detections of a changed search wherever the person has decided nothing."""
+        self.searched = cells(videos, behaviours)
+        for video in videos:
+            search = model, {cell: detections[cell] for cell in detections if cell.video == video}
+            if self.searches.get(video) == search:
+                continue
+            self.searches[video] = search
+            for cell in cells([video], [*DETECTABLE, ADDED, SOCIAL]) - self.marked - self.checked:
+                if self.bouts.get(cell) == self.proposed.get(cell):
+                    self.set_bout(cell, detections.get(cell))
+                    self.proposed[cell] = detections.get(cell)
+
+    def remove_class(self, behaviour):
+        self.marked = {cell for cell in self.marked if cell.behaviour != behaviour}
+        for cell in [cell for cell in self.bouts if cell.behaviour == behaviour]:
+            self.set_bout(cell, 0)
 
 
 def budget(bouts, observed, reviewed=()):
@@ -59,7 +71,7 @@ def budget(bouts, observed, reviewed=()):
     for cell in observed:
         row = rows[cell[:3]]
         row[0] += cell in bouts
-        row[1] += bouts.get(cell, 0)
+        row[1] += 0 if cell.behaviour == POINT else bouts.get(cell, 0)
         row[2] += SLOT_SECONDS
         row[3] += SLOT_SECONDS * (cell in reviewed)
     return rows

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.io.errors import listed
+from pipelines.io.errors import listed, option
 
 
 class Names(NamedTuple):
@@ -41,7 +41,8 @@ def without_names(names: Iterable[str], others: Iterable[str]) -> list[str]:
 def on_removed(names: Collection[str]) -> list[str]:
     remark = (
         f"all events of {listed([*names], 5)} were removed, which counts as observed with no "
-        "events. To leave them out, filter the result instead"
+        f"events. To exclude a recording, name the others in {option('recordings')}. To exclude an "
+        "animal, give each other one a row with label nothing and no times"
     )
     return [remark] if names else []
 
@@ -54,7 +55,8 @@ def current_classes(names: Names) -> tuple[list[str], list[str]]:
     if names.new and names.unused and names.detected is None:
         remark = f"if {listed(names.unused)} was renamed to {listed(names.new)}, ignore its zeros"
         return [*names.searched], [remark]
-    return [*names.searched], on_removed(names.gone)
+    remark = f"all events of {listed(names.gone, 5)} were removed, which gives rows of zeros"
+    return [*names.searched], [remark] if names.gone else []
 
 
 def current_subjects(recordings: Mapping[str, Names]) -> tuple[dict[str, list[str]], list[str]]:

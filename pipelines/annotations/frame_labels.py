@@ -4,12 +4,14 @@ SimBA, DeepEthogram, A-SOiD, Solomon Coder and EthoVision write such tables.
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
 from pipelines.annotations.annotation_table import UNLABELLED, class_key, one_spelling
+from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.cells import UNCLEAR, is_missing
 from pipelines.annotations.frame_columns import (
     MAX_LISTED_COLUMNS,
@@ -27,9 +29,16 @@ from pipelines.annotations.frame_layout import (
     names_classes,
 )
 from pipelines.annotations.intervals import Span
-from pipelines.annotations.observation import Annotations, CodingScheme, Observation, Origin
+from pipelines.annotations.observation import (
+    Annotations,
+    CodingScheme,
+    Observation,
+    Origin,
+    Readings,
+)
 from pipelines.annotations.sheets import NUMBER, sheet_format
 from pipelines.annotations.solomon import Categories, CategorySteps, class_names
+from pipelines.annotations.study_steps import Selection
 from pipelines.annotations.table_names import recording_name
 from pipelines.annotations.timed_events import BACKGROUND, Event
 from pipelines.io.arrays import BoolArray, DoubleArray
@@ -44,14 +53,49 @@ _BACKGROUND = frozenset({*BACKGROUND, *UNCLEAR, "none"})
 Flags = dict[str, np.ndarray]
 
 
-def read_frame_labels(layout: FrameLayout) -> Annotations:
-    """Read each run of rows with a label as an event. The rows are the observed time."""
+class _ConstantColumns(NamedTuple):
+    """The details of a pose table, whose constant columns were not read as behaviours."""
+
+    layout: FrameLayout
+    class_keys: set[str]
+
+
+class _FrameSteps(CategorySteps):
+    def select(
+        self,
+        studies: Sequence[Readings],
+        selections: Sequence[Selection],
+        assumptions: list[Assumption],
+    ) -> Sequence[Readings]:
+        """Read a constant column as a behaviour, if it is one in another pose table."""
+        readings = [reading for study in studies for reading in study.values()]
+        parts = (part for reading in readings for part in reading.observations)
+        poses = (part for part in parts if part.origin == Origin.POSE_TABLE)
+        behaviours = {class_key(label) for part in poses for label in part.coded_behaviours}
+
+        def complete(reading: Annotations) -> Annotations:
+            constant = reading.details
+            if isinstance(constant, _ConstantColumns) and constant.class_keys & behaviours:
+                return read_frame_labels(constant.layout, behaviours)._replace(saved=reading.saved)
+            return reading
+
+        return [{file: complete(reading) for file, reading in study.items()} for study in studies]
+
+
+def read_frame_labels(layout: FrameLayout, behaviours: Collection[str] = ()) -> Annotations:
+    """Read each run of rows with a label as an event. The rows are the observed time.
+
+    `behaviours` has the `class_key` of those that count even if they last throughout.
+    """
     path = layout.sheet.path
     lines, cells = layout.sheet.columns(layout.header, [*layout.keys.values(), *layout.labels])
     table = frame_rows(layout, lines, cells)
-    flags, common, remarks = _flags(layout, table)
+    flags, common, remarks, constant = _flags(layout, table, behaviours)
+    details = _ConstantColumns(layout, constant) if constant else None
     if not flags:
-        return Annotations([], remarks)
+        return Annotations([], remarks, details=details)
+    if "0" in flags:
+        remarks.append(f"{path}: each number is a class, including 0. Leave background cells empty")
     positions, step = _positions(layout, table)
     remarks += _on_conventions(layout, table, positions)
     matrix = np.stack([*flags.values()], axis=1)
@@ -91,13 +135,16 @@ def read_frame_labels(layout: FrameLayout) -> Annotations:
     labelled = [observation for observation in observations if observation.intervals]
     project = simba_project.project_of(path)
     return Annotations(
-        labelled, [*dict.fromkeys(remarks)], project=project and Path(relative(project))
+        labelled,
+        [*dict.fromkeys(remarks)],
+        project=project and Path(relative(project)),
+        details=details,
     )
 
 
 # Several sheets of frames could be of several recordings, animals or observers.
 TABLE = sheet_format(find_frame_layout, read_frame_labels)._replace(
-    recognise=lambda file: len(file.layouts(find_frame_layout)) == 1, steps=CategorySteps()
+    recognise=lambda file: len(file.layouts(find_frame_layout)) == 1, steps=_FrameSteps()
 )
 
 
@@ -172,12 +219,14 @@ def _check_single_rows(layout: FrameLayout, table: FrameRows, positions: DoubleA
             )
 
 
-def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, Observation, list[str]]:
-    """Return the flags of all columns, what the table's observations share, and warnings."""
+def _flags(
+    layout: FrameLayout, table: FrameRows, behaviours: Collection[str]
+) -> tuple[Flags, Observation, list[str], set[str]]:
+    """Return the columns' flags, what the observations share, warnings, and constant classes."""
     lines, cells, owners, _ = table
     path, titles = layout.sheet.path, layout.header.cells
     by_column: dict[str, Flags] = {}
-    ignored, blank, remarks = [*layout.ignored], [], []
+    ignored, blank, remarks, constant = [*layout.ignored], [], [], set[str]()
     for index in layout.labels:
         name, column = titles[index], cells[index]
         if name in by_column:
@@ -186,9 +235,12 @@ def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, Observation, l
         # Next to poses, a value that never changes describes the animal or the recording.
         is_constant = all(len({column[row] for row in rows}) == 1 for rows in owners.values())
         is_constant &= any(1 in flags[key] for key in flags if key.casefold() not in _BACKGROUND)
+        is_constant &= not any(class_key(key) in behaviours for key in flags)
         if not any(column) and name in flags:
             blank.append(name)
-        elif flags and not (is_constant and layout.has_poses and not layout.is_declared):
+        elif is_constant and layout.has_poses and not layout.is_declared:
+            constant.update(map(class_key, flags))
+        elif flags:
             by_column[name] = flags
         elif not layout.has_poses:
             ignored.append(name)
@@ -202,8 +254,6 @@ def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, Observation, l
         remarks.append(f"{path}: columns ignored as labels: {listed(ignored, MAX_LISTED_COLUMNS)}")
     if by_column and layout.has_poses and not layout.is_declared:
         remarks.append(f"{path}: columns read as behaviours: {listed([*by_column])}")
-    if "0" in merged:
-        remarks.append(f"{path}: each number is a class, including 0. Leave background cells empty")
     classes = frozenset(name for name in merged if name.casefold() not in _BACKGROUND)
     common = Observation(
         recording_name(path),
@@ -214,7 +264,7 @@ def _flags(layout: FrameLayout, table: FrameRows) -> tuple[Flags, Observation, l
         is_guessed=not (layout.is_declared or (is_closed and merged.keys() != classes)),
         details=categories if "time" in layout.keys and not is_closed else None,
     )
-    return merged, common, remarks
+    return merged, common, remarks, constant
 
 
 def _joined(layout: FrameLayout, by_column: Mapping[str, Flags]) -> tuple[Flags, Categories]:

@@ -82,6 +82,8 @@ class Review(NamedTuple):
     decisions: Sequence[tuple[Event, Decision]] | None = None  # None without the original events
     is_blind: bool = False
     earlier_models: Sequence[str] = ()
+    # The files of earlier rounds, and whether each is still as it was when it was taken over.
+    continued: Mapping[Path, bool] = {}
 
     @property
     def intervals(self) -> list[Span]:
@@ -163,6 +165,11 @@ class Observation(NamedTuple):
     @property
     def behaviours(self) -> set[str]:
         return self.coded_behaviours | self.scheme.behaviours
+
+    @property
+    def model_behaviours(self) -> set[str]:
+        """The behaviours that a model has searched the whole recording for."""
+        return self.behaviours - self.scheme.added if self.is_predicted or self.search else set()
 
     def watches_subject(self, subject: str) -> bool:
         declared = self.subjects or self.scheme.subjects

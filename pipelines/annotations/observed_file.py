@@ -62,7 +62,7 @@ class Sidecar(msgspec.Struct, omit_defaults=True):
     # Only in a review. The paths are relative to its folder.
     source: str = ""  # its search, unless it is named after that
     is_named: bool = False  # whether it began with --table, as a second person's does
-    earlier: dict[str, str] = {}  # the reviews that it continues; direct ones with their checksums
+    earlier: dict[str, str] = {}  # the reviews that it continues, with their checksums
 
     @property
     def proposed_classes(self) -> set[str]:

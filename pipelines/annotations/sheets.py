@@ -112,7 +112,7 @@ def sheet_format(
         parts = [*map(read, file.layouts(find))]
         observations = [observation for part in parts for observation in part.observations]
         remarks = dict.fromkeys(remark for part in parts for remark in part.remarks)
-        return Annotations(observations, [*remarks], project=parts[0].project)
+        return parts[0]._replace(observations=observations, remarks=[*remarks])
 
     return Format({*TABLE_ENDINGS, WORKBOOK}, read_all, lambda file: file.layouts(find))
 

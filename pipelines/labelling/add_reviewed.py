@@ -1,14 +1,16 @@
-"""`motion label events.csv --into FOLDER`: add the reviewed intervals of a search to training."""
+"""`motion label events.csv --into FOLDER`: add the marked intervals of a review to training."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, pairwise
 from pathlib import Path
 
-from pipelines.annotations.intervals import ALWAYS, Span, seconds, shared, within, without
-from pipelines.annotations.observation import Observation
+from pipelines.annotations.annotation_table import class_key
+from pipelines.annotations.edited_names import without_names
+from pipelines.annotations.intervals import Span, seconds, shared, within
+from pipelines.annotations.observation import CodingScheme, Mark, Observation, Review
 from pipelines.annotations.observed_file import read_sidecar
-from pipelines.annotations.observed_table import BY_PERSON
+from pipelines.annotations.observed_table import BY_PERSON, ObservedTable, tabulate_observed
 from pipelines.annotations.review_table import CLASSES, REVIEWED, STATUS, encode_classes
 from pipelines.annotations.skipped import warn_of_skipped
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
@@ -22,10 +24,12 @@ from pipelines.io.written_files import check_replaceable, origin_of, write_files
 from pipelines.labelling.review import find_review
 from pipelines.observations.caveats import count_checked_elsewhere, list_detected
 from pipelines.observations.reading import read_observations
-from pipelines.observations.scored_recording import ROUNDING_SECONDS, ScoredRecording
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.settings.datasets import CsvOptions
 from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.studies.event_labels import EventTable, read_editable, read_rows
+from pipelines.studies.precedence import choose_observations
+from pipelines.studies.search_tables import SearchTable
 from pipelines.studies.study import StudySource
 from pipelines.studies.study_videos import is_same_entry, locate
 from pipelines.video.video_files import path_cell
@@ -33,6 +37,7 @@ from pipelines.video.video_files import path_cell
 COLUMNS = ("video", "start", "end", "label", "subject", "group", STATUS, CLASSES)
 SIGNATURE = ",".join(COLUMNS[:-1]).encode()  # legacy (0.9): without the classes
 PREFIX = "from_"
+TimeByClass = dict[str, list[Span]]
 
 
 def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] = ()) -> list[str]:
@@ -54,30 +59,39 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
     for source in dataset.sources.values():
         in_training[_identify(source.name)] += source.observations
     in_review = {_identify(recording.video) for recording in recordings}
-    earlier = [part.video for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
-    if lost := [video for video in earlier if _identify(video) not in in_review]:
-        raise ConfigError(
-            f"{out} has labels of {listed(lost, 3)}, from another review. Rename it to keep both"
+    earlier = [part for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
+    classes = {row.label for recording in recordings for row in recording.observed.rows}
+    for part in earlier:
+        if _identify(part.video) not in in_review or (
+            part.behaviours and classes.isdisjoint(part.behaviours)
+        ):
+            raise ConfigError(
+                f"{out} has labels of {part.video}, from another review. Rename it to keep both, "
+                "or delete it"
+            )
+    rounds = SearchTable(review).list_earlier() if read_sidecar(review) else {}
+    continued = {_name_table(path): is_unedited for path, is_unedited in rounds.items()}
+    overlaps = _Overlaps(out, continued)
+    parts = (overlaps.resolve(part, in_training[_identify(part.video)]) for part in recordings)
+    added, lines = [part for part in parts if part.observed.rows], overlaps.lines
+    trained = {event.label for recording in dataset.recordings for event in recording.events}
+    if new := without_names(sorted({e.label for part in added for e in part.events}), trained):
+        lines.append(
+            f"New to the training data, beside {listed(sorted(trained))}: {listed(new)}. If you "
+            f"renamed a class, do so in the annotations of {options.root} too"
         )
-    sidecar = read_sidecar(review)
-    continued = [_name_table(Path(name)) for name in sidecar.earlier] if sidecar else []
-    overlaps, added = _Overlaps(out, continued), []
-    for recording in recordings:
-        spans = overlaps.resolve(recording, in_training[_identify(recording.video)])
-        if spans:
-            added.append(recording.clipped(spans, BY_PERSON))
-    lines = overlaps.lines
     if num_checked := count_checked_elsewhere(list_detected(recordings)):
-        lines.append(f"Not added: {num_checked} checked events outside the reviewed intervals")
-    if not (added or earlier):
+        lines.append(f"Not added: {num_checked} accepted or corrected events outside the marks")
+    if not (added or earlier or overlaps.replaced):
         problem = (
-            f"{events}: expected a reviewed interval to add, found none. Mark one in: "
+            f"{events}: expected a marked interval to add, found none. Mark one in: "
             f"{command_line(['motion', 'label', events])}"
         )
         raise ConfigError("\n".join([problem, *lines]))
-    lines += _write(out, added, continued)
+    if added or earlier:
+        lines += _write(out, added, [*continued])
     for table, spans_by_video in overlaps.replaced.items():
-        _remove_time(table, Path(options.root), spans_by_video)
+        _trim_copy(table, Path(options.root), spans_by_video)
     return lines
 
 
@@ -95,56 +109,107 @@ def _is_unedited_copy(observation: Observation) -> bool:
 
 
 class _Overlaps:
-    """Decides who counts where a review overlaps other training data."""
+    """Applies `choose_observations` to a review and the copies of others in the training data."""
 
-    def __init__(self, out: Path, continued: Sequence[str]) -> None:
+    def __init__(self, out: Path, continued: Mapping[str, bool]) -> None:
         self._out, self._continued = out, continued
         self.lines: list[str] = []
-        self.replaced = defaultdict[Path, dict[str, Sequence[Span]]](dict)  # by table and video
+        # What remains of other copies, by table and video.
+        self.replaced = defaultdict[Path, dict[Path, TimeByClass]](dict)
 
-    def resolve(self, recording: ScoredRecording, in_training: Sequence[Observation]) -> list[Span]:
-        """Return the reviewed time to add."""
-        spans = reviewed = recording.observed.time(sources=BY_PERSON)
-        for other in in_training if reviewed else ():
-            if is_same_entry(other.file, self._out):
-                continue
-            is_copy = _is_unedited_copy(other)
-            if is_copy and not shared(reviewed, other.intervals):
-                continue
-            if is_copy and self._outranks(reviewed, other):
-                self.replaced[other.file][other.video] = reviewed
-                self.lines.append(f"This review of {other.video} replaces that in {other.file}")
-            else:
-                spans = without(spans, other.intervals) if is_copy else []
-                self.lines.append(
-                    f"{'Added in part' if spans else 'Not added'}: {other.file} has labels of "
-                    f"{recording.video}. To use this review instead, remove them there, and "
-                    "repeat this command"
-                )
-        return spans
+    def resolve(
+        self, recording: ScoredRecording, in_training: Sequence[Observation]
+    ) -> ScoredRecording:
+        """Return the part of a recording to add."""
+        rivals = [part for part in in_training if not is_same_entry(part.file, self._out)]
+        marked = _list_time(recording.observed.select(BY_PERSON))
+        if blocking := [part for part in rivals if not _is_unedited_copy(part)]:
+            rivals, to_add = blocking, {}
+        else:
+            to_add = self._choose(marked, rivals)
+        if to_add != marked:
+            files = listed(sorted({str(part.file) for part in rivals}))
+            self.lines.append(
+                f"{'Added in part' if to_add else 'Not added'}: {files} has labels of "
+                f"{recording.video}. To use this review instead, remove them there, and "
+                "repeat this command"
+            )
+        return recording.clipped(to_add, BY_PERSON)
 
-    def _outranks(self, reviewed: Sequence[Span], other: Observation) -> bool:
-        """A later round outranks those that it continues; otherwise the fuller review does."""
-        if other.file.name in self._continued:
-            return True
-        if self._out.name in (origin_of(other.file) or {}).get("continued", ()):
-            return False
-        return seconds(reviewed) > seconds(other.intervals) + ROUNDING_SECONDS
+    def _choose(self, marked: TimeByClass, copies: Sequence[Observation]) -> TimeByClass:
+        times, videos = {self._out: marked}, {part.file: part.video for part in copies}
+        spellings = {class_key(label): label for label in marked}
+        copies = [
+            part.renamed(
+                {name: spellings.get(class_key(name), name) for name in part.behaviours}, {}
+            )
+            for part in copies
+        ]
+        labels = {*marked}.union(*(part.behaviours for part in copies))
+        for file in videos:
+            parts = [part for part in copies if part.file == file]
+            times[file] = _list_time(tabulate_observed(parts, labels))
+        candidates = [self._describe(file, time, times) for file, time in times.items()]
+        # The age of a copy says nothing, so the fuller of two independent reviews is preferred.
+        candidates.sort(key=lambda part: round(seconds(part.intervals), 2))
+        counted = choose_observations(
+            candidates, {file: {*times[file]} for file in times}
+        ).observations
+        remaining = {
+            file: _list_time(
+                tabulate_observed([part for part in counted if part.file == file], labels)
+            )
+            for file in times
+        }
+        for file, video in videos.items():
+            if remaining[file] != times[file]:
+                self.replaced[file][locate(Path(video))] = remaining[file]
+                self.lines.append(f"This review of {video} replaces that in {file}")
+        return remaining[self._out]
+
+    def _describe(self, file: Path, time: TimeByClass, files: Iterable[Path]) -> Observation:
+        """Return what a copy covers, and which others it continues."""
+        by_name = self._continued
+        if file != self._out:
+            names = {*(origin_of(file) or {}).get("continued", ())}
+            by_name = dict.fromkeys(() if file.name in self._continued else names, False)
+        continued = {old: by_name[old.name] for old in files if old.name in by_name and old != file}
+        marks = [Mark(*span, frozenset([label])) for label in time for span in time[label]]
+        review, scheme = Review(marks, continued=continued), CodingScheme.closed(time, ())
+        return Observation("", scheme=scheme, file=file, review=review).labelled_in(time)
 
 
-def _remove_time(path: Path, root: Path, spans_by_video: Mapping[str, Sequence[Span]]) -> None:
+def _list_time(table: ObservedTable) -> TimeByClass:
+    return {row.label: table.time(label=row.label) for row in table.rows}
+
+
+def _list_marks(time: TimeByClass) -> Iterator[tuple[Span, str]]:
+    """Yield the intervals in which the same classes are marked, each with its list of them."""
+    for span in pairwise(sorted({*chain(*chain(*time.values()))})):
+        if labels := [label for label in time if shared([span], time[label])]:
+            yield span, encode_classes(labels)
+
+
+def _trim_copy(path: Path, root: Path, remaining: Mapping[Path, TimeByClass]) -> None:
     table, rows = read_editable(path), []
-    removed = {locate(Path(video)): spans for video, spans in spans_by_video.items()}
     names = [row.values["video"] for row in table.rows]
     videos = EventTable(path, root, names).find_videos()
     for entry, cells in read_rows(path, table):
-        spans = removed.get(locate(videos.get(cells["video"], path)), [])
-        for start, end, *_ in within([entry.event], without([ALWAYS], spans)):
-            rows.append(cells | {"start": seconds_text(start), "end": seconds_text(end)})
-    # Without an interval, a remaining point event would make its whole recording observed.
-    marked = {row["video"] for row in rows if row["label"] == NOTHING}
-    if rows := [row for row in rows if row["video"] in marked]:
-        write_files({path: csv_bytes(table.columns, rows)}, {path: origin_of(path) or {}})
+        time = remaining.get(locate(videos.get(cells["video"], path)))
+        if time is None:
+            rows.append(cells)
+            continue
+        if entry.label == NOTHING:
+            pieces = [*_list_marks(time)]
+        else:
+            by_key = {class_key(label): spans for label, spans in time.items()}
+            pieces = [(span, "") for span in by_key.get(class_key(entry.label), ())]
+        for span, classes in pieces:
+            for event in within([entry.event], [span], is_closed=True):
+                start, end = map(seconds_text, event[:2])
+                rows.append(cells | {"start": start, "end": end, CLASSES: classes})
+    if rows:
+        write_files({path: csv_bytes(COLUMNS, rows)}, {path: origin_of(path) or {}})
     else:
         path.unlink()
 
@@ -152,14 +217,14 @@ def _remove_time(path: Path, root: Path, spans_by_video: Mapping[str, Sequence[S
 def _write(out: Path, added: Sequence[ScoredRecording], continued: Sequence[str]) -> list[str]:
     if not added:
         out.unlink()
-        return [f"Removed {out}, since its intervals are no longer marked as reviewed"]
+        return [f"Removed {out}, since its intervals are no longer marked"]
     rows = chain(*(_list_rows(recording, out) for recording in added))
     write_files({out: csv_bytes(COLUMNS, rows)}, {out: {"continued": continued}})
     minutes = sum(seconds(recording.observed.time()) for recording in added) / 60
     num_events = sum(len(recording.events) for recording in added)
     videos = listed([recording.video for recording in added], 3)
     return [
-        f"{out}: {num_events} events in {minutes:.1f} reviewed minutes of {videos}",
+        f"{out}: {num_events} events in {minutes:.1f} marked minutes of {videos}",
         "The recordings are not copied, so leave them where they are.",
     ]
 
@@ -203,9 +268,8 @@ def _list_rows(recording: ScoredRecording, out: Path) -> Iterator[dict[str, str]
     video = path_cell(relative(locate(Path(recording.video)), out.parent.resolve()))
     table = recording.observed
     rows = [
-        (Event(*span, NOTHING, subject), REVIEWED, encode_classes(labels))
-        for span in pairwise(sorted({time for row in table.rows for time in chain(*row.intervals)}))
-        if (labels := {row.label for row in table.rows if shared([span], row.intervals)})
+        (Event(*span, NOTHING, subject), REVIEWED, classes)
+        for span, classes in _list_marks(_list_time(table))
         for subject in table.subjects
     ]
     rows += [(event, "", "") for event in recording.events]

@@ -14,9 +14,8 @@ from pipelines.io.csv_rows import TABLE_ENDINGS
 from pipelines.io.errors import ConfigError, listed, warn_of_unused
 from pipelines.labelling.playlist import Playlist, PlaylistItem
 from pipelines.labelling.saved_progress import progress_path
-from pipelines.studies.earlier_reviews import report_continued
 from pipelines.studies.event_labels import EventTable, read_editable
-from pipelines.studies.search_tables import SearchTable, report_changed_recordings
+from pipelines.studies.search_tables import SearchTable, report_changed_recordings, report_edits
 from pipelines.studies.update_review import update_review
 
 log = logging.getLogger(__name__)
@@ -56,9 +55,9 @@ def open_review(
         review.recover_proposed(search := review.read_search())
         messages = review.report_outdated(search)
     else:
-        messages = update_file(path, lambda: update_review(events, path, is_named=bool(table)))
+        messages = update_file(path, lambda: update_review(events, path, bool(table), moved_videos))
         review = SearchTable(path)
-    for message in (*messages, *report_continued(review)):
+    for message in (*messages, *report_edits(review)):
         log.warning("%s", message)
     editable = EventTable(path, path.parent, [*review.recordings], moved_videos)
     videos, sidecar = editable.find_videos(), review.sidecar

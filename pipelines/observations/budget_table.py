@@ -86,7 +86,7 @@ def summarise_validation(caveats: Caveats) -> Sequence[str]:
         return caveats.validation
     counts = Counter(row.verdict for row in rows).most_common()
     verdicts = ", ".join(f"{count} {verdict}" for verdict, count in counts)
-    summary = f"Totals of unreviewed detections: {verdicts}."
+    summary = f"Totals of unmarked detections: {verdicts}."
     worst = max(rows, key=lambda row: abs(row.bias_percent or 0))
     if worst.bias_percent:
         summary += (

@@ -99,17 +99,17 @@ def _describe_review(recordings: Sequence[ScoredRecording]) -> str:
             return "These events were detected by a model and have not been reviewed."
         return (
             "These events were detected by a model, and may have been edited. They have not been "
-            "reviewed in `motion label`, so it is unknown how many were checked."
+            "reviewed in `motion label`, so it is unknown how much was watched."
         )
     reviewed, total = measure_review(recordings)
     if not any(recording.needs_review for recording in recordings):
-        return f"These events were detected by a model. All {total / 60:.1f} minutes were reviewed."
+        return f"These events were detected by a model. All {total / 60:.1f} minutes are marked."
     text = (
         f"These events were detected by a model. {reviewed / 60:.1f} of {total / 60:.1f} minutes "
-        f"({min(99, 100 * reviewed / total):.0f} %) were reviewed."
+        f"({min(99, 100 * reviewed / total):.0f} %) are marked."
     )
     if num_checked := count_checked_elsewhere(observations):
-        text += f" In the other time, {num_checked} of the events were checked."
+        text += f" In the other time, {num_checked} of the events were accepted or corrected."
     return text
 
 

@@ -80,7 +80,7 @@ def _score(
         subjectless = find_subjectless(observations, markers, assumptions)
         recording = score_animals(observations, classes, animals, subjectless, markers)
         scored.append(recording)
-        text = "no rows, since no behaviour is labelled for this animal"
+        text = "no rows, since no behaviour was observed for this animal"
         assumptions += (
             Assumption("subject", text, name_animal(recording.video, animal))
             for animal in sorted({*animals} - {"", *recording.observed.subjects})

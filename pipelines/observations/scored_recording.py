@@ -1,6 +1,6 @@
 """A recording as budgets and figures read it: its events, and the table of what was observed."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from typing import NamedTuple
 
@@ -41,12 +41,14 @@ class ScoredRecording(NamedTuple):
             observations,
         )
 
-    def clipped(self, spans: Sequence[Span], sources: Sequence[Source]) -> "ScoredRecording":
-        """Keep the time and the events that `sources` observed within some intervals."""
+    def clipped(
+        self, spans: Mapping[str, Sequence[Span]], sources: Sequence[Source]
+    ) -> "ScoredRecording":
+        """Keep the time and the events that `sources` observed within each class's intervals."""
         table = ObservedTable(
             row._replace(intervals=intervals)
             for row in self.observed.select(sources).rows
-            if (intervals := shared(row.intervals, spans))
+            if (intervals := shared(row.intervals, spans.get(row.label, ())))
         )
         time_of = cache(table.time)
         events = [

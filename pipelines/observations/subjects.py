@@ -116,8 +116,10 @@ def add_subjects(
         usual = coded.union(*(together[subject] for subject in coded - {""}))
         usual = usual or (set(*groups) if len(groups) == 1 else {""})
         project_subjects = observation.scheme.subjects if observation.scheme.is_closed else None
+        is_unnamed_among_named = coded == {""} and any(together)  # such as a trial of a lone bird
+        presumed = frozenset() if is_unnamed_among_named else observation.presumed_subjects
         watched = {
-            "companions": observation.presumed_subjects or usual,
+            "companions": presumed or usual,
             "all": project_subjects or by_file[observation.file] | usual,
             "none": coded or {""},
         }[zeros]

@@ -101,7 +101,7 @@ def _remainder(earlier: Observation, later: Observation) -> Observation:
             events += within([event], rest[behaviour], is_closed=True)
     # An export lacks the interval of its observation, and must not extend it.
     is_export = earlier.name and earlier.name == later.name and not earlier.scheme.is_closed
-    is_replaced = is_export or not (events or later.review)
+    is_replaced = is_export or not (events or later.review or (earlier.search and later.search))
     if earlier.file != later.file and ALWAYS in earlier.intervals and is_replaced:
         return earlier._replace(events=[], intervals=[])
     return earlier._replace(events=events).labelled_in(rest)

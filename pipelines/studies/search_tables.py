@@ -8,13 +8,20 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.assumptions import Assumption
-from pipelines.annotations.edited_names import Names, current_classes, current_subjects
+from pipelines.annotations.edited_names import (
+    Names,
+    current_classes,
+    current_subjects,
+    on_removed,
+    without_names,
+)
 from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Annotations, Mark, Readings, Review
 from pipelines.annotations.observed_file import (
     Sidecar,
     digest_recording,
     observed_path,
+    read_digests,
     read_sidecar,
 )
 from pipelines.annotations.review_table import (
@@ -28,7 +35,7 @@ from pipelines.annotations.review_table import (
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.io.atomic import digest_of
-from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed
+from pipelines.io.errors import ConfigError, PipelineError, listed
 from pipelines.io.system import command_line
 from pipelines.studies.corrections import Corrections
 from pipelines.studies.event_labels import read_editable, read_rows
@@ -46,6 +53,10 @@ class Row(NamedTuple):
     @property
     def is_mark(self) -> bool:
         return self.event.label == NOTHING and self.status == REVIEWED
+
+    @property
+    def lists_subject(self) -> bool:
+        return bool(self.event.subject) and not self.cells["start"]
 
 
 def list_events(rows: Sequence[Row]) -> list[Event]:
@@ -113,6 +124,31 @@ class SearchTable:
     def identity(self) -> str:
         return self.sidecar.search.identity if self.sidecar.search else ""
 
+    @property
+    def classes(self) -> set[str]:
+        """The model's classes."""
+        return {*self.sidecar.states, *self.sidecar.points}
+
+    def list_earlier(self) -> dict[Path, bool]:
+        """Return the reviews that this one continues, and whether each is unedited since."""
+        digests = {self.path.parent / name: digest for name, digest in self.sidecar.earlier.items()}
+        return {
+            path: not path.is_file() or digest_of(path.read_bytes()) == digest
+            for path, digest in digests.items()
+            if path.resolve() != self.path.resolve()
+        }
+
+    def continues(self, other: "SearchTable") -> bool:
+        """Recognise an earlier round by its checksum or, if it was edited, by its path."""
+        # A later round has more predecessors, even if it has the name or the rows of one of them.
+        if len(other.sidecar.earlier) >= len(self.sidecar.earlier):
+            return False
+        paths = ((self.path.parent / name).resolve() for name in self.sidecar.earlier)
+        return self.has_all_of(other) or other.path.resolve() in paths
+
+    def has_all_of(self, earlier: "SearchTable") -> bool:
+        return earlier.table.form.digest in self.sidecar.earlier.values()
+
     def digest_search(self, name: str) -> str:
         """Hash what a search says about a recording, however a spreadsheet sorts or formats it."""
         usual = "video", "probability", *Event._fields
@@ -141,7 +177,7 @@ class SearchTable:
         A mark without a list may be older than a class that the reviewer added, so it gets that
         class only if it has an event of it.
         """
-        rows, searched = self.rows[name], {*self.sidecar.states, *self.sidecar.points}
+        rows, searched = self.rows[name], self.classes
         added = [event for event in list_events(rows) if event.label not in searched]
         for index, row in enumerate(rows):
             if row.is_mark and not row.cells.get(CLASSES):
@@ -192,46 +228,95 @@ class SearchTable:
 
 
 def add_decisions(readings: Readings) -> Readings:
-    """Give each review its reviewer's decisions, and a warning if its search has changed."""
-    completed = {**readings}
+    """Give each review its decisions, its earlier rounds, and warnings of what was edited."""
+    reviews = []
     for file, reading in readings.items():
         if any(observation.review for observation in reading.observations):
             with suppress(PipelineError):  # The copy for training has no sidecar.
-                completed[file] = _add_decisions(SearchTable(file), reading)
+                reviews.append(SearchTable(file))
+    completed = {**readings}
+    for review in reviews:
+        continued = {old.path: review.has_all_of(old) for old in reviews if review.continues(old)}
+        completed[review.path] = _add_decisions(review, readings[review.path], continued)
     return completed
 
 
-def _add_decisions(review: SearchTable, reading: Annotations) -> Annotations:
+def _add_decisions(
+    review: SearchTable, reading: Annotations, continued: Mapping[Path, bool]
+) -> Annotations:
     search, observations = review.read_search(), []
     review.recover_proposed(search)
     for observation in reading.observations:
         recording = review.recordings.get(observation.video)
         if observation.review and recording and recording.proposed is not None:
-            decisions = [*review.read_corrections(observation.video).list_decisions()]
+            corrections = review.read_corrections(observation.video)
+            if former := review.classes - observation.scheme.behaviours:
+                corrections = corrections.follow_renaming(corrections.events, former, ())
+            decisions = [*corrections.list_decisions()]
             observation = observation._replace(
                 review=observation.review._replace(
                     is_blind=recording.is_blind,
                     earlier_models=recording.earlier_models,
                     decisions=decisions,
+                    continued=continued,
                 )
             )
         observations.append(observation)
-    remarks = [*reading.remarks, *review.report_outdated(search)]
+    remarks = [*reading.remarks, *review.report_outdated(search), *report_edits(review)]
     return reading._replace(observations=observations, remarks=remarks)
+
+
+def report_edits(review: SearchTable) -> Iterator[str]:
+    """Name the edits whose intent is unknown: deleting all of something, or renaming a class."""
+    removed, used, marks = list[str](), set[str](), list[Mark]()
+    for name in review.recordings:
+        proposed, events, progress = review.read_corrections(name)
+        used.update(event.label for event in events)
+        marks += progress.marks
+        if proposed and not events and not progress.marks:
+            removed.append(name)
+        elif not any(row.lists_subject for row in review.rows[name]):
+            animals = sorted({event.subject for event in proposed} - {""})
+            gone = without_names(animals, (event.subject for event in events))
+            removed += (f"{animal} in {name}" for animal in gone)
+    yield from (f"{review.path}: {text}" for text in on_removed(removed))
+
+    search = search_path(review.path, review.sidecar)
+    command = command_line(["motion", "label", search, "--table", review.path])
+    emptied = without_names(review.classes & review.sidecar.proposed_classes, used)
+    for label in sorted(review.classes):
+        if marks and not any(mark.covers(label) for mark in marks):
+            problem = (
+                f"no mark lists {label}. If it is new, mark time for it. If you merged or "
+                f"dropped it, keep it in {CLASSES} and ignore its zeros"
+            )
+        elif label in emptied:
+            problem = f"all events of {label} were removed"
+        else:
+            continue
+        yield (
+            f"{review.path}: {problem}. If you renamed it, do so in all columns of this table and "
+            f"of {search}, and run: {command}"
+        )
+
+    for name, digest in review.sidecar.earlier.items():
+        path = review.path.parent / name
+        if (
+            digest
+            and path != review.path
+            and path.is_file()
+            and digest_of(path.read_bytes()) != digest
+        ):
+            yield f"{path} was edited after {review.path} took it over, which lacks those edits"
 
 
 def report_changed_recordings(paths: Mapping[tuple[Path, str], Path]) -> Iterator[Assumption]:
     """Check the recordings that searches and reviews name; `paths` are by file and name."""
     for file in sorted({file for file, _ in paths}):
-        try:
-            sidecar = read_sidecar(file)
-        except DatasetError:  # The file's reader reports that.
-            continue
         text = (
             f"the recording has changed since the search, so its events in {file} may not fit it. "
             "Unless it was only converted, search it again"
         )
-        for name, recording in sidecar.recordings.items() if sidecar else ():
-            path = paths.get((file, name))
-            if path and recording.digest and digest_recording(path) != recording.digest:
+        for name, digest in read_digests(file).items():
+            if (path := paths.get((file, name))) and digest_recording(path) != digest:
                 yield Assumption("video", text, name)

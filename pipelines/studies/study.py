@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
-from itertools import chain, filterfalse
+from itertools import chain
 from os.path import realpath
 from pathlib import Path
 from typing import NamedTuple
@@ -18,7 +18,6 @@ from pipelines.annotations.event_files import STUDY_STEPS
 from pipelines.annotations.intervals import ALWAYS
 from pipelines.annotations.observation import Annotations, Observation, Readings, StudyRecording
 from pipelines.annotations.other_programs import UNNAMED, Unread
-from pipelines.annotations.review_table import review_path
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import Skipped
@@ -27,7 +26,7 @@ from pipelines.annotations.table_names import recording_name
 from pipelines.io.errors import ConfigError, did_you_mean, listed, warn_of_unused
 from pipelines.io.system import command_line
 from pipelines.studies.annotation_files import StudyFiles, read_files
-from pipelines.studies.precedence import keep_reviewed
+from pipelines.studies.precedence import drop_searches_with_review, keep_reviewed
 from pipelines.studies.search_tables import add_decisions, report_changed_recordings
 from pipelines.studies.study_recordings import combine_files, drop_lookalikes
 from pipelines.studies.study_videos import Matches, RecordingIndex, VideoMatcher
@@ -118,7 +117,7 @@ def _assemble(
     assumptions += report_changed_recordings(matches.paths)
 
     observations: Observations = _place_in_recordings(readings, matches, not source.dataset)
-    observations = _prefer_reviews(observations)
+    observations = drop_searches_with_review(observations)
     if source.dataset:
         observations = [*_drop_unreviewed(observations, assumptions)]
     for steps in STUDY_STEPS:
@@ -181,23 +180,6 @@ def _attach_search(reading: Annotations) -> Iterator[Observation]:
         yield observation
 
 
-def _prefer_reviews(observations: Observations) -> Observations:
-    """Drop the detections that have a review, even if a later search has written them again."""
-    reviews = {(part.file, part.video) for part in observations if part.review}
-    if not reviews:
-        return observations
-    reviewed_videos = {video for _, video in reviews}
-
-    def is_replaced(observation: Observation) -> bool:
-        if observation.review or observation.video not in reviewed_videos:
-            return False
-        return (
-            observation.is_unedited or (review_path(observation.file), observation.video) in reviews
-        )
-
-    return [*filterfalse(is_replaced, observations)]
-
-
 def _drop_unreviewed(
     observations: Observations, assumptions: list[Assumption]
 ) -> Iterator[Observation]:
@@ -210,7 +192,7 @@ def _drop_unreviewed(
             remedy = (
                 f"Review them: {command}" if observation.file.suffix == ".csv" else "Correct them"
             )
-            text = f"the unreviewed detections in {observation.file} are not trained on. {remedy}"
+            text = f"the unmarked detections in {observation.file} are not trained on. {remedy}"
             assumptions.append(Assumption("file", text, observation.video))
         else:
             yield observation

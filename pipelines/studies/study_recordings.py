@@ -2,13 +2,14 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import combinations, pairwise
 from pathlib import Path
 
 from pipelines.annotations.annotation_table import class_key, joined_names
 from pipelines.annotations.assumptions import Assumption
 from pipelines.annotations.event_files import STUDY_STEPS
-from pipelines.annotations.intervals import ALWAYS, shared, without
+from pipelines.annotations.intervals import ALWAYS, shared
 from pipelines.annotations.observation import (
     Observation,
     Origin,
@@ -21,10 +22,8 @@ from pipelines.annotations.study_steps import Observations
 from pipelines.annotations.table_names import recording_name
 from pipelines.annotations.timed_events import NOTHING, Event
 from pipelines.io.errors import RECORDING_ERRORS, listed
-from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.studies.coding_passes import name_passes
-from pipelines.studies.precedence import Rank, order_by_rank, rank
-from pipelines.studies.repeated_observations import remove_repeats
+from pipelines.studies.precedence import choose_observations
 from pipelines.studies.study_time import convert_frames
 
 
@@ -47,20 +46,13 @@ def combine_files(
         classes_by_file[observation.file] |= observation.behaviours
     recordings = {}
     for name, candidates in sorted(by_video.items()):
-        preferred = _prefer_table(order_by_rank(candidates), table)
-        preferred = _convert_to_one_unit(preferred, paths.get(name), assumptions)
-        (reconciled,) = reconcile([preferred], assumptions)
-        titles = {observation.title for observation in reconciled}
-        replaced = [
-            observation.title for observation in preferred if observation.title not in titles
-        ]
-        counted, superseded = remove_repeats(_drop_corrected(reconciled, classes_by_file))
-        files = {observation.file for observation in candidates}
-        unused_files = sorted(files.difference(observation.file for observation in counted))
-        recordings[name] = StudyRecording(
-            name, paths.get(name), counted, [*replaced, *superseded], unused_files
+        align = partial(_align, recording=paths.get(name), assumptions=assumptions)
+        counted, superseded, reasons = choose_observations(
+            candidates, classes_by_file, table, align
         )
-        assumptions += _report_repeats(recordings[name])
+        unused_files = sorted(reasons.keys() - {observation.file for observation in counted})
+        recordings[name] = StudyRecording(name, paths.get(name), counted, superseded, unused_files)
+        assumptions += _report_repeats(recordings[name], reasons)
     assumptions += _extend_passes([*recordings.values()], classes_by_file)
     assumptions += _report_other_folders(observations, paths)
     assumptions += _report_doubtful_bouts([*recordings.values()])
@@ -168,16 +160,10 @@ def _confine_classes(observations: Observations) -> Iterator[Observation]:
         )
 
 
-def _prefer_table(observations: Observations, table: Path) -> Observations:
-    """Return those of the study's own table, or else of any annotations.csv, or else all."""
-    of_table = [observation for observation in observations if observation.file == table]
-    of_usual_name = [
-        observation for observation in observations if observation.file.name == USUAL_TABLE
-    ]
-    preferred = of_table or of_usual_name or observations
-    is_by_model = all(part.is_detected and rank(part) < Rank.EDITED for part in preferred)
-    has_person = max(map(rank, observations)) >= Rank.EDITED
-    return observations if is_by_model and has_person else preferred
+def _align(
+    observations: Observations, recording: Path | None, assumptions: list[Assumption]
+) -> Observations:
+    return reconcile([_convert_to_one_unit(observations, recording, assumptions)], assumptions)[0]
 
 
 def _convert_to_one_unit(
@@ -196,42 +182,6 @@ def _convert_to_one_unit(
         return convert_frames(observations, recording, assumptions)
     except (*RECORDING_ERRORS, FileNotFoundError):
         return in_seconds
-
-
-def _drop_corrected(
-    observations: Observations, classes_by_file: Mapping[Path, set[str]]
-) -> list[Observation]:
-    """Drop detections that a preferred file corrects; otherwise deleted events would return.
-
-    >>> events = [Event(1, 2, "groom"), Event(5, 6, "rear")]
-    >>> detected = Observation("a.mp4", events, file=Path("events.csv"), is_predicted=True)
-    >>> corrected = Observation("a.mp4", events[:1], file=Path("a.boris"))
-    >>> classes = {detected.file: {"groom", "rear"}, corrected.file: {"groom"}}
-    >>> _drop_corrected([detected, corrected], classes) == [corrected]
-    True
-    """
-
-    def corrects(later: Observation, detected: Observation) -> bool:
-        # A review states its time, so `remove_repeats` replaces exactly that.
-        if later.file == detected.file or later.review or not detected.is_predicted:
-            return False
-        times = {event[:2] for event in detected.events}
-        if 2 * len(times & {event[:2] for event in later.events}) > len(times):
-            return not (later.is_complete and detected.is_complete)
-        later_classes = classes_by_file[later.file]
-        is_related = later_classes & classes_by_file[detected.file] or not later_classes
-        return bool(is_related) and not later.is_predicted
-
-    remaining = []
-    for index, observation in enumerate(observations):
-        corrections = [later for later in observations[index + 1 :] if corrects(later, observation)]
-        if not corrections:
-            remaining.append(observation)
-        elif observation.review:
-            corrected_time = observed_time(corrections, None, None)
-            if reviewed := without(observation.review.intervals, corrected_time):
-                remaining.append(observation.clipped(reviewed))
-    return remaining
 
 
 def _extend_passes(
@@ -345,11 +295,11 @@ def _report_unlabelled(recordings: Sequence[StudyRecording]) -> Iterator[Assumpt
     for label in sorted(labels - {NOTHING}):
         for recording in recordings:
             if not observed_time(recording.observations, None, label):
-                text = f"{label} is not labelled, so it is not counted as absent"
+                text = f"{label} was not observed, so it is not counted as absent"
                 yield Assumption("class", text, recording.name)
 
 
-def _report_repeats(recording: StudyRecording) -> Iterator[Assumption]:
+def _report_repeats(recording: StudyRecording, reasons: Mapping[Path, str]) -> Iterator[Assumption]:
     def report(text: str) -> Assumption:
         return Assumption("repeated coding", text, recording.name)
 
@@ -360,11 +310,7 @@ def _report_repeats(recording: StudyRecording) -> Iterator[Assumption]:
             f"{', '.join(recording.superseded)}. To choose yourself, remove one, or select by name "
             "in a budget or comparison"
         )
-    if recording.unused_files:
-        yield report(
-            f"{listed([*map(str, recording.unused_files)])} is not used, since {USUAL_TABLE}, a "
-            f"person's work or a newer file is preferred: {listed([*map(str, recording.files)])}"
-        )
+    yield from (report(f"{file} {reason}") for file, reason in sorted(reasons.items()))
     for first, second in combinations(recording.observations, 2):
         labels = first.coded_behaviours & second.coded_behaviours
         overlap = any(shared(first.observed(label), second.observed(label)) for label in labels)

@@ -118,7 +118,7 @@ def _limit_to_search(
         return observation
     text = (
         f"it lasts {duration.seconds:.0f} s, but only {observation.seconds:.0f} s were searched. "
-        "The rest counts only where it was reviewed; search it again"
+        "The rest counts only where it is marked; search it again"
     )
     assumptions.append(Assumption("time", text, duration.name))
     reviewed = observation.review.intervals if observation.review else []
@@ -138,7 +138,7 @@ def _report_partly_annotated(observation: Observation, duration: Duration) -> It
     rest = without(shared(observation.intervals, [(0.0, duration.seconds)]), annotated)
     if length_of(rest) > SLACK_SECONDS:
         text = (
-            "only a part is fully annotated, but budgets and comparisons count the rest as time "
+            "only a part is marked, but budgets and comparisons count the rest as time "
             f"without events. To leave it out, write {OBSERVED} in a column {STATUS} of the rows "
             f"with the label {NOTHING}"
         )

@@ -3,7 +3,7 @@
 A recording is a video or, without one, a track file. docs/marks.md has the order of the search.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from os.path import commonpath, isdir, isfile
@@ -137,6 +137,7 @@ class VideoMatcher:
             self._match_below_root(readings, unmatched, matches)
         if not self._is_confined:
             self._match_elsewhere(readings, matches)
+            _match_by_checksum(readings, matches)
             matches.paths = _unify_paths(readings, matches.paths)
         return matches
 
@@ -302,6 +303,24 @@ def _check_working_directory(file: Path, name: str, index: RecordingIndex, fit: 
     is_same_kind = is_track_file(written) == is_track_file(path)
     if not is_exact and is_same_kind and written.stat().st_size != path.stat().st_size:
         raise ambiguous_name(name, [written.as_posix(), path.as_posix()], file)
+
+
+def _match_by_checksum(readings: Readings, matches: Matches) -> None:
+    """Find a search's moved recordings where a later search has found the same content."""
+    unmatched = matches.list_unmatched(readings)
+    digests = {file: read_digests(file) for file in readings if unmatched and readings[file].search}
+    by_digest = defaultdict[str, dict[Path, Path]](dict)
+    for (file, name), path in matches.paths.items():
+        if digest := digests.get(file, {}).get(name):
+            by_digest[digest][locate(path)] = path
+    for file in digests:
+        counts = Counter(digests[file].values())
+        for name in sorted(unmatched.get(file, set()) & digests[file].keys()):
+            paths = [*by_digest[digests[file][name]].values()]
+            if len(paths) > 1 or counts[digests[file][name]] > 1:  # links to one video
+                paths = [path for path in paths if path.name == Path(name).name]
+            if len(paths) == 1:
+                matches.paths[file, name] = paths[0]
 
 
 def _unify_paths(readings: Readings, paths: Mapping[Mention, Path]) -> dict[Mention, Path]:

@@ -22,31 +22,35 @@ from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import relative
 from pipelines.studies.corrections import Corrections
-from pipelines.studies.earlier_reviews import ReviewedRecording, find_earlier
-from pipelines.studies.search_tables import Row, SearchTable, list_events
+from pipelines.studies.earlier_reviews import ReviewedRecording, find_earlier, pair_recordings
+from pipelines.studies.search_tables import Row, SearchTable, list_events, report_edits
+from pipelines.video.video_files import path_cell
 
 # A converted recording may be this much longer.
 TOLERANCE_SECONDS = 0.5
 
 
-def update_review(events: Path, path: Path, is_named: bool) -> list[str]:
+def update_review(
+    events: Path, path: Path, is_named: bool, moved_videos: Sequence[str] = ()
+) -> list[str]:
     """Bring the review at `path` up to date with a search; return messages on what changed.
 
     A review that `is_named` by the user takes nothing from other reviews, and may change its model.
     """
     search, messages = SearchTable(events), list[str]()
     if path.exists():
-        review = _read_review(search, path, is_named)
+        review = _read_review(search, path, is_named, moved_videos)
     else:
         is_default = path.resolve() == review_path(events).resolve()
         review = SearchTable(path, Sidecar([], [], {}, is_named=not is_default))
         review.table = Table([], [], search.table.form._replace(digest=""))
     outdated = review.list_outdated(search)
     added = [name for name in outdated if name not in review.recordings]
-    earlier = {} if is_named else find_earlier(search, added, messages)
-    for table in dict.fromkeys([review, *(recording.review for recording in earlier.values())]):
-        if table.recordings and table.identity != search.identity:
+    earlier = {} if is_named else find_earlier(search, added, moved_videos, messages)
+    for table in dict.fromkeys(recording.review for recording in earlier.values()):
+        if table.identity != search.identity:
             _adopt_renamed_classes(table)
+        messages += report_edits(table)
     names_by_message = defaultdict(list)
     for name in outdated:
         old = ReviewedRecording(review, name) if name in review.recordings else earlier.get(name)
@@ -61,12 +65,19 @@ def update_review(events: Path, path: Path, is_named: bool) -> list[str]:
     return messages + [f"{listed(names, 3)}: {text}" for text, names in names_by_message.items()]
 
 
-def _read_review(search: SearchTable, path: Path, is_named: bool) -> SearchTable:
+def _read_review(
+    search: SearchTable, path: Path, is_named: bool, moved_videos: Sequence[str]
+) -> SearchTable:
     if not EventFile(path).has_columns([STATUS]):
         raise ConfigError(
             f"{path}: expected the review of {search.path}, found another file; rename it"
         )
     review = SearchTable(path)
+    review.recover_proposed(review.read_search() or search)
+    if review.identity != search.identity:
+        _adopt_renamed_classes(review)
+    if review.recordings.keys() - search.recordings.keys():
+        _follow_moved(review, pair_recordings(review, search, moved_videos))
     if lacking := sorted(review.recordings.keys() - search.recordings.keys()):
         raise ConfigError(
             f"{path} is the review of another search than {search.path}, which lacks "
@@ -79,9 +90,23 @@ def _read_review(search: SearchTable, path: Path, is_named: bool) -> SearchTable
             "give that file. To take the new detections and keep your corrections, add it in "
             "--table"
         )
-    review.recover_proposed(review.read_search() or search)
     _check_renamed_classes(search, review)
     return review
+
+
+def _follow_moved(review: SearchTable, new_names: Mapping[str, str]) -> None:
+    """Give recordings the names that they have in the new search."""
+    moved = {old: new for old, new in new_names.items() if old != new}
+    if (review.recordings.keys() - moved.keys()) & {*moved.values()}:
+        return  # It would take the place of another reviewed recording.
+    parts = {
+        new: (review.recordings.pop(old), review.rows.pop(old, [])) for old, new in moved.items()
+    }
+    for name, (recording, rows) in parts.items():
+        review.recordings[name] = replace(recording, search_digest="")  # so that it is written
+        review.rows[name] += [
+            Row(event, {**cells, "video": path_cell(name)}) for event, cells in rows
+        ]
 
 
 def _adopt_renamed_classes(review: SearchTable) -> None:
@@ -101,13 +126,12 @@ def _adopt_renamed_classes(review: SearchTable) -> None:
 
 def _check_renamed_classes(search: SearchTable, review: SearchTable) -> None:
     """Refuse a merge that would give the checked events twice, or zeros for the former name."""
-    searched = {*review.sidecar.states, *review.sidecar.points}
-    if not (former := searched.intersection(search.former_classes)):
+    if not (former := review.classes.intersection(search.former_classes)):
         return
     for name in review.recordings:
         corrections = review.read_corrections(name)
         checked = {event.label for event in corrections.confirmed}
-        checked.update(*(mark.classes or () for mark in corrections.review.marks))
+        checked |= corrections.review.classes
         if labels := former & checked:
             raise ConfigError(
                 f"{review.path}: expected the classes of {search.path}, found "
@@ -155,6 +179,7 @@ def _merge_recording(
         proposed = {event for event in detections if event.start <= before.seconds}
         corrections = corrections._replace(proposed=proposed)
         message = f"where {search.path} differs, {review.path} is kept. Make your edits there"
+    message += _describe_lacking_classes(search, old.review)
     if has_grown:
         message += ". The recording is longer now: check that they still fit its beginning"
 
@@ -175,7 +200,7 @@ def _merge_recording(
         rows = _withdraw_marks(rows)
         pieces |= {event: [event] for event in detections if event.subject in new_subjects}
         new_names = listed(sorted(new_subjects))
-        message += f". Nobody has looked for {new_names} there, so mark the reviewed time again"
+        message += f". Nobody has looked for {new_names} there, so mark that time again"
     undecided = _list_undecided(search.rows[name], old_rows, pieces)
     spelling = {"video": old_rows[0].cells["video"] if old.review is review and old_rows else name}
     rows = [Row(event, {**cells, **spelling}) for event, cells in rows + undecided]
@@ -196,6 +221,15 @@ def _list_earlier_models(search: SearchTable, old: ReviewedRecording) -> tuple[s
     if record and record.identity != search.identity and old.has_corrections:
         return (*models, record.model)
     return models
+
+
+def _describe_lacking_classes(search: SearchTable, earlier: SearchTable) -> str:
+    if not (lacking := sorted(earlier.classes.difference(search.classes, search.former_classes))):
+        return ""
+    return (
+        f". This model lacks {listed(lacking)}, which now counts only in marked time. For a "
+        "separate review, give a new file in --table"
+    )
 
 
 def _restart_recording(
@@ -269,9 +303,9 @@ def _list_replaced_variables(old_rows: Sequence[Row], new_rows: Sequence[Row]) -
 
 
 def _record_earlier(review: SearchTable, earlier: SearchTable) -> None:
-    for name in earlier.sidecar.earlier:
+    for name, digest in earlier.sidecar.earlier.items():
         path = relative(earlier.path.parent / name, review.path.parent)
-        review.sidecar.earlier.setdefault(path, "")
+        review.sidecar.earlier.setdefault(path, digest)
     review.sidecar.earlier[relative(earlier.path, review.path.parent)] = earlier.table.form.digest
 
 

@@ -68,9 +68,9 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
         )
     if not any(recording.marked for recording in with_source):
         messages.append(
-            "No interval is fully annotated, so false positives can't be counted. If every event "
+            "No interval is marked, so false positives can't be counted. If every event "
             f"is annotated, add `fully_marked: true` below `root: {options.root}` in the YAML "
-            "file that `motion train` wrote. If only some intervals are fully annotated, add "
+            "file that `motion train` wrote. To mark only some intervals, add "
             f"rows for them with label {NOTHING} to your event table. With another format, put "
             "them into a table of their own, such as intervals.csv"
         )

@@ -317,7 +317,7 @@ def _report_pooled_animals(
     pairs = product(pooled, classes)
     gaps = [f"{name} in {path}" for path, name in pairs if tables[path].is_partly_observed(name)]
     remark = (
-        f"WARNING: not labelled for all animals at once: {listed(gaps, 3)}. Unlabelled animals "
+        f"WARNING: not observed for all animals at once: {listed(gaps, 3)}. Unobserved animals "
         "count as background. Label all on the same frames, or add tracks named after the subjects"
     )
     return [remark] if gaps else []

@@ -433,3 +433,107 @@ def test_a_class_that_the_next_model_lacks_is_observed_only_where_it_was_reviewe
     budget = time_budget("round2_reviewed.csv").query("label == 'groom'")
 
     assert budget.set_index("video")["observed"].to_dict() == {VIDEO: 8}
+
+
+def count_events(path):
+    return [*time_budget(path)[["label", "events"]].itertuples(index=False, name=None)]
+
+
+def test_models_of_different_behaviours_stay_apart():
+    attacks = searched(VIDEO, (1, 4, "attack", 0.9), (6, 7, "attack", 0.9))
+    write_search("social.csv", attacks, classes=["attack"], model="social")
+    correct()
+    assert count_events(".")[:3] == [("attack", 2), ("groom", 1), ("rear", 3)]
+
+    edit("social.csv", [(6, 7, "attack")], [(0, 20, "nothing", "reviewed")])
+    for name in "events", "social":
+        motion(f"label {name}.csv --into train")
+
+    assert count_events("social_reviewed.csv") == [("attack", 1)]
+    assert trained_on()[1] == sorted([*CORRECTED[1:], (1, 4, "attack")])
+
+
+@pytest.mark.parametrize("table", ["", "--table events_reviewed.csv"])
+def test_corrections_follow_a_moved_and_renamed_recording(table):
+    correct()
+    video = shutil.move(VIDEO, "monday.avi")
+    write_search("round2.csv", searched(video, (2, 3, "rear", 0.9)), model="retrained")
+
+    motion(f"label round2.csv {table}")
+
+    assert saved(REVIEW if table else "round2_reviewed.csv") == CORRECTED
+    assert {*time_budget(".")["video"]} == {video, "train/old.avi"}
+
+
+def test_another_link_to_a_video_is_another_recording():
+    correct()
+    write_search("round2.csv", searched(shutil.copy(VIDEO, "new/b.avi")), model="retrained")
+    open_review(Path("round2.csv"))
+
+    assert saved("round2_reviewed.csv") == []
+
+
+def test_a_moved_recording_of_release_09_is_named_and_can_be_continued(caplog, tmp_path_factory):
+    correct()
+    as_release_09()
+    video = Path(shutil.move(VIDEO, tmp_path_factory.mktemp("disk"))).as_posix()
+    search = write_search("round2.csv", searched(video), model="retrained")
+
+    open_review(search)
+    assert str(REVIEW) in caplog.text
+    open_review(search, [video], REVIEW)
+    assert saved() == CORRECTED
+
+
+def test_of_two_independent_reviews_none_is_guessed_to_be_the_earlier_round(caplog):
+    open_review(search_again())
+    correct()
+    edit("round2.csv", added=[(0, 20, "nothing", "reviewed")])
+
+    open_review(search_again("round3.csv", "third"))
+
+    assert saved("round3_reviewed.csv") == saved("round3.csv")
+    assert all(text in caplog.text for text in (str(REVIEW), "round2_reviewed.csv", "--table"))
+
+
+def test_a_later_round_counts_whatever_the_earlier_ones_name_and_age():
+    correct()
+    edit(search_again(), [(4, 5, "rear")])
+    for ending in "csv", "csv.observed.json":
+        shutil.copy(f"events_reviewed.{ending}", f"backup_reviewed.{ending}")
+
+    assert count_events(".")[:2] == count_events("round2_reviewed.csv")
+    open_review(search_again("round3.csv", "third"))
+    assert saved("round3_reviewed.csv") == saved("round2_reviewed.csv")
+
+
+@pytest.mark.parametrize("name", ["b.avi", "hen", "rear"])
+def test_what_is_deleted_from_a_review_is_named(name):
+    events = (1, 4, "groom", 0.9, "cock"), (6, 7, "rear", 0.9, "hen")
+    recordings = (searched(f"new/{v}.avi", *events, subjects=("cock", "hen")) for v in "ab")
+    edit(write_search(EVENTS, *recordings), added=[(0, 20, "nothing", "reviewed")])
+    REVIEW.write_text(re.sub(f".*{name}.*\n", "", REVIEW.read_text()))
+
+    assert name in str(time_budget(REVIEW).attrs["assumptions"])
+
+
+def test_an_animal_can_be_excluded_from_a_review():
+    events = (1, 4, "groom", 0.9, "cock"), (6, 7, "groom", 0.9, "hen")
+    open_review(write_search(EVENTS, searched(VIDEO, *events, subjects=("cock", "hen"))))
+    listing = pd.DataFrame([{"video": VIDEO, "label": "nothing", "subject": "cock"}])
+    pd.concat([pd.read_csv(REVIEW)[:1], listing]).to_csv(REVIEW, index=False)
+    edit(EVENTS, added=[(0, 8, "nothing", "reviewed")])
+
+    budget = time_budget(REVIEW)
+
+    assert budget[["subject", "reviewed"]].to_numpy().tolist() == [["cock", 8]] * 2
+    assert not budget.attrs["assumptions"]
+
+
+def test_a_class_that_is_renamed_in_the_review_alone_is_named_and_no_correction():
+    correct()
+    rename(REVIEW, "rear", "stand")
+
+    assert count_events(REVIEW) == [("groom", 1), ("stand", 3)]
+    assert count_decisions(REVIEW) == [4, 1, 1, 1, 1, 1]
+    assert "rear" in str(time_budget(REVIEW).attrs["assumptions"])

@@ -4,6 +4,7 @@ import csv
 import json
 import os
 from contextlib import ExitStack, chdir
+from copy import deepcopy
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -23,10 +24,11 @@ from pipelines import PipelineError, agreement, time_budget
 from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.settings.datasets import CsvOptions
 from tests import ledger
-from tests.ledger import ADDED, ANIMALS, DETECTABLE, SLOT_SECONDS, SLOTS, Scoring, cells
+from tests.ledger import ADDED, ANIMALS, DETECTABLE, SLOT_SECONDS, SLOTS, SOCIAL, Scoring, cells
 from tests.searches import SECONDS, motion, searched, write_search
 
 ANNOTATIONS, STATUS = Path("train/annotations.csv"), "review_status"
+CLASSES, BEHAVIOURS = "reviewed_classes", (*DETECTABLE, ADDED)
 OLD, NEW, MARKER = ("old1", "old2"), ("new1", "new2"), "lights"
 
 
@@ -35,7 +37,9 @@ def any_cell(videos, behaviours=DETECTABLE):
 
 
 DURATIONS, PEOPLE = st.sampled_from([2, 0, 3]), st.sampled_from(["first", "second"])
-DETECTIONS = st.dictionaries(any_cell(NEW), st.sampled_from([2, 3]), min_size=10, max_size=20)
+DETECTIONS = st.dictionaries(
+    any_cell(NEW, BEHAVIOURS), st.sampled_from([2, 3]), min_size=10, max_size=20
+)
 SOME_SLOTS = st.sets(st.sampled_from(SLOTS), min_size=1, max_size=2)
 
 
@@ -57,36 +61,32 @@ def write_rows(path, rows):
         writer.writerows(rows)
 
 
-def as_row(cell, duration):
-    start, end = cell.times(duration)
-    return {"start": start, "end": end, "label": cell.behaviour, "subject": cell.animal}
+def behaviour_of(label):
+    """A class is renamed by appending an x."""
+    return label.rstrip("x")
 
 
 def is_in(row, cell):
-    return (row["subject"], row["label"], float(row["start"]) // SLOT_SECONDS) == cell[1:]
-
-
-def edit_by_hand(path, cell, duration):
-    video = f"new/{cell.video}.csv"
-    rows = [row for row in read_rows(path) if not (row["video"] == video and is_in(row, cell))]
-    if duration:
-        rows.append({"video": video, **as_row(cell, duration)})
-    write_rows(path, rows)
+    slot = float(row["start"]) // SLOT_SECONDS
+    return (row["subject"], behaviour_of(row["label"]), slot) == cell[1:]
 
 
 class Session:
     """`motion label`, with the requests that its page would send."""
 
-    def __init__(self, arguments):
-        self.handlers = motion(f"label {arguments}")
+    def __init__(self, arguments, study):
+        self.handlers, self.study = motion(f"label {arguments}"), study
 
     def set_bout(self, cell, duration, status=""):
-        added = [as_row(cell, duration) | {"cells": {STATUS: status} if status else {}}]
+        added = [self.study.as_row(cell, duration) | {"cells": {STATUS: status} if status else {}}]
         self._edit(cell.video, lambda row: is_in(row, cell), added if duration else [])
 
-    def mark(self, video, slot, more_cells):
-        times = {"start": slot * SLOT_SECONDS, "end": (slot + 1) * SLOT_SECONDS}
-        self._edit(video, lambda row: False, [times | {"label": "nothing", "cells": more_cells}])
+    def mark(self, video, slot, behaviours, status=""):
+        """Replace the marks of a slot; without `behaviours`, unmark it."""
+        mark = {"start": slot * SLOT_SECONDS, "end": (slot + 1) * SLOT_SECONDS, "label": "nothing"}
+        classes = json.dumps(sorted(self.study.names[name] for name in behaviours))
+        added = [mark | {"cells": {STATUS: status, CLASSES: classes}}]
+        self._edit(video, lambda row: mark.items() <= row.items(), added if behaviours else [])
 
     def _edit(self, video, is_removed, added):
         recordings = self.handlers["GET recordings"]().json
@@ -96,14 +96,15 @@ class Session:
 
 
 def read_budget(path):
-    table = time_budget(path).query("bin == 0")
-    return {
+    table = time_budget(path).query("bin == 0 and label != @MARKER")
+    rows = {
         (Path(row.video).stem, row.subject, row.label): [
             round(getattr(row, name, 0), 2) for name in ("events", "total", "observed", "reviewed")
         ]
         for row in table.itertuples()
-        if row.label != MARKER
     }
+    assert len(rows) == len(table)
+    return rows
 
 
 def covers(spans, slot):
@@ -118,31 +119,51 @@ class Study(RuleBasedStateMachine):
         self.folder.enter_context(chdir(self.folder.enter_context(TemporaryDirectory())))
         for speed, video in enumerate(OLD + NEW, start=1):
             write_tracks(Path("train" if video in OLD else "new", f"{video}.csv"), speed)
-        self.annotations, self.in_training, self.partly_observed = Scoring(), Scoring(), set()
-        self.reviews, self.review_paths = {"first": Scoring(), "second": Scoring()}, {}
-        self.round, self.videos = 0, NEW[:1]
+        self.annotations, self.partly_observed = Scoring(), set()
+        # Two people review the rounds of one model, and a third reviews another model.
+        self.reviews = {"first": Scoring(), "second": Scoring(), "social": Scoring()}
+        self.review_paths, self.in_training = {}, {}
+        self.budgets = {}
+        self.round, self.videos, self.video_folder = 0, NEW[:1], Path("new")
+        self.names = {name: name for name in (*BEHAVIOURS, SOCIAL)}
 
     def teardown(self):
         self.folder.close()
 
+    def as_row(self, cell, duration):
+        start, end = cell.times(duration)
+        return {
+            "start": start,
+            "end": end,
+            "label": self.names[cell.behaviour],
+            "subject": cell.animal,
+        }
+
     @initialize(detections=DETECTIONS)
     def begin(self, detections):
-        """The first slot, which is never edited, shows each animal and behaviour."""
+        """The first slot, whose bouts stay, shows each animal and behaviour."""
         self.annotations.marked = cells(OLD, slots=[0])
         self.annotations.bouts = dict.fromkeys(sorted(self.annotations.marked), 2)
-        rows = [{"video": f"{c.video}.csv", **as_row(c, 2)} for c in self.annotations.bouts]
-        mark = {"start": 0, "end": SLOT_SECONDS, "label": "nothing"}
+        rows = [{"video": f"{c.video}.csv", **self.as_row(c, 2)} for c in self.annotations.bouts]
+        mark = {
+            "start": 0,
+            "end": SLOT_SECONDS,
+            "label": "nothing",
+            CLASSES: json.dumps(DETECTABLE),
+        }
         write_rows(ANNOTATIONS, rows + [{"video": f"{video}.csv", **mark} for video in OLD])
-        self._start_round(detections)
+        self._start_round(detections, DETECTABLE)
+        self._mark("first", NEW[0], [1])
 
-    @rule(cell=any_cell(OLD).filter(lambda cell: cell.slot), duration=DURATIONS)
+    @rule(cell=any_cell(OLD, BEHAVIOURS).filter(lambda cell: cell.slot), duration=DURATIONS)
     def annotate(self, cell, duration):
-        session = Session("train")
+        session = Session("train", self)
         session.set_bout(cell, duration)
         self.annotations.set_bout(cell, duration)
-        if cell not in self.annotations.marked:
-            session.mark(cell.video, cell.slot, {})
-            self.annotations.marked |= cells([cell.video], slots=[cell.slot])
+        if cell._replace(behaviour="groom") not in self.annotations.marked:
+            offered = {cell.behaviour for cell in self.annotations.bouts}
+            session.mark(cell.video, cell.slot, offered)
+            self.annotations.marked |= cells([cell.video], offered, [cell.slot])
 
     @rule(video=st.sampled_from(OLD))
     def count_only_the_annotated_part(self, video):
@@ -155,26 +176,55 @@ class Study(RuleBasedStateMachine):
 
     @rule(video=st.sampled_from(OLD))
     def add_a_marker_and_an_unlabelled_recording(self, video):
-        marker = {"video": f"{video}.csv", "start": 0.5, "end": 0.5, "label": MARKER}
+        marker = {"video": f"{video}.csv", "start": 19.5, "end": 19.5, "label": MARKER}
         write_rows(ANNOTATIONS, [*read_rows(ANNOTATIONS), marker])
         write_tracks(Path("train/unlabelled.csv"), 9)
 
-    @rule(detections=DETECTIONS)
-    def search_with_another_model(self, detections):
-        self._start_round(detections)
-        self._resume_reviews()
+    @rule(detections=DETECTIONS, lacking=st.sets(st.sampled_from(BEHAVIOURS[1:]), max_size=2))
+    def search_with_another_model(self, detections, lacking):
+        self._start_round(detections, [name for name in BEHAVIOURS if name not in lacking])
 
-    @precondition(lambda self: self.videos != NEW)
+    @rule(detections=DETECTIONS)
+    def move_the_recordings_and_search_again(self, detections):
+        self.video_folder = self.video_folder.rename(f"disk{self.round}")
+        ANNOTATIONS.touch()  # Unlike separate commands, this process caches the training data.
+        if "social" in self.review_paths:
+            self._search_for_attacks()
+        self._start_round(detections, self.behaviours)
+        self._update_the_training()
+
+    @precondition(lambda self: self.videos != NEW and not self.is_search_edited)
     @rule()
     def search_more_recordings(self):
         self.videos = NEW
-        self._write_search()
-
-    @rule(cell=any_cell(NEW[:1]), duration=DURATIONS)
-    def edit_the_search_by_hand(self, cell, duration):
-        edit_by_hand(self.search_path, cell, duration)
-        self.detections.set_bout(cell, duration)
+        self._write_search(self.search_path, *self._describe_search("first"))
         self._resume_reviews()
+
+    @rule(slots=SOME_SLOTS, cell=any_cell(NEW[:1], [SOCIAL]))
+    def review_a_model_of_other_behaviours(self, slots, cell):
+        self._search_for_attacks()
+        self._open_review("social").set_bout(cell, 0)
+        self.reviews["social"].set_bout(cell, 0)
+        self._mark("social", NEW[0], slots)
+        self._add_to_the_training("social")
+
+    @rule(data=st.data(), duration=DURATIONS)
+    def edit_the_search_by_hand(self, data, duration):
+        cell = data.draw(any_cell(NEW[:1], self.behaviours).filter(lambda cell: cell.slot))
+        self._edit_by_hand(self.search_path, cell, duration)
+        self.detections.set_bout(cell, duration)
+        self.is_search_edited = True
+        self._resume_reviews()
+
+    @rule(data=st.data())
+    def rename_a_class(self, data):
+        behaviour = data.draw(st.sampled_from(self.behaviours))
+        former = self.names[behaviour]
+        for path in (ANNOTATIONS, self.search_path, *self.review_paths.values()):
+            path.write_bytes(path.read_bytes().replace(former.encode(), f"{former}x".encode()))
+        self.names[behaviour], self.is_search_edited = f"{former}x", True
+        self._resume_reviews()
+        self._update_the_training()
 
     @rule(person=PEOPLE, data=st.data())
     def correct(self, person, data):
@@ -187,114 +237,187 @@ class Study(RuleBasedStateMachine):
     @rule(person=PEOPLE, cell=any_cell(NEW[:1]), duration=DURATIONS)
     def edit_a_review_by_hand(self, person, cell, duration):
         self._open_review(person)
-        edit_by_hand(self.review_paths[person], cell, duration)
+        self._edit_by_hand(self.review_paths[person], cell, duration)
         self.reviews[person].set_bout(cell, duration)
 
     @rule(data=st.data())
-    def mark_as_reviewed(self, data):
+    def mark(self, data):
         video = data.draw(st.sampled_from(self.videos))
-        for person in self.reviews:
-            self._mark(self._open_review(person), person, video, data.draw(SOME_SLOTS))
+        for person in ("first", "second"):
+            self._mark(person, video, data.draw(SOME_SLOTS))
 
-    @rule(person=PEOPLE, data=st.data())
-    def add_a_behaviour(self, person, data):
-        session, cell = self._open_review(person), data.draw(any_cell(self.videos, [ADDED]))
-        session.set_bout(cell, 2, "added")
+    @rule(person=PEOPLE, slots=SOME_SLOTS)
+    def unmark(self, person, slots):
+        session = self._open_review(person)
+        for slot in slots:
+            session.mark(NEW[0], slot, ())
+        self.reviews[person].marked -= cells(NEW[:1], BEHAVIOURS, slots)
+        self._update_the_training()
+
+    @rule(person=PEOPLE, data=st.data(), slots=st.sets(st.sampled_from(SLOTS), max_size=2))
+    def add_a_class(self, person, data, slots):
+        cell = data.draw(any_cell(self.videos, [ADDED]))
+        self._open_review(person).set_bout(cell, 2, "added")
         self.reviews[person].set_bout(cell, 2, is_checked=True)
-        self._mark(session, person, cell.video, [cell.slot])
+        self._mark(person, cell.video, slots)
+
+    @rule(person=PEOPLE, behaviour=st.sampled_from([ADDED, "rear"]))
+    def remove_a_class(self, person, behaviour):
+        self._open_review(person)
+        path, name = self.review_paths[person], self.names[behaviour]
+        rows = [row for row in read_rows(path) if row["label"] != name]
+        for row in rows:
+            if row.get(CLASSES):
+                row[CLASSES] = json.dumps(sorted({*json.loads(row[CLASSES])} - {name}))
+        write_rows(path, rows)
+        self.reviews[person].remove_class(behaviour)
 
     @rule(slots=SOME_SLOTS)
     def review_and_add_to_the_training(self, slots):
-        self._mark(self._open_review("first"), "first", self.videos[-1], slots)
-        motion(f"label {self.search_path} --into train")
-        review = self.reviews["first"]
-        self.in_training.marked = {*review.marked}
-        self.in_training.bouts = {c: review.bouts[c] for c in review.marked & review.bouts.keys()}
+        self._mark("first", self.videos[-1], slots)
+        self._add_to_the_training("first")
 
     @invariant()
     def budgets_of_reviews_agree(self):
         for person, path in self.review_paths.items():
             review = self.reviews[person]
             observed = review.searched | review.marked
-            assert read_budget(path) == ledger.budget(review.bouts, observed, review.marked)
+            assert self._read_budget(path) == self._budget(review.bouts, observed, review.marked)
+
+    @invariant()
+    def the_folder_of_all_rounds_has_the_latest_of_each_model(self):
+        rows = self._read_budget(Path("searches"))
+        for review in self.reviews["first"], self.reviews["social"]:
+            expected = self._budget(review.bouts, review.searched, review.marked)
+            assert {key: rows.get(key) for key in expected} == expected
 
     @invariant()
     def the_budget_of_the_training_folder_agrees(self):
-        observed = cells({*OLD} - self.partly_observed) | self.annotations.marked
-        observed |= self.in_training.marked
-        bouts = self.annotations.bouts | self.in_training.bouts
-        reviewed = observed if self.in_training.marked else ()
-        assert read_budget("train") == ledger.budget(bouts, observed, reviewed)
+        bouts, marked = self._list_training_data()
+        observed = cells({*OLD} - self.partly_observed) | marked
+        reviewed = observed if self.in_training else ()
+        assert self._read_budget(Path("train")) == self._budget(bouts, observed, reviewed)
 
-    @precondition(lambda self: len(self.review_paths) == 2)
+    @precondition(lambda self: "second" in self.review_paths)
     @invariant()
-    def agreement_counts_what_both_reviewed(self):
-        first, second = self.reviews.values()
+    def agreement_counts_what_both_marked(self):
+        first, second = self.reviews["first"], self.reviews["second"]
         paths = self.review_paths["first"], self.review_paths["second"]
         if not (common := first.marked & second.marked):
             with pytest.raises(PipelineError):
                 agreement(*paths)
+        if common.isdisjoint(first.bouts | second.bouts):
             return
         table = agreement(*paths)
         slots = {(cell.video, cell.animal, cell.slot) for cell in common}
         assert table.attrs["seconds"] == pytest.approx(len(slots) * SLOT_SECONDS)
-        for behaviour in (*DETECTABLE, ADDED):
+        for behaviour in BEHAVIOURS:
             compared = {cell for cell in common if cell.behaviour == behaviour}
             if (kappa := ledger.kappa(first.bouts, second.bouts, compared)) is not None:
-                row = table.set_index("label").loc[behaviour]
+                row = table.set_index("label").loc[self.names[behaviour]]
                 assert row.kappa == pytest.approx(kappa, abs=1e-3)
                 assert row.matched == len(compared & first.bouts.keys() & second.bouts.keys())
 
     @invariant()
     def the_training_data_agree(self):
-        expected = self.annotations.bouts | self.in_training.bouts
-        events, marked = [], set()
+        bouts, expected_marks = self._list_training_data()
+        events, marked, behaviours = [], set(), {cell.behaviour for cell in bouts}
         for recording in annotated_recordings(CsvOptions(root="train")):
             video = Path(recording.path).stem
             events += [(video, *event) for event in recording.events if event.label != MARKER]
-            for cell in cells([video], {cell.behaviour for cell in expected}):
+            for cell in cells([video], behaviours):
                 observed = recording.observed_spans(cell.animal, SECONDS)
-                gaps = recording.unobserved_spans(cell.animal, SECONDS).get(cell.behaviour, ())
+                unobserved = recording.unobserved_spans(cell.animal, SECONDS)
+                gaps = unobserved.get(self.names[cell.behaviour], ())
                 is_observed = covers(observed, cell.slot) and not covers(gaps, cell.slot)
                 if is_observed and covers(recording.marked, cell.slot):
                     marked.add(cell)
         assert sorted(events) == sorted(
-            (cell.video, *as_row(cell, duration).values()) for cell, duration in expected.items()
+            (cell.video, *self.as_row(cell, duration).values()) for cell, duration in bouts.items()
         )
-        assert marked == self.annotations.marked | self.in_training.marked
+        assert marked == {cell for cell in expected_marks if cell.behaviour in behaviours}
 
-    def _start_round(self, detections):
-        self.round += 1
-        self.search_path, self.detections = Path(f"round{self.round}.csv"), Scoring()
-        self.detections.bouts = dict.fromkeys(cells(NEW, DETECTABLE[:1], [0]), 2) | detections
-        self._write_search()
+    def _read_budget(self, path):
+        """Read it again only if a file has changed, since most steps change few."""
+        files = path.glob("*.csv*") if path.is_dir() else path.parent.glob(f"{path.name}*")
+        key = path, self.video_folder, *(file.read_bytes() for file in sorted(files))
+        if key not in self.budgets:
+            self.budgets[key] = read_budget(path)
+        return self.budgets[key]
 
-    def _write_search(self):
+    def _budget(self, *scoring):
+        rows = ledger.budget(*scoring)
+        return {(*key[:2], self.names[key[2]]): values for key, values in rows.items()}
+
+    def _list_training_data(self):
+        parts = self.annotations, *self.in_training.values()
+        bouts = {cell: part.bouts[cell] for part in parts for cell in part.marked & {*part.bouts}}
+        return bouts, set().union(*(part.marked for part in parts))
+
+    def _add_to_the_training(self, person):
+        motion(f"label {self.review_paths[person]} --into train")
+        self.in_training[person] = deepcopy(self.reviews[person])
+        if not self.reviews[person].marked:
+            del self.in_training[person]
+
+    def _update_the_training(self):
+        for person in [*self.in_training]:
+            self._add_to_the_training(person)
+
+    def _edit_by_hand(self, path, cell, duration):
+        video = f"{self.video_folder}/{cell.video}.csv"
+        rows = [row for row in read_rows(path) if not (row["video"] == video and is_in(row, cell))]
+        if duration:
+            rows.append({"video": video, **self.as_row(cell, duration)})
+        write_rows(path, rows)
+
+    def _start_round(self, detections, behaviours):
+        self.round, self.behaviours, self.is_search_edited = self.round + 1, behaviours, False
+        self.search_path, self.detections = Path(f"searches/round{self.round}.csv"), Scoring()
+        for cell, duration in (dict.fromkeys(cells(NEW, behaviours, [0]), 2) | detections).items():
+            self.detections.set_bout(cell, duration * (cell.behaviour in behaviours))
+        self._write_search(self.search_path, *self._describe_search("first"))
+        self._resume_reviews()
+
+    def _search_for_attacks(self):
+        self._write_search("searches/social.csv", *self._describe_search("social"))
+
+    def _describe_search(self, person):
+        if person == "social":
+            return "social", NEW[:1], [SOCIAL], dict.fromkeys(cells(NEW, [SOCIAL], [0, 2]), 2)
+        return f"model{self.round}", self.videos, self.behaviours, self.detections.bouts
+
+    def _write_search(self, path, model, videos, behaviours, bouts):
         events = {video: [] for video in NEW}
-        for cell, duration in sorted(self.detections.bouts.items()):
-            events[cell.video].append((*cell.times(duration), cell.behaviour, 0.9, cell.animal))
+        for cell, duration in sorted(bouts.items()):
+            label = self.names[cell.behaviour]
+            events[cell.video].append((*cell.times(duration), label, 0.9, cell.animal))
         recordings = [
-            searched(f"new/{video}.csv", *events[video], subjects=ANIMALS) for video in self.videos
+            searched(f"{self.video_folder}/{video}.csv", *events[video], subjects=ANIMALS)
+            for video in videos
         ]
-        write_search(self.search_path, *recordings, model=f"model{self.round}")
+        write_search(path, *recordings, classes=[*map(self.names.get, behaviours)], model=model)
 
     def _open_review(self, person):
-        self.reviews[person].take_search(self.videos, self.detections.bouts)
+        model, videos, behaviours, bouts = self._describe_search(person)
+        version = model, self.video_folder, [*map(self.names.get, behaviours)]
+        self.reviews[person].take_search(version, videos, behaviours, bouts)
         if person == "second":
             self.review_paths[person] = Path("second.csv")
-            return Session(f"{self.search_path} --table second.csv")
-        self.review_paths[person] = Path(f"round{self.round}_reviewed.csv")
-        return Session(self.search_path)
+            return Session(f"{self.search_path} --table second.csv", self)
+        search = Path("searches/social.csv") if person == "social" else self.search_path
+        self.review_paths[person] = search.with_stem(f"{search.stem}_reviewed")
+        return Session(search, self)
 
     def _resume_reviews(self):
         for person in self.review_paths:
             self._open_review(person)
 
-    def _mark(self, session, person, video, slots):
-        review = self.reviews[person]
-        offered = sorted({*DETECTABLE, *(cell.behaviour for cell in review.bouts)})
+    def _mark(self, person, video, slots):
+        session, review = self._open_review(person), self.reviews[person]
+        offered = {cell.behaviour for cell in (*review.searched, *review.bouts, *review.marked)}
         for slot in sorted(slots):
-            session.mark(video, slot, {STATUS: "reviewed", "reviewed_classes": json.dumps(offered)})
+            session.mark(video, slot, offered, "reviewed")
         review.marked |= cells([video], offered, slots)
 
 
@@ -302,5 +425,7 @@ class Study(RuleBasedStateMachine):
 @pytest.mark.parametrize("number", os.environ.get("LEDGER_SEEDS", "0").split())
 def test_a_study_agrees_with_its_ledger(number):
     # Shrinking would take many minutes.
-    limits = settings(max_examples=10, stateful_step_count=16, phases=[Phase.generate])
+    limits = settings(
+        max_examples=8, stateful_step_count=16, phases=[Phase.generate], report_multiple_bugs=False
+    )
     run_state_machine_as_test(seed(int(number))(Study), settings=limits)

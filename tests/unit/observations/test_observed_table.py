@@ -390,3 +390,25 @@ def test_marks_that_list_all_classes_change_no_training_data():
         return trained_on()
 
     assert read('"[""dig"",""groom""]"') == read("")
+
+
+def test_a_trial_without_a_subject_gets_none_of_the_named_animals():
+    header = "Observation id,Media file,Total length,FPS,"
+    header += "Subject,Behavior,Behavior type,Start (s),Stop (s)"
+    rows = [f"a,a.avi,20,10,{bird},feed,STATE,5,9" for bird in "xy"]
+    write("export.csv", *rows, "b,b.avi,20,10,No focal subject,feed,STATE,5,9", header=header)
+
+    assert budget("export.csv", "feed", "subject") == [
+        ("a.avi", "x"),
+        ("a.avi", "y"),
+        ("b.avi", ""),
+    ]
+
+
+def test_a_constant_column_beside_poses_is_a_behaviour_if_it_varies_elsewhere():
+    for name, length in ("always", 40), ("half", 20):
+        rows = (f"{n},{n + 0.5},{n + 9.5},{int(n < length)},1" for n in range(40))
+        write(f"poses/{name}.csv", *rows, header="frame,nose_x,nose_y,sniff,male")
+    write("poses/track_settings.csv", ",10", header="video,fps")
+
+    assert time_budget("poses")["total"].tolist() == [4, 2]

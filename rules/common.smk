@@ -72,6 +72,7 @@ with stopping():
         ROOT / "workflow/tables",
         workflow.is_main_process,
         configuration.files,
+        configuration.files_by_key,
     )
     patterns = wildcard_patterns(plan.tables, plan.settings.targets, plan.own_tables)
     planned = Rules(plan, workflow, checkpoints)

@@ -1,7 +1,8 @@
-"""`motion make` builds results with Snakemake, `runs` lists them, and `clean` removes some."""
+"""`motion make` builds results; `settings`, `runs` and `clean` preview, list and remove them."""
 
 import argparse
 import sys
+from pathlib import Path
 
 from pipelines.cli.arguments import print_line
 from pipelines.runner.launch import run_here
@@ -38,6 +39,22 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     runs.add_argument(
         "methods", nargs="*", metavar="METHOD", help="such as motionfit; default: all"
     )
+    settings = commands.add_parser("settings", help="list a row's settings and their sources")
+    settings.set_defaults(command=_settings)
+    settings.add_argument("table", type=Path, metavar="TARGET_TABLE", help="such as ucf101_table5")
+    settings.add_argument("row", metavar="ROW", help="such as motionfit")
+    settings.add_argument(
+        "options",
+        nargs=argparse.REMAINDER,
+        help="--configfile, --config and --workflow-profile, as for `motion make`",
+    )
+
+
+def _settings(args: argparse.Namespace) -> None:
+    from pipelines.runner.show_settings import list_settings
+
+    for line in list_settings(args.table.stem, args.row, args.options):
+        print_line(line)
 
 
 def _runs(args: argparse.Namespace) -> None:

@@ -4,13 +4,15 @@ import msgspec
 
 from pipelines.data.manifest import shard_of
 from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.plan.datasets import blaming
 from pipelines.plan.evaluation import CLIPS, retrieve
+from pipelines.plan.finished_tables import frozen_initial_model, with_finished
 from pipelines.plan.flow import clip_stores, flow_of_edges, weights_digest
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained, recipe_of
 from pipelines.plan.runs import check_target, declared, runs, unavailable
 from pipelines.plan.stage import Stage
-from pipelines.plan.table_rows import definition, pretrained_row
+from pipelines.plan.table_rows import definition, row_target
 from pipelines.settings.methods import ROWS_WITHOUT_NETWORK
 
 
@@ -44,11 +46,12 @@ def draw_classes(plan: Plan, target: str, row: str) -> Stage:
 def draw_clusters(
     plan: Plan, preset: str, recipe: str, source: str, seed: int, num_clusters: str
 ) -> Stage:
+    frozen = frozen_initial_model(plan, preset, recipe, source, seed)
     preset, method = _recipe(plan, preset, recipe)
     settings = {"num_clusters": int(num_clusters), "seed": seed}
     return Stage(
         plan.sections(preset, CLIPS) | settings | {"title": f"{recipe}, pretrained on {source}"},
-        model=pretrained(plan, preset, method, source, seed),
+        model=frozen or pretrained(plan, preset, method, source, seed),
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb"], CLIPS),
     )
 
@@ -69,10 +72,25 @@ def draw_claims(plan: Plan, target: str, table: str) -> Stage:
 
 
 def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str) -> Stage:
+    """Plot Grad-CAM of two methods with a protocol, or of two rows if `protocol` is a table."""
+    protocols = plan.settings.presets.layered(plan.preset(target)).protocols
+    is_table = protocol in plan.all_tables and protocol not in protocols
+    shown, presets = [], []
     for name in (row, other):
-        _check_row(plan, target, name, ROWS_WITHOUT_NETWORK)
-    variant = plan.changed_target(target, {}, protocol)
-    shown, preset = [runs(plan, variant, [name])[0] for name in (row, other)], plan.preset(variant)
+        if is_table:
+            variant, method = row_target(plan, f"{target}_{protocol}", name)
+        else:
+            variant, method = plan.changed_target(target, {}, protocol), name
+        _check_row(plan, variant if is_table else target, method, ROWS_WITHOUT_NETWORK)
+        run = runs(plan, variant, [method])[0]
+        shown.append(with_finished(plan, run, (f"{target}_{protocol}", name)))
+        presets.append(plan.preset(variant))
+    preset = presets[0]
+    if plan.setting(preset, CLIPS) != plan.setting(presets[1], CLIPS):
+        raise ConfigError(
+            f"{protocol}: expected rows with the same {CLIPS}, but those of {row} and {other} "
+            "differ; choose other rows"
+        )
     title = f"{target}, {protocol}: where networks see what they predict"
     return Stage(
         plan.sections(preset, CLIPS) | {"names": [row, other], "title": title},
@@ -84,6 +102,7 @@ def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str)
 
 def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> Stage:
     """Plot Grad-CAM of the pseudo-motion task, which only MoSI recipes have."""
+    frozen = frozen_initial_model(plan, preset, recipe, source, seed)
     preset, method = _recipe(plan, preset, recipe)
     recipes = plan.setting(preset, "pretraining")
     of_mosi = [name for name, values in recipes.items() if values["objective"] == "mosi"]
@@ -93,7 +112,7 @@ def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -
     return Stage(
         plan.sections(preset, "clips", f"{motion}.granularity", f"{motion}.axes")
         | {"title": f"{recipe}, pretrained on {source}, not fine-tuned"},
-        model=pretrained(plan, preset, method, source, seed),
+        model=frozen or pretrained(plan, preset, method, source, seed),
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb", "flow"], "clips"),
     )
 
@@ -101,7 +120,9 @@ def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -
 def _recipe(plan: Plan, preset: str, recipe: str) -> tuple[str, str]:
     """Validate a preset and recipe, or look them up if given a table and one of its rows."""
     if preset not in (*plan.settings.presets, *plan.settings.presets.errors):
-        preset, recipe = pretrained_row(plan, preset, recipe)
+        with blaming(f"{preset} is none of the presets {', '.join(plan.settings.presets)}"):
+            target, recipe = row_target(plan, preset, recipe)
+        preset = plan.preset(target)
     recipe_of(plan, preset, recipe)
     return preset, recipe
 

@@ -11,13 +11,10 @@ from pipelines.settings.clips import ClipConfig
 from pipelines.settings.config_file import read_config_file
 from pipelines.settings.sections import Section, at_path, is_known, merged
 from pipelines.settings.training import FinetuningRecipe
+from pipelines.settings.usage import FLOW_KEYS, RGB_KEYS
 
 # These differ only in the stem's temporal stride, which weights don't record but their layout does.
 R50_BY_LAYOUT = {"slowfast": "slow-r50", "modist": "modist-r50"}
-RGB_KEYS, FLOW_KEYS = (
-    ("rgb_mean", "rgb_std", "colour_jitter"),
-    ("flow_scale_px", "standardise_flow"),
-)
 
 
 def backbone_from(plan: Plan, backbone: str, initial_model: str) -> str:
@@ -59,8 +56,7 @@ def _unread(stage: Stage, built_in_clips: Section) -> Section:
 
 
 def _built_in_clips(plan: Plan, preset: str) -> Section:
-    root = plan.settings.presets.root_of(preset)
-    chain = *reversed(plan.settings.bases_of(root)), root
+    chain = plan.settings.presets.layered(preset).chain[::-1]
     return _merged_clips(project_folder() / "workflow/presets", chain)
 
 

@@ -13,7 +13,9 @@ from pipelines.plan.job import Job
 from pipelines.plan.own_tables import own_tables
 from pipelines.plan.stage import Stages
 from pipelines.settings.checks import converted
+from pipelines.settings.layers import Change
 from pipelines.settings.load import Settings
+from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section, as_given, at_path, canonical
 from pipelines.settings.training import LabelsConfig, ScheduleConfig
 from pipelines.tables.definition import yaml_files
@@ -42,6 +44,7 @@ class Plan:
         tables: Path,
         is_main_process: bool = True,
         config_files: Iterable[str | Path] = (),
+        files_by_key: Mapping[str, str] | None = None,
     ) -> None:
         self.settings = settings
         self.tables_folder = tables
@@ -52,6 +55,8 @@ class Plan:
         self.datasets = Datasets(settings, is_main_process)
         self.stages = Stages()
         self.missing_rows: dict[str, dict[str, None]] = {}  # Unmeasurable, by "table: reason".
+        self.rows: dict[str, RowSettings] = {}  # The rows that are measured, by "result/row".
+        self._files_by_key = files_by_key or {}
         self._warned_schedules: set[ScheduleConfig] = set()
 
     @property
@@ -74,7 +79,17 @@ class Plan:
         return splits or [*self.datasets.splits(self.dataset(target))]
 
     def is_based_on(self, target: str, preset: str) -> bool:
-        return preset in (self.preset(target), *self.settings.bases_of(self.preset(target)))
+        return preset in self.settings.presets.layered(self.preset(target)).chain
+
+    def file_of(self, change: Change) -> str:
+        """Return the file or option in which a value was written."""
+        return self._files_by_key.get(f"{change.source}.{change.key}", change.source)
+
+    def add_row(self, name: str, target: str, method: str) -> None:
+        """Record that a method is measured with a target's own preset."""
+        presets = self.settings.presets
+        variant = presets.variant_of(self.preset(target))
+        self.rows[name] = RowSettings(presets, variant, method, "test")
 
     def root(self, dataset: str) -> str:
         return str(self.settings.datasets[dataset]["root"])
@@ -115,20 +130,14 @@ class Plan:
                 f"{late_drops}. Set `drops` together with `length`."
             )
 
-    def changed_target(
-        self,
-        target: str,
-        changes: Mapping[str, Any],
-        protocol: str = "",
-        source: Sequence[str] | None = None,
-        base: str = "",
-    ) -> str:
-        """Define a variant of a target for this process, such as a table row; return its name.
+    def changed_target(self, target: str, changes: Mapping[str, Any], protocol: str = "") -> str:
+        """Define a variant of a target with overrides of its preset, and return its name."""
+        preset = self.settings.presets.variant(self.preset(target), changes, protocol)
+        return self.target_with(target, preset)
 
-        `changes` and `protocol` apply to the preset `base`, by default the target's.
-        """
+    def target_with(self, target: str, preset: str, source: Sequence[str] | None = None) -> str:
+        """Define a variant of a target for this process, such as a table row; return its name."""
         original = self.settings.targets[target]
-        preset = self.settings.presets.name(base or original["preset"], changes, protocol)
         variant = original | {"preset": preset, "source": list(source or original["source"])}
         if variant == original:
             return target

@@ -11,9 +11,11 @@ from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.storage import STORAGE_KEYS, codec_of
 from pipelines.plan.training import teacher_model
 from pipelines.plan.video import flow_size
+from pipelines.settings.layers import Change
 from pipelines.settings.methods import transfer_method
-from pipelines.settings.relative import absolute
-from pipelines.settings.sections import Section, at_path, is_known
+from pipelines.settings.relative import is_exchange, is_scaling
+from pipelines.settings.row_settings import RowSettings
+from pipelines.settings.sections import Section, as_yaml, at_path, is_known
 from pipelines.settings.storage import COMPACT_CODECS
 from pipelines.tables.definition import RowDefinition, TableDefinition
 from pipelines.tables.runs_store import RunConfig
@@ -111,46 +113,52 @@ def linear_probe(preset: Section, method: str) -> Iterator[str]:
 
 def unapplied_changes(preset: Section, table: TableDefinition, row: RowDefinition) -> Iterator[str]:
     """Name the values that set a row apart in the paper, but that a preset does not get."""
-    for path, change in _own_changes(table, row).items():
-        if absolute({path: change}, preset) or not is_known(preset, path):
-            continue
-        current = at_path(preset, path)
-        if isinstance(current, str | int) and current != change["to"]:
-            yield f"{path} stays {current} instead of becoming {change['to']}"
+    wanted = {}
+    for change in _distinctive(table, row):
+        if change in row.omitted:
+            wanted[change.key] = change.value
+        elif is_exchange(change.value):
+            wanted[change.key] = change.value["to"]
+    for path, value in wanted.items():
+        current = at_path(preset, path) if is_known(preset, path) else None
+        if isinstance(current, str | int) and current != value and not is_scaling(value):
+            yield f"{path} stays {current} instead of becoming {value}"
 
 
-def changes_missing_own_recipe(preset: Section, row: RowDefinition) -> Iterator[str]:
-    """Name the changes of a row that don't reach the pretraining of a user's objective."""
-    recipe = preset["pretraining"].get(row.method, {})
-    for path in row.changes if recipe.get("code") else ():
-        if path.startswith("clips.") and at_path(recipe, path) != at_path(preset, path):
-            yield f"pretraining keeps its own {path}, {at_path(recipe, path)}"
-        if path == f"pretraining.{row.method}.dropout":
-            yield f"{path} has no effect, since the objective makes its own heads"
+def ignored_changes(row: RowSettings) -> Iterator[str]:
+    """Name the changes of a user's table that a job of the row does not get."""
+    if not any(change.is_edit for change in row.variant.changes):
+        return
+    for edit, cause, is_disabled, _ in row.ignored_edits():
+        if edit.kind == "row" and is_disabled:
+            yield f"{edit.key} has no effect, because of {cause.key}"
+        elif edit.kind == "row":
+            yield f"{cause.key} stays {as_yaml(cause.value)}"
 
 
 def scaled_value(changed: Section, table: TableDefinition, row: RowDefinition) -> Iterator[str]:
     """Name the first value that a row scales, since its name has the paper's: `k128` may have 4."""
-    for path, change in _own_changes(table, row).items():
-        if isinstance(change, dict) and "times" in change:
-            yield f"{path} is {at_path(changed, path)}"
+    for change in _distinctive(table, row):
+        if is_scaling(change.value) and change not in row.omitted:
+            yield f"{change.key} is {at_path(changed, change.key)}"
             return
 
 
-def _own_changes(table: TableDefinition, row: RowDefinition) -> Section:
-    """Return the changes of a row, without those that all rows of its table share."""
-    return {
-        path: change
-        for path, change in row.changes.items()
-        if any(other.changes.get(path) != change for other in table.rows)
-    }
+def _distinctive(table: TableDefinition, row: RowDefinition) -> list[Change]:
+    """Return the changes that define a row, without those that all rows of its table share."""
+    return [
+        change
+        for change in (*row.changes, *row.omitted)
+        if change.kind == "row"
+        and any(change not in (*other.changes, *other.omitted) for other in table.rows)
+    ]
 
 
 def unscaled_stride(base: Section, changed: Section, row: RowDefinition) -> Iterator[str]:
     """Warn if a protocol's stride, which is for 30 fps, applies to subsampled frames."""
     path, fps = "evaluation.clips.stride", changed["frames"]["target_fps"]
     stride, usual = at_path(changed, path), at_path(base, path)
-    if fps and stride != usual and row.protocol and path not in row.changes:
+    if fps and stride != usual and row.protocol and path not in row.values:
         yield (
             f"the protocol's frames are {stride / fps:.2g} s apart and the preset's "
             f"{usual / fps:.2g} s: see the setting tables.fixed"

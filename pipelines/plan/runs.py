@@ -11,7 +11,7 @@ from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.plan import classifiers, data, evaluation, student
 from pipelines.plan.datasets import parts
 from pipelines.plan.plan import Plan
-from pipelines.plan.scope import PAPER_PRESETS, PAPER_SOURCE, built_in_preset
+from pipelines.plan.scope import PAPER_SOURCE
 from pipelines.plan.stage import ADDRESS, Stage, addressed
 from pipelines.plan.training import uses_true_motions
 from pipelines.settings.methods import (
@@ -65,7 +65,7 @@ def check_target(plan: Plan, target: str) -> None:
 def _cost(plan: Plan, target: str) -> Iterator[str]:
     """Warn of a full-size experiment before its datasets are downloaded."""
     is_on_kinetics = plan.settings.targets[target]["source"] == [PAPER_SOURCE]
-    if is_on_kinetics and built_in_preset(plan, plan.preset(target)) in PAPER_PRESETS:
+    if is_on_kinetics and plan.settings.presets.is_full_size(plan.preset(target)):
         yield (
             "Before you download: with the papers' settings, Table 5 takes days on a GPU and "
             "hundreds of GB of disk. docs/table5.md has the forecasts, and cheaper checks to run "
@@ -229,6 +229,8 @@ def compared(plan: Plan, target: str) -> list[Section]:
         why = "; ".join(f"{method}: {reason}" for method, reason in reasons.items())
         raise ConfigError(f"targets.{target}.compare: none of its methods can be measured: {why}")
     check_videos(plan, target, runs(plan, target, methods), "train", "test")
+    for method in methods:
+        plan.add_row(f"{target}/{method}", target, method)
     rows: list[Section] = [{"method": method, "validation": []} for method in methods]
     is_source = plan.dataset(target) in plan.datasets.in_target(target)
     for role, row in itertools.product(validated_roles(plan, target), rows):

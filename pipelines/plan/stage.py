@@ -157,6 +157,7 @@ class Stages(dict[str, Stage]):
         self.last: dict[str, str] = {}
         if LAST_ADDRESSES.exists():
             self.last = json.loads(LAST_ADDRESSES.read_bytes())
+        self.replaced: dict[str, str] = {}  # The hashes in finished tables, by those of this run.
         # Preset or target names by hash.
         self.names: defaultdict[str, set[str]] = defaultdict(set)
         self.is_frozen = False  # A frozen run reuses the last hashes and ignores edits.

@@ -6,7 +6,6 @@ from functools import cache
 from pathlib import Path
 
 from pipelines.plan.plan import Plan
-from pipelines.plan.scope import PAPER_PRESETS, built_in_preset
 from pipelines.plan.stage import ADDRESS, FOLDERS, SETTINGS, Stage
 from pipelines.settings.storage import COMPACT_CODECS, PLAIN_CODECS
 
@@ -32,7 +31,11 @@ def with_codec(plan: Plan, preset: str, plain: Stage) -> Stage:
     # An ablation gets the codec of the shards that it will be compared with.
     if key == "motion" and not in_use and len(codecs := _codecs_of_siblings(plan, plain)) == 1:
         return stages[codecs.pop()]
-    if key == "motion" and _is_of_paper(plan, preset) and not _has_legacy_motion(plan):
+    if (
+        key == "motion"
+        and plan.settings.presets.is_full_size(preset)
+        and not _has_legacy_motion(plan)
+    ):
         return compact
     return plain
 
@@ -68,18 +71,13 @@ def _in_use(plan: Plan) -> set[str]:
     return addresses
 
 
-def _is_of_paper(plan: Plan, preset: str) -> bool:
-    root = plan.settings.presets.root_of(preset)
-    return root in plan.settings.presets and built_in_preset(plan, root) in PAPER_PRESETS
-
-
 @cache
 def _has_legacy_motion(plan: Plan) -> bool:
     """Legacy (0.2): look for shards that `runner.legacy` has yet to move to hashed folders."""
     records = Path("results/motion").glob("*/*/*/.provenance")
     # A table row's variant has a name such as paper-1a2b3c4d.
     presets = {re.sub("-[0-9a-f]{8}$", "", path.parents[1].name) for path in records}
-    return any(_is_of_paper(plan, preset) for preset in presets)
+    return any(plan.settings.presets.is_full_size(preset) for preset in presets)
 
 
 @cache

@@ -4,8 +4,8 @@ import re
 
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage
-from pipelines.plan.table_rows import definition
-from pipelines.plan.tables import named_rows, recipe_title
+from pipelines.plan.table_rows import definition, named_rows
+from pipelines.plan.tables import recipe_title
 from pipelines.settings.methods import method_name
 from pipelines.tables.definition import BY_METHOD
 

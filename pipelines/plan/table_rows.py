@@ -1,23 +1,28 @@
 """The runs behind a row of a table. Each row is a variant of the target."""
 
 from collections.abc import Mapping, Sequence
-from functools import cache, partial
+from functools import cache
 from pathlib import Path
 
 from msgspec.structs import replace
 
-from pipelines.io.errors import ConfigError, PipelineError, check_one_of
+from pipelines.io.errors import ConfigError, PipelineError, check_one_of, did_you_mean
 from pipelines.models import encoder_files
 from pipelines.plan import row_remarks
 from pipelines.plan.classifiers import needs_download
 from pipelines.plan.datasets import blaming
+from pipelines.plan.finished_tables import with_finished
 from pipelines.plan.networks import backbone_from
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import runs, unavailable
 from pipelines.plan.scope import PAPER_SOURCE, has_papers_settings
 from pipelines.settings.datasets import parse_entry, with_share
+from pipelines.settings.layers import Change
+from pipelines.settings.load import DEFAULT_BASE, methods_of
 from pipelines.settings.methods import REFERENCE_ROWS, TEACHERS, WITHOUT_SOURCE
-from pipelines.settings.relative import absolute
+from pipelines.settings.precedence import made_absolute
+from pipelines.settings.presets import FULL_SIZE_PRESETS, LayeredPreset, Variant
+from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.tables.definition import (
@@ -36,25 +41,59 @@ ENCODER = "encoder"
 
 @cache
 def definition(plan: Plan, table: str, target: str = "") -> TableDefinition:
-    """Return a table's definition, without the setups that the preset of `target` skips."""
-    skipped = plan.setting(plan.preset(target), "tables.skipped_setups") if target else None
-    return read_definition(
-        plan.all_tables[table], skipped, plan.tables_folder, plan.settings.legacy_recipes
-    )
+    """Return a table's definition, with the changes that apply to the preset of `target`."""
+    path, is_legacy = plan.all_tables[table], plan.settings.legacy_recipes
+    if not target:
+        return read_definition(path, None, plan.tables_folder, is_legacy)
+    skipped = plan.setting(plan.preset(target), "tables.skipped_setups")
+    chain = base_preset(plan, target, table).chain
+    return read_definition(path, skipped, plan.tables_folder, is_legacy, chain)
 
 
-def base_preset(plan: Plan, target: str, table: str) -> str:
+def base_preset(plan: Plan, target: str, table: str) -> LayeredPreset:
     """Return the preset that a table's rows change."""
-    return definition(plan, table).presets.get(plan.preset(target), plan.preset(target))
+    presets, name = plan.settings.presets, plan.preset(target)
+    replacements, built_in = definition(plan, table).presets, presets.layered(name).built_in
+    # MoDist's tables replace `paper` by `modist`, which is part of their recipe.
+    other = replacements.get(name) or replacements.get(built_in)
+    if built_in == DEFAULT_BASE and other in FULL_SIZE_PRESETS:
+        return presets.rebased(name, other)
+    return presets.layered(replacements.get(name, name))
 
 
-def row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Section:
-    """Return the fields of a `RowConfig`."""
+def row_settings(plan: Plan, target: str, table: str, row: RowDefinition) -> RowSettings:
+    """Return a row's settings. This needs no dataset."""
+    base, dataset = base_preset(plan, target, table), plan.dataset(target)
+    if not row.on_encoder:
+        methods = {*REFERENCE_ROWS, *methods_of(base.values), *row.values.get("weights", ())}
+        check_one_of("method", row.method, sorted(methods))
+    changes = [*row.changes, *row.changes_on.get(dataset, ())]
+    if num_steps := base.values["tables"]["num_steps"]:
+        changes = _with_num_steps(changes, base.values, num_steps)
+    if row.on_encoder:
+        encoder = _encoder(plan, target)
+        changes[:0] = (Change(*item, encoder) for item in _on_encoder(encoder, row.method).items())
+    protocol = row.judged_by(dataset)
+    if plan.settings.presets.is_retrieval(protocol) and _role(row) != "retrieval":
+        raise ConfigError(
+            f"measures: expected a recall for the protocol {protocol}, found "
+            f"{', '.join(row.measures)}; write `measures: [recall_1]`"
+        )
+    variant = Variant(base, (*changes,), protocol)
+    return RowSettings(plan.settings.presets, variant, row.method, _role(row))
+
+
+def row_config(
+    plan: Plan, target: str, table: str, row: RowDefinition, result: str, name: str = ""
+) -> Section:
+    """Return the fields of a `RowConfig`, for the row `name` of results/`result`.csv."""
     about, defined_source = definition(plan, table, target), row.source
+    name = name or about.key(row)
     row = _with_present_source(plan, target, row)
     with blaming(f"{table}, row {row.name}"):
         reason = _encoder_unavailable(plan, _encoder(plan, target)) if row.on_encoder else ""
-        variants = (target,) if reason else _row_targets(plan, target, table, row)
+        settings = None if reason else row_settings(plan, target, table, row)
+        variants = _row_targets(plan, target, row, settings.preset) if settings else (target,)
     values = plan.settings.targets[variants[0]]
     preset = plan.settings.presets[values["preset"]]
     dataset, role = values["dataset"], _role(row)
@@ -67,16 +106,18 @@ def row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Secti
     splits = plan.splits(variants[0])[: 1 if about.splits == "first" else None]
     if row.method in TEACHERS:
         reason = reason or _untestable_teacher(plan, variants[0], splits)
+    in_own_table = f"{target}_{table}", about.key(row)  # For the row of a claim.
     planned = [
-        replace(run, draw=draw)
+        with_finished(plan, replace(run, draw=draw), (result, name), in_own_table)
         for draw, variant in enumerate(() if reason else variants)
         for run in runs(plan, variant, [row.method], role, splits)
     ]
     clips = preset["clips"] if row.method in TEACHERS else preset["evaluation"]["clips"]
     is_learnt = row.method not in (*WITHOUT_SOURCE, *preset["weights"])
-    base = base_preset(plan, target, table)
     remarks = [row.note, *row_remarks.teacher_labels(dataset, planned)]
-    remarks += row_remarks.changes_missing_own_recipe(preset, row)
+    if settings and planned:
+        plan.rows[f"{result}/{name}"] = settings
+        remarks += row_remarks.ignored_changes(settings)
     remarks += row_remarks.stretched_frames(plan, preset, planned)
     if num_steps := preset["tables"]["num_steps"]:
         remarks.append(f"only {num_steps} steps per training")
@@ -84,14 +125,14 @@ def row_config(plan: Plan, target: str, table: str, row: RowDefinition) -> Secti
         remarks += row_remarks.label_budget(plan, variants[0], row.method)
     if about.layout in BY_METHOD:
         remarks += row_remarks.linear_probe(preset, row.method)
-    if not has_papers_settings(plan, base):
-        remarks += row_remarks.unapplied_changes(plan.settings.presets[base], about, row)
+    remarks += row_remarks.unapplied_changes(preset, about, row)
+    if settings and not has_papers_settings(plan, settings):
         remarks += row_remarks.scaled_value(preset, about, row)
-        remarks += row_remarks.unscaled_stride(plan.settings.presets[base], preset, row)
+        remarks += row_remarks.unscaled_stride(settings.variant.preset.values, preset, row)
     initial_model = planned[0].initial if planned else ""
     curves = [run.initial if "pretext_top1" in row.measures else "" for run in planned]
     return {
-        "name": about.key(row),
+        "name": name,
         "method": row.method,
         "backbone": backbone_from(plan, preset["backbones"][network], initial_model),
         "num_frames": clips["num_frames"],
@@ -119,7 +160,7 @@ def _with_present_source(plan: Plan, target: str, row: RowDefinition) -> RowDefi
     source, percent = plan.settings.targets[target]["source"], row.substitute_percent
     if not percent or not row.source or source == [PAPER_SOURCE]:
         return row
-    if not _missing_source(plan, row.source):
+    if not _missing_source(plan, *row.source):
         return row
     share = "" if percent == 100 else f"{percent} % of "
     note = f"{share}the source {'+'.join(source)} replaces the missing {'+'.join(row.source)}"
@@ -127,42 +168,30 @@ def _with_present_source(plan: Plan, target: str, row: RowDefinition) -> RowDefi
     return replace(row, source=None, source_percent=percent, note=note)
 
 
-def _row_targets(plan: Plan, target: str, table: str, row: RowDefinition) -> tuple[str, ...]:
+def _row_targets(plan: Plan, target: str, row: RowDefinition, preset: str) -> tuple[str, ...]:
     """Return the target variants of a row, one per random subset of the labels."""
-    values, base = plan.settings.targets[target], base_preset(plan, target, table)
-    if not row.on_encoder:
-        added = row.changes.get("weights", ())
-        methods = {*REFERENCE_ROWS, *plan.settings.methods(base), *added}
-        check_one_of("method", row.method, sorted(methods))
+    values = plan.settings.targets[target]
     source = row.source and tuple(values["dataset"] if s == TARGET else s for s in row.source)
     if row.source_percent < 100:
         source = tuple(with_share(part, row.source_percent) for part in source or values["source"])
-    changes = {**row.changes, **row.changes_on.get(values["dataset"], {})}
-    changes = absolute(changes, plan.settings.presets[base])
-    if num_steps := plan.setting(base, "tables.num_steps"):
-        changes = _with_num_steps(changes, num_steps)
-    if row.on_encoder:
-        changes = _on_encoder(_encoder(plan, target), row.method) | changes
-    protocol = row.judged_by(values["dataset"])
-    if plan.settings.presets.is_retrieval(protocol) and _role(row) != "retrieval":
-        raise ConfigError(
-            f"measures: expected a recall for the protocol {protocol}, found "
-            f"{', '.join(row.measures)}; write `measures: [recall_1]`"
-        )
-    variant = partial(plan.changed_target, target, protocol=protocol, source=source, base=base)
-    first = variant(changes)
-    labels = plan.setting(plan.preset(first), "evaluation.labels")
+    labels = plan.setting(preset, "evaluation.labels")
     has_few = labels["per_class"] is not None or labels["fraction"] < 1
     is_sampled = has_few and labels["choice"] == "random" and _role(row) != "detections"
     draws = range(1, (row.draws or 1) if is_sampled else 1)
-    return first, *(variant({**changes, "evaluation.labels.draw": draw}) for draw in draws)
+    drawn = (plan.settings.presets.variant(preset, {"evaluation.labels.draw": n}) for n in draws)
+    return tuple(plan.target_with(target, name, source) for name in (preset, *drawn))
 
 
-def _with_num_steps(changes: Section, num_steps: int) -> Section:
+def _with_num_steps(changes: Sequence[Change], preset: Section, num_steps: int) -> list[Change]:
     """Replace all schedules of a row by one of `num_steps`."""
-    kept = {path: value for path, value in changes.items() if "schedule" not in path.split(".")}
+    kept = [
+        change
+        for change in made_absolute(changes, preset)
+        if "schedule" not in change.key.split(".")
+    ]
     schedule = {"unit": "steps", "length": num_steps, "validate_every": num_steps}
-    return kept | {"training.common.schedule": schedule | {"warmup": 0, "drops": []}}
+    schedule |= {"warmup": 0, "drops": []}
+    return [*kept, Change("training.common.schedule", schedule, "tables.num_steps")]
 
 
 def _encoder(plan: Plan, target: str) -> str:
@@ -196,24 +225,44 @@ def _on_encoder(encoder: str, method: str) -> Section:
     }
 
 
-def pretrained_row(plan: Plan, table: str, row: str) -> tuple[str, str]:
-    """Return the preset and recipe of a table row; `table` is `{target}_{table}`."""
-    for name in plan.all_tables:
-        target = table.removesuffix(f"_{name}")
-        if target in plan.settings.targets:
-            target = definition(plan, name).targets.get(target, target)
-            rows = definition(plan, name, target).rows_by_key()
-            check_one_of(f"{table}, row", row, rows)
-            present_row = _with_present_source(plan, target, rows[row])
-            variant = _row_targets(plan, target, name, present_row)[0]
-            return plan.preset(variant), rows[row].method
+def named_rows(plan: Plan, target: str, table: str) -> dict[str, RowDefinition]:
+    """Return a table's rows by key. Where rows are methods, any method of the preset is one."""
+    about = definition(plan, table, target)
+    if about.layout not in BY_METHOD:
+        return about.rows_by_key()
+    methods = (*plan.settings.methods(plan.preset(target)), *REFERENCE_ROWS)
+    return {method: RowDefinition(method, method) for method in methods} | about.rows_by_key()
+
+
+def find_row(plan: Plan, result: str, row: str) -> tuple[str, str, RowDefinition]:
+    """Return the target, the table and the definition of a row of `{target}_{table}`."""
+    for table in plan.all_tables:
+        target = result.removesuffix(f"_{table}")
+        if target != result and target in plan.settings.targets:
+            target = definition(plan, table).targets.get(target, target)
+            rows = named_rows(plan, target, table)
+            if not rows:
+                raise ConfigError(f"{result} has claims and no rows; name the table of a claim")
+            check_one_of(f"{result}, row", row, rows)
+            return target, table, rows[row]
+    results = [f"{target}_{table}" for target in plan.settings.targets for table in plan.all_tables]
     raise ConfigError(
-        f"{table}: expected a preset or a table, {{target}}_{{table}}, found neither; presets: "
-        f"{', '.join(plan.settings.presets)}"
+        f"expected a target and a table, such as ucf101_table5, found {result}"
+        f"{did_you_mean(result, results)}"
     )
 
 
-def _missing_source(plan: Plan, source: Sequence[str]) -> str:
+def row_target(plan: Plan, result: str, name: str) -> tuple[str, str]:
+    """Return the target variant and the method of a row of `{target}_{table}`."""
+    target, table, row = find_row(plan, result, name)
+    preset = row_settings(plan, target, table, row).preset
+    return _row_targets(plan, target, _with_present_source(plan, target, row), preset)[
+        0
+    ], row.method
+
+
+@cache
+def _missing_source(plan: Plan, *source: str) -> str:
     for name in (parse_entry(entry).name for entry in source):
         if name not in (*plan.settings.datasets, *plan.settings.views):
             return f"needs a dataset {name} as the source, and none is configured"
@@ -227,12 +276,12 @@ def _missing_source(plan: Plan, source: Sequence[str]) -> str:
 def _row_unavailable(plan: Plan, target: str, row: RowDefinition) -> str:
     """Return why a row cannot be measured, or ""."""
     values = plan.settings.targets[target]
-    if reason := _missing_source(plan, values["source"]):
+    if reason := _missing_source(plan, *values["source"]):
         return reason
     dataset = values["dataset"]
     if row.method in TEACHERS and values["teacher_labels"]["dataset"] != dataset:
         return f"the teacher knows the classes of {values['teacher_labels']['dataset']} alone"
-    weights = row.changes.get("weights", {}).get(row.method)
+    weights = row.values.get("weights", {}).get(row.method)
     if weights and not Path(weights["path"]).is_file():
         return f"needs the weights {weights['path']}, which are not there"
     if "map" in row.measures and not plan.datasets.adapter(dataset).list_boxes:
@@ -244,7 +293,7 @@ def _too_few_labels(plan: Plan, target: str, row: RowDefinition) -> str:
     """Return why a class has fewer labelled videos or groups than a row states, or ""."""
     labels, dataset = plan.labels(plan.preset(target)), plan.dataset(target)
     # The preset's own limit is an upper bound, while that of a row is a point of a curve.
-    num_groups = row.changes.get("labels.groups_per_class")
+    num_groups = row.values.get("labels.groups_per_class")
     if not (labels.per_class or num_groups):
         return ""
     seeds = plan.settings.targets[target]["seeds"]

@@ -7,18 +7,20 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.plan.finished_tables import keep_descriptions
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import needed_weights
 from pipelines.plan.row_remarks import add_codecs
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs
 from pipelines.plan.scope import has_papers_settings, table_scope
 from pipelines.plan.stage import Stage
-from pipelines.plan.table_rows import base_preset, definition, row_config
-from pipelines.settings.methods import REFERENCE_ROWS, TEACHERS, method_name, transfer_method
+from pipelines.plan.table_rows import base_preset, definition, named_rows, row_config
+from pipelines.settings.methods import TEACHERS, method_name, transfer_method
 from pipelines.settings.sections import Section, canonical
 from pipelines.tables.definition import (
     BY_METHOD,
     ClaimDefinition,
+    Printed,
     RowDefinition,
     TableDefinition,
     find_file,
@@ -42,17 +44,18 @@ def compare_methods(plan: Plan, target: str) -> Stage:
 def build_table(plan: Plan, target: str, table: str) -> Stage:
     name, target = f"{target}_{table}", definition(plan, table).targets.get(target, target)
     check_target(plan, target)
-    about, preset = definition(plan, table), base_preset(plan, target, table)
-    uses_source = not about.rows or any(row.source is None for row in about.rows)
-    scope = table_scope(plan, target, preset, about.splits == "first", uses_source)
+    about, preset = definition(plan, table), base_preset(plan, target, table).chain[0]
     settings: Section = {"title": about.title, "target": target, "others": []}
     if about.layout in BY_METHOD:
         wanted = selected_methods(plan, target, about.layout)
-        rows = [*_method_rows(plan, target, table, wanted)]
+        rows = [*_method_rows(plan, target, table, name, wanted)]
     else:
-        rows = [*_defined_rows(plan, target, table), *_claim_rows(plan, target, table)]
+        rows = [*_defined_rows(plan, target, table, name), *_claim_rows(plan, target, table, name)]
         wanted = [row["name"] for row in rows]
-        settings["others"] = about.others(plan.dataset(target))
+        settings["others"] = _quoted_rows(plan, target, table)
+    measured = [plan.rows[f"{name}/{row['name']}"] for row in rows if row["runs"]]
+    uses_source = not about.rows or any(row.source is None for row in about.rows)
+    scope = table_scope(plan, target, preset, measured, about.splits == "first", uses_source)
     planned = [run for row in rows for run in row["runs"]]
     check_videos(plan, target, planned, "train", "test")
     add_codecs(plan, rows)
@@ -67,6 +70,7 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         remark = "teachers and fine-tuning have different labels: set `labels` for both"
         scope = replace(scope, differences=(*scope.differences, remark))
     settings |= {"layout": about.layout, "rows": rows, "scope": msgspec.to_builtins(scope)}
+    keep_descriptions(plan, name, settings)
     settings["is_smoke"] = plan.is_based_on(target, "smoke")
     adapter = plan.datasets.adapter(plan.dataset(target))
     settings["has_groups_by_class"] = adapter.has_groups_by_class
@@ -75,14 +79,29 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
     )
 
 
-def _defined_rows(plan: Plan, target: str, table: str) -> list[Section]:
+def _quoted_rows(plan: Plan, target: str, table: str) -> list[Printed]:
+    """Return the paper's results of the methods that are not implemented."""
+    about, implemented = definition(plan, table), list[RowDefinition]()
+    if not about.quotes_others or not about.paper:
+        return []
+    for name in plan.tables if table in plan.own_tables else ():
+        built_in = definition(plan, name)
+        if (built_in.paper, built_in.printed) == (about.paper, about.printed):
+            implemented += built_in.rows
+    return about.others(plan.dataset(target), implemented)
+
+
+def _defined_rows(plan: Plan, target: str, table: str, result: str) -> list[Section]:
     """Return a table's rows. Of those with the same runs, only the least changed has a score."""
-    defined, preset = definition(plan, table, target).rows, base_preset(plan, target, table)
-    rows = {row.name: row_config(plan, target, table, row) for row in defined}
-    if has_papers_settings(plan, preset):
+    defined, preset = definition(plan, table, target).rows, plan.preset(target)
+    rows = {row.name: row_config(plan, target, table, row, result) for row in defined}
+    measured = [plan.rows[f"{result}/{name}"] for name in rows if rows[name]["runs"]]
+    if all(has_papers_settings(plan, row) for row in measured):
         return [*rows.values()]
     first_names: dict[object, str] = {}
-    for row in sorted(defined, key=lambda row: len(row.changes)):
+    for row in sorted(
+        defined, key=lambda row: len({change.key for change in (*row.changes, *row.omitted)})
+    ):
         config = rows[row.name]
         first = first_names.setdefault((_scored(config), row.measures, row.gain_over), row.name)
         if row.gain_over in rows and _scored(config) == _scored(rows[row.gain_over]):
@@ -111,7 +130,9 @@ def selected_methods(plan: Plan, target: str, layout: str) -> Sequence[str]:
     return values["leaderboard"] or offline
 
 
-def _method_rows(plan: Plan, target: str, table: str, methods: Sequence[str]) -> Iterator[Section]:
+def _method_rows(
+    plan: Plan, target: str, table: str, result: str, methods: Sequence[str]
+) -> Iterator[Section]:
     """Yield the defined rows, then those of the other `methods`; only `methods` are measured."""
     about, preset = definition(plan, table, target), plan.settings.presets[plan.preset(target)]
     defined, downloads = about.rows_by_key(), needed_weights(preset)
@@ -136,7 +157,7 @@ def _method_rows(plan: Plan, target: str, table: str, methods: Sequence[str]) ->
                 cells |= _quoted_cells(about, row)
         elif method not in methods:
             row = replace(row, unavailable=NOT_SELECTED)
-        yield row_config(plan, target, table, row) | cells
+        yield row_config(plan, target, table, row, result) | cells
 
 
 def recipe_title(plan: Plan, target: str, method: str) -> str:
@@ -163,7 +184,7 @@ def _has_unequal_labels(plan: Plan, preset: str, methods: Sequence[str]) -> bool
     return has_teacher and len(budgets) > 1 and any(labels.is_limited for labels in budgets)
 
 
-def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
+def _claim_rows(plan: Plan, target: str, table: str, result: str) -> Iterator[Section]:
     """Yield each claim's baseline, and its row with the gain over that baseline."""
     for number, claim in enumerate(definition(plan, table).claims, start=1):
         path = plan.all_tables[table]
@@ -179,8 +200,8 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
             plain = replace(defined[name], measures=(measure,), gain_over="")
             if about.layout in BY_METHOD and plain.printed and not published:
                 plain = replace(plain, note="")  # It is about the published value.
-            config = row_config(plan, target, claim.table, plain)
-            pair.append(config | {"name": f"{number}/{claim.table}/{name}"})
+            key = f"{number}/{claim.table}/{name}"
+            pair.append(row_config(plan, target, claim.table, plain, result, key))
         row, baseline = pair
         reason = row["unavailable"] or baseline["unavailable"]
         if not reason and _scored(row) == _scored(baseline):
@@ -200,15 +221,6 @@ def _claim_rows(plan: Plan, target: str, table: str) -> Iterator[Section]:
             "unavailable": reason,
             "note": "; ".join(dict.fromkeys(filter(None, remarks))),
         }
-
-
-def named_rows(plan: Plan, target: str, table: str) -> dict[str, RowDefinition]:
-    """Return a table's rows by key. Where rows are methods, any method of the preset is one."""
-    about = definition(plan, table, target)
-    if about.layout not in BY_METHOD:
-        return about.rows_by_key()
-    methods = (*plan.settings.methods(plan.preset(target)), *REFERENCE_ROWS)
-    return {method: RowDefinition(method, method) for method in methods} | about.rows_by_key()
 
 
 def _shared_measure(
@@ -284,6 +296,7 @@ def build_sweep(plan: Plan, sweep: str) -> Stage:
     trials, predictions = [], []
     for trial in plan.settings.trials[sweep]:
         check_target(plan, trial.target)
+        plan.add_row(trial.target, trial.target, trial.method)
         planned = runs(plan, trial.target, [trial.method], "validation")
         check_videos(plan, trial.target, planned, "train")
         predictions += [run.predictions for run in planned]

@@ -12,7 +12,7 @@ from pipelines.plan.flow import extract_flow
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import compared, learned, quick_runs
 from pipelines.plan.stage import Stage
-from pipelines.plan.table_rows import pretrained_row
+from pipelines.plan.table_rows import row_target
 from pipelines.plan.tables import build_table, compare_methods
 from pipelines.plan.training import fit_clusters, teacher_model
 from pipelines.plan.video import decode_frames
@@ -87,7 +87,7 @@ def build_table5_page(plan: Plan, target: str) -> Stage:
     first_runs = {row["method"]: row["runs"][0] for row in rows if row["runs"]}
     clustering, models = None, {}
     if run := first_runs.get("motionfit"):
-        preset, _ = pretrained_row(plan, f"{target}_table5", "motionfit")
+        preset = plan.preset(row_target(plan, f"{target}_table5", "motionfit")[0])
         teacher = teacher_of(plan, target, run["split"], run["seed"], "flow")
         clusters = plan.stages[fit_clusters(plan, preset, teacher, run["source"])].folder
         source = plan.datasets.in_source(run["source"])[0]

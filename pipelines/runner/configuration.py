@@ -21,11 +21,13 @@ from snakemake.cli import parse_args
 
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, PipelineError
+from pipelines.io.provenance import project_folder
+from pipelines.io.system import relative
 from pipelines.plan.job import Snakemake
 from pipelines.runner import legacy, legacy_recipes
 from pipelines.runner.machine import SNAPSHOTS, hold_for_job
-from pipelines.settings.config_file import default_layers, read_config_file
-from pipelines.settings.overrides import combined, parse_entry
+from pipelines.settings.config_file import default_files, read_config_file
+from pipelines.settings.overrides import combined, files_by_key, parse_entry
 from pipelines.settings.sections import Section
 
 # Names the configuration's snapshot for the Snakemake processes that a run starts.
@@ -46,7 +48,11 @@ class Overrides(NamedTuple):
         return Overrides(files, [*map(str, args.config or ()), *self.entries])
 
     def layers(self) -> list[Section]:
-        return [*map(read_config_file, self.files), *map(parse_entry, self.entries)]
+        return [layer for _, layer in self.named_layers()]
+
+    def named_layers(self) -> list[tuple[str, Section]]:
+        files = [(relative(path), read_config_file(path)) for path in self.files]
+        return [*files, *(("--config", parse_entry(entry)) for entry in self.entries)]
 
 
 def split_overrides(options: Sequence[str]) -> tuple[Overrides, list[str]]:
@@ -79,6 +85,7 @@ class Configuration(NamedTuple):
     files: list[str]  # The files that the user has named.
     pins: Section  # The result of `legacy.missing_pins`, which `values` include.
     keeps_former_recipes: bool = False  # Whether the project's results have set `legacy_recipes`.
+    files_by_key: dict[str, str] | None = None  # Where each value was written.
 
     @contextmanager
     def snapshot(self, workflow: Snakemake) -> Iterator[None]:
@@ -103,18 +110,42 @@ def read_configuration(workflow: Snakemake, config: Section) -> Configuration:
     if SNAPSHOT_VARIABLE in os.environ:
         return _read_snapshot(Path(os.environ[SNAPSHOT_VARIABLE]))
     # An importing workflow, or a program that uses Snakemake's API, has its own command line.
-    files, layers = workflow.overwrite_configfiles, [config]
+    files, layers = workflow.overwrite_configfiles, [("config", config)]
     if workflow.modifier.is_main_snakefile() and _is_snakemake_command():
         overrides = _command_line_overrides(workflow)
-        files, layers = overrides.files, overrides.layers()
+        files, layers = overrides.files, overrides.named_layers()
     is_standalone = workflow.is_main_process and not workflow.modifier.skip_configfile
-    if is_standalone and not (workflow.config_settings.replace_workflow_config and any(layers)):
-        layers = [*default_layers(), *layers]
-    values = combined(layers)
+    is_replaced = workflow.config_settings.replace_workflow_config and any(
+        layer for _, layer in layers
+    )
+    if is_standalone and not is_replaced:
+        layers = [*Overrides(default_files(), []).named_layers(), *layers]
+    return _merged(layers, files, is_standalone)
+
+
+def configuration_for(options: Sequence[str]) -> Configuration:
+    """Return the configuration that a run with these options of Snakemake would have."""
+    folder = project_folder() / "workflow"
+    overrides, options = split_overrides(options)
+    _check_profile(options, folder / "profiles")
+    _, args = parse_options(["--snakefile", str(folder / "Snakefile"), *options])
+    if args.targets or args.directory:
+        raise ConfigError(
+            "expected only --configfile, --config or a profile, found "
+            f"{args.directory or args.targets[0]}"
+        )
+    files, entries = overrides.after_profile(args)
+    return _merged(Overrides([*default_files(), *files], entries).named_layers(), files, True)
+
+
+def _merged(
+    layers: Sequence[tuple[str, Section]], files: Sequence[Path], is_standalone: bool
+) -> Configuration:
+    values = combined(layer for _, layer in layers)
     pins = legacy.missing_pins(values) if is_standalone else {}
-    if keeps_former_recipes := legacy_recipes.keeps_former_recipes(values):
+    if is_legacy := legacy_recipes.keeps_former_recipes(values):
         values["legacy_recipes"] = True
-    return Configuration(values | pins, [*map(str, files)], pins, keeps_former_recipes)
+    return Configuration(values | pins, [*map(str, files)], pins, is_legacy, files_by_key(layers))
 
 
 def _is_snakemake_command() -> bool:

@@ -1,26 +1,21 @@
-"""Messages around a run: results, repeated work, and requested files that no rule makes."""
+"""Messages around a run: results, and requested files that no rule makes."""
 
 import difflib
 import html
 import json
-import os
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from pipelines.costs.durations import duration
 from pipelines.io.csv_rows import CsvRow, read_table
 from pipelines.io.csv_rows import Table as CsvTable
-from pipelines.io.errors import ConfigError, did_you_mean, listed
+from pipelines.io.errors import did_you_mean, listed
 from pipelines.io.provenance import project_folder
-from pipelines.plan.stage import Stages
 from pipelines.tables.definition import read_definition
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 
@@ -65,7 +60,7 @@ def show_results(console: Console, files: Iterable[str]) -> None:
 
 
 def _other_formats(stem: Path, made: Sequence[Path]) -> Iterator[str]:
-    """Name the file in which to read a result, and its LaTeX file if that is out of date."""
+    """Yield the HTML or Markdown file to open, and a warning if the LaTeX file is stale."""
     page, markdown, latex = map(stem.with_suffix, (".html", ".md", ".tex"))
     if page in made or _is_current(page, markdown):
         yield f"Open {page}"
@@ -177,36 +172,6 @@ def _as_text(table: CsvTable, width: int) -> Table:
 
 def _is_numeric(column: Sequence[str]) -> bool:
     return all(cell.lstrip("+-").replace(".", "", 1).isdigit() for cell in column[1:] if cell)
-
-
-# Repeated work that took less than this is not worth a warning.
-LEAST_SECONDS = 600.0
-
-
-def describe_repeated_work(stages: Stages, jobs: Iterable[Any]) -> str:
-    """Return a warning if the jobs repeat much finished work, or else ""."""
-    calls = [call for call in stages.planned if call in stages.last]
-    before = {stages.planned[call]: stages.last[call] for call in calls}
-    seconds, reason = defaultdict[str, float](float), "settings or labels have changed"
-    for job in jobs:
-        address = job.wildcards.get("stage", "")
-        former = before.get(address, address)
-        if former == address and not all(map(os.path.exists, job.output)):
-            continue
-        with suppress(OSError, ValueError, IndexError, ConfigError):
-            measured = Path(str(job.benchmark).replace(address, former)).read_text("utf-8")
-            seconds[job.rule.name] += float(measured.splitlines()[1].split()[0])
-            if address and stages[former].version != stages[address].version:
-                reason = f"{job.rule.name} gives better results in this release"
-    if sum(seconds.values()) < LEAST_SECONDS:
-        return ""
-    longest = sorted(seconds, key=seconds.__getitem__, reverse=True)[:3]
-    parts = ", ".join(f"{rule} {duration(seconds[rule])}" for rule in longest)
-    return (
-        f"Finished work will be recomputed, because {reason}. It took "
-        f"{duration(sum(seconds.values()))} before ({parts}). To keep using it, stop now (Ctrl-C) "
-        "and add --rerun-triggers mtime input"
-    )
 
 
 # A pattern is a rule's output with wildcards in braces, such as `results/frames/{preset}/...`.

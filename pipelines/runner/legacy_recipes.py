@@ -1,19 +1,26 @@
-"""Legacy (0.9): a project that has trained with the former full-size recipes keeps them."""
+"""Legacy (0.9): a project that has trained with the former full-size recipes keeps them.
 
-import json
+A project records the version of its recipes. One from before that is recognised by its hashes.
+"""
+
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from pipelines.io.errors import PipelineError
-from pipelines.io.parquet import read_stamp
+from pipelines.io.provenance import project_folder
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage, write_if_changed
 from pipelines.runner.legacy import has_records
-from pipelines.settings.clips import ClipConfig
-from pipelines.settings.sections import Section
+from pipelines.settings.load import read_settings, without_warnings
+from pipelines.settings.presets import Presets
+from pipelines.settings.sections import Section, leaves
+from pipelines.settings.storage import COMPACT_CODECS
 
-# A run rewrites the settings files by which such a project is recognised, so it leaves this one.
+VERSION_FILE = SETTINGS_FOLDER / "recipes_version.txt"
+FORMER_VERSION, VERSION = "0.9", "0.10"
+# Legacy (0.10): the record of the former version.
 MARKER = SETTINGS_FOLDER / "legacy_recipes.txt"
+TRAINING_FOLDERS = ("training/*", "pretraining", "evaluation")
 NOTICE = (
     "This project has trained with the papers' recipes of version 0.9 or earlier, and keeps them. "
     "To train again with the corrected ones, add `legacy_recipes: false` to config.yaml; `true` "
@@ -23,40 +30,73 @@ NOTICE = (
 
 def keeps_former_recipes(config: Section) -> bool:
     """Return whether `legacy_recipes` is not configured, and the project's results call for it."""
-    if config.get("legacy_recipes") is not None:
+    return config.get("legacy_recipes") is None and _has_former_results(config)
+
+
+def record_version(config: Section) -> None:
+    """Record the version of the project's recipes, once.
+
+    It follows from the results alone, since `legacy_recipes` may be set for only one run. Earlier
+    trainings that are not recognised leave it open: they may belong to another --configfile.
+    """
+    if VERSION_FILE.exists():
+        return
+    if _has_former_results(config):
+        write_if_changed(VERSION_FILE, f"{FORMER_VERSION}\n")
+    elif not (config.get("legacy_recipes") or any(_earlier_frames()) or any(_unhashed_names())):
+        write_if_changed(VERSION_FILE, f"{VERSION}\n")
+
+
+def _has_former_results(config: Section) -> bool:
+    if VERSION_FILE.exists():
+        return VERSION_FILE.read_text("utf-8").strip() == FORMER_VERSION
+    if MARKER.exists():
+        return True
+    frames, names = {*_earlier_frames()}, {*_unhashed_names()}
+    if not frames and not names:
         return False
-    return MARKER.exists() or any(map(_is_former_recipe, _stored_settings()))
+    with without_warnings():
+        settings = read_settings(config, project_folder() / "workflow")
+    names |= {settings.targets[name]["preset"] for name in names if name in settings.targets}
+    if any(map(settings.presets.is_full_size, names)):
+        return True
+    return not frames.isdisjoint(_full_size_frames(settings.presets))
 
 
-def remember() -> None:
-    """Mark a project by its results alone, since `legacy_recipes` may be set for only one run."""
-    if keeps_former_recipes({}):
-        write_if_changed(MARKER, f"{NOTICE}\n")
+def _full_size_frames(presets: Presets) -> Iterator[str]:
+    """Yield the hashes of the frames on which the full-size presets train.
+
+    No small preset has these. Unlike a training's own hash, they need no dataset, and are the same
+    with any profile, recipe or optimiser.
+    """
+    stored_sizes = []  # A row of a table may have any.
+    for path in Path("results/frames").glob(f"*/{SETTINGS}"):
+        with suppress(ValueError, KeyError):
+            stored_sizes.append(Stage.read(path).settings["frames"]["size"])
+    for name in filter(presets.is_full_size, presets):
+        for preset in presets[name], presets.layered(name).unedited.values:
+            sizes = [size for key, size in leaves(preset) if key.endswith(".frame_size") and size]
+            for size in preset["frames"]["size"], *sizes, *stored_sizes:
+                plain = {"frames": preset["frames"] | {"size": size}}
+                for settings in plain, plain | {"codec": COMPACT_CODECS["frames"]}:
+                    yield Stage(settings, "decode_frames").address()
 
 
-def _stored_settings() -> Iterator[Section]:
-    """Yield the settings of the finished and interrupted jobs in the folders of trainings."""
-    for folder in ("training/*", "pretraining", "evaluation"):
+def _earlier_frames() -> Iterator[str]:
+    """Yield the hashes of the frames on which release 0.9 or earlier has begun a training."""
+    for folder in TRAINING_FOLDERS:
         for path in Path("results").glob(f"{folder}/*/{SETTINGS}"):
             if any(file != path and file.is_file() for file in path.parent.rglob("[!.]*")):
-                with suppress(ValueError, KeyError):  # A damaged file is written again.
-                    yield Stage.read(path).settings
-    if has_records():  # Versions 0.1 and 0.2 wrote no settings files.
-        for path in Path("results").rglob("*history.parquet"):
-            with suppress(PipelineError):
-                yield json.loads(read_stamp(path)["config"])
+                with suppress(ValueError, KeyError):  # It is damaged, or no training.
+                    stage = Stage.read(path)
+                    # Every later release writes this key, whatever its value.
+                    if "nesterov" not in stage.settings["recipe"]["optimizer"]:
+                        yield stage.made_from["index"]
 
 
-def _is_former_recipe(settings: Section) -> bool:
-    recipe = settings.get("recipe", {})
-    optimizer, clips = recipe.get("optimizer"), settings.get("clips") or recipe.get("clips")
-    if not optimizer or not clips or "nesterov" in optimizer:  # That key came after 0.9.
-        return False
-    # Results don't name their preset. The papers' presets have none of these traits, and a user may
-    # have edited one.
-    small_traits = (
-        optimizer["name"] == "adamw",
-        clips["flow_scale_px"] != ClipConfig().flow_scale_px,
-        settings.get("backbone") in ("tiny3d", "r2plus1d-tiny"),
-    )
-    return sum(small_traits) < 2
+def _unhashed_names() -> Iterator[str]:
+    """Yield the presets and targets after which 0.1 and 0.2 have named the trainings' folders."""
+    for pattern in TRAINING_FOLDERS if has_records() else ():
+        for folder in Path("results").glob(f"{pattern}/*"):
+            if any(folder.rglob(".provenance/*history.parquet.json")):
+                yield re.sub("-[0-9a-f]{8}$", "", folder.name)  # A row's is paper-1a2b3c4d.

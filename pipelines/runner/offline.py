@@ -12,7 +12,7 @@ from pipelines.io.provenance import project_folder
 from pipelines.models.hub import size_to_fetch
 from pipelines.runner.installation import check_commands
 from pipelines.settings.config_file import default_layers
-from pipelines.settings.load import Settings, read_settings
+from pipelines.settings.load import Settings, read_settings, without_warnings
 from pipelines.settings.overrides import combined
 from pipelines.settings.sections import Section
 from pipelines.video.tracker_names import is_track_file
@@ -60,7 +60,7 @@ def _offline_presets(layers: list[Section], targets: set[str], where: str) -> li
     offline, edits = [], config.get("presets") or {}
     for name in sorted(targets & {*settings.targets}):
         preset, dataset = (settings.targets[name][key] for key in ("preset", "dataset"))
-        chain = [config["set"], *(edits.get(p, ()) for p in (preset, *settings.bases_of(preset)))]
+        chain = [config["set"], *(edits.get(p, ()) for p in settings.presets.layered(preset).chain)]
         encoder = settings.presets[preset]["looks"]
         if not encoder or preset in offline or any("looks" in layer for layer in chain):
             continue
@@ -93,13 +93,9 @@ def check_student(layer: Section, target: str) -> None:
 
 
 def _read_quietly(layers: list[Section]) -> tuple[Section, Settings]:
-    """Read the configuration without its warnings, which the workflow repeats."""
-    logging.disable(logging.WARNING)
-    try:
+    with without_warnings():
         config = combined([*default_layers(), *layers])
         return config, read_settings(config, project_folder() / "workflow")
-    finally:
-        logging.disable(logging.NOTSET)
 
 
 def _has_only_tracks(dataset: Section) -> bool:

@@ -30,6 +30,7 @@ from pipelines.io.atomic import check_closed, check_path_length, explained_full_
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import project_folder
 from pipelines.io.system import IS_WINDOWS, stop_signals
+from pipelines.plan.ignored_edits import describe_ignored_edits
 from pipelines.plan.job import Job, Snakemake
 from pipelines.plan.links import link_all
 from pipelines.plan.own_tables import PAGES, check_request
@@ -40,12 +41,13 @@ from pipelines.runner import legacy, legacy_recipes, metadata
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
 from pipelines.runner.cores import PREPROCESSING, Cores
-from pipelines.runner.explanations import describe_repeated_work, explain, show_results
+from pipelines.runner.explanations import explain, show_results
 from pipelines.runner.failures import Failures
 from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.jobs import run_job
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
+from pipelines.runner.repeated_work import describe_repeated_work, describe_unfrozen_work
 from pipelines.runner.slurm import Cluster, check_nodes, pass_on_slurm_conf
 from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
@@ -94,6 +96,7 @@ class SnakemakeRun:
         self._configuration = configuration
         self._terminal: Terminal | None = None
         self._while_jobs_run = ExitStack()
+        self._has_explained_edits = False
         self.cluster = Cluster(workflow, plan.settings.compute)
         self.cores = Cores(workflow, plan.settings.compute, self.cluster)
         self.is_module = not workflow.modifier.is_main_snakefile()
@@ -161,9 +164,7 @@ class SnakemakeRun:
             legacy.adopt(plan, self._rules, sorted(self._rules.asked()) or map(str, defaults))
             if output.dryrun:
                 execute()
-                waiting = workflow.dag.needrun_jobs(exclude_finished=False)
-                if warning := describe_repeated_work(plan.stages, waiting):
-                    logger.warning(warning)
+                self._explain_edits([*workflow.dag.needrun_jobs(exclude_finished=False)])
                 jobs = self._waiting_jobs()
                 for line in forecast.dry_run_lines(plan, jobs, lambda: self._schedule(jobs)):
                     logger.info(line)
@@ -195,6 +196,20 @@ class SnakemakeRun:
         if is_recording and FORMER_NAMES.exists() and not self.is_module:
             metadata.record_migrated(workflow)
         self._plan.stages.remember()
+        legacy_recipes.record_version(self._configuration.values)
+        if not self._has_explained_edits:  # No job had to run, perhaps since an edit was ignored.
+            self._explain_edits([])
+
+    def _explain_edits(self, jobs: list[Snakemake]) -> None:
+        """Name the edits that a row does not get, and those that repeat finished work."""
+        self._has_explained_edits = True
+        stages = self._plan.stages
+        if stages.is_frozen:
+            warnings = [describe_unfrozen_work(stages, jobs)]
+        else:
+            warnings = describe_ignored_edits(self._plan)
+        for warning in filter(None, [*warnings, describe_repeated_work(stages, jobs)]):
+            logger.warning(warning)
 
     def _link(self) -> None:
         addresses = {job.wildcards.get("stage", "") for job in self._workflow.dag.jobs}
@@ -247,8 +262,7 @@ class SnakemakeRun:
             commands = {job.rule: job for job in waiting if job.is_shell}.values()
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
             self._while_jobs_run.enter_context(shared_imports.serving(self._environment))
-        if warning := describe_repeated_work(self._plan.stages, waiting):
-            logger.warning(warning)
+        self._explain_edits(waiting)
         if self._workflow.local_exec and not self._workflow.touch:
             self._announce()
         if not self._terminal:
@@ -315,7 +329,8 @@ class SnakemakeRun:
         if self._configuration.keeps_former_recipes:
             logger.warning(legacy_recipes.NOTICE)
         if self._plan.settings.legacy_recipes and not is_dry:
-            legacy_recipes.remember()
+            # Now already, since the run rewrites the settings files that show it.
+            legacy_recipes.record_version(self._configuration.values)
 
     def _check_asked_files(self) -> None:
         plan = self._plan

@@ -1,8 +1,10 @@
 """The structure of config.yaml: targets, datasets, sweeps and compute resources."""
 
+import copy
 import json
 import logging
 from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -225,15 +227,19 @@ class ConfigFile(Config):
     set: str | tuple[str, ...] | dict[str, Any] = ""
 
 
-def default_layers() -> list[dict[str, Any]]:
-    """Return the content of config.yaml, unless it is missing or belongs to another program.
+def default_files() -> list[Path]:
+    """Return config.yaml, unless it is missing or belongs to another program.
 
     In a clone, config/config.yaml follows it. Elsewhere that file may be another workflow's.
     """
     paths = [Path("config.yaml")]
     if Path().samefile(project_folder()):
         paths.append(Path("config/config.yaml"))
-    return [read_config_file(path) for path in paths if is_own_config(path)]
+    return [path for path in paths if is_own_config(path)]
+
+
+def default_layers() -> list[dict[str, Any]]:
+    return [*map(read_config_file, default_files())]
 
 
 def is_own_config(path: Path) -> bool:
@@ -267,8 +273,7 @@ def read_config_file(path: Path) -> dict[str, Any]:
         if isinstance(config := json.loads(text), dict):
             return config
     try:
-        root = yaml.compose(text, Loader=yaml.CSafeLoader)
-        config = yaml.load(text, Loader=yaml.CSafeLoader)
+        root, config = _parsed(text)
     except (yaml.YAMLError, ValueError) as error:  # An invalid date raises a ValueError.
         raise ConfigError(f"{path}{_format_yaml_error(error, text)}") from error
     if root is not None and not isinstance(root, yaml.MappingNode):
@@ -279,7 +284,12 @@ def read_config_file(path: Path) -> dict[str, Any]:
         import yte  # The template engine that Snakemake applies to configuration files.
 
         return yte.process_yaml(text, require_use_yte=True)
-    return config or {}
+    return copy.deepcopy(config) or {}
+
+
+@lru_cache  # Many tables have the same bases and setups.
+def _parsed(text: str) -> tuple[yaml.Node | None, Any]:
+    return yaml.compose(text, Loader=yaml.CSafeLoader), yaml.load(text, Loader=yaml.CSafeLoader)
 
 
 # Legacy (0.4): the former name, from when Snakemake read the files.

@@ -2,8 +2,9 @@
 
 import functools
 import itertools
+import logging
 from collections.abc import Container, Iterable, Iterator, Mapping
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,10 +15,18 @@ from pipelines.io.errors import ConfigError, check_one_of, did_you_mean
 from pipelines.settings.checks import as_plain, converted
 from pipelines.settings.config_file import ConfigFile, check_config_file
 from pipelines.settings.datasets import kinetics_validation_folder, parse_entry
+from pipelines.settings.layers import Change
 from pipelines.settings.methods import LOOKS_ROWS, METHODS, REFERENCE_ROWS, ROWS_WITHOUT_NETWORK
 from pipelines.settings.overrides import combined
 from pipelines.settings.preset import Preset
-from pipelines.settings.presets import Presets, UnknownKeyError, check_keys, resolved
+from pipelines.settings.presets import (
+    BUILT_IN_PRESETS,
+    LayeredPreset,
+    Presets,
+    UnknownKeyError,
+    check_keys,
+    resolved,
+)
 from pipelines.settings.pretraining import tagged
 from pipelines.settings.sections import (
     KnownNames,
@@ -27,6 +36,7 @@ from pipelines.settings.sections import (
     nested,
     present_path,
     with_present_keys,
+    without,
 )
 from pipelines.settings.values import LooksPrecision
 
@@ -36,6 +46,7 @@ check_repeated_keys = check_config_file
 DEFAULT_BASE = "paper"
 # The base of all scaled-down presets, which don't inherit the section `full_size` of paper.yaml.
 SMALL_BASE = "demo"
+LEGACY_FILE = "workflow/legacy_recipes.yaml"
 SUBSET_KEYS = ("classes", "exclude_classes")
 
 
@@ -56,7 +67,6 @@ class Settings:
     datasets: dict[str, Section]
     views: dict[str, Section]
     presets: Presets  # Presets with all inherited values filled in.
-    bases: dict[str, str]  # Base of each preset that has one.
     trials: KnownNames[list[Trial]]  # Trials by sweep name.
     limits: Section
     compute: Section
@@ -67,20 +77,13 @@ class Settings:
     user_sharded: frozenset[str]  # Datasets whose `num_shards` the user has set.
 
     def methods(self, preset: str) -> tuple[str, ...]:
-        """Return all methods of a preset: built-in ones, baselines, recipes and weights."""
-        settings = self.presets[preset]
-        controls = [
-            row for row in ROWS_WITHOUT_NETWORK if settings["looks"] or row not in LOOKS_ROWS
-        ]
-        return (*METHODS, *controls, *settings["pretraining"], *settings["weights"])
+        return methods_of(self.presets[preset])
 
-    def bases_of(self, preset: str) -> list[str]:
-        """Return a preset's ancestors, nearest first."""
-        chain: list[str] = []
-        while preset in self.bases:
-            preset = self.bases[preset]
-            chain.append(preset)
-        return chain
+
+def methods_of(preset: Section) -> tuple[str, ...]:
+    """Return all methods of a preset: built-in ones, baselines, recipes and weights."""
+    controls = [row for row in ROWS_WITHOUT_NETWORK if preset["looks"] or row not in LOOKS_ROWS]
+    return (*METHODS, *controls, *preset["pretraining"], *preset["weights"])
 
 
 def read_settings(config: Section, folder: Path) -> Settings:
@@ -90,8 +93,9 @@ def read_settings(config: Section, folder: Path) -> Settings:
     # YAML gives None for a section whose entries are all commented out.
     config = {name: section for name, section in config.items() if section is not None}
     config = {"presets": {}, **with_present_keys(config, ConfigFile, "")}
-    files = {path.stem: [_read(path)] for path in sorted(folder.glob("presets/[!.]*.yaml"))}
-    objectives = _objectives([*(layer for [layer] in files.values()), *_entries(config["presets"])])
+    files = {path.stem: [_preset_file(path)] for path in sorted(folder.glob("presets/[!.]*.yaml"))}
+    written = [layer.value for [layer] in files.values()]
+    objectives = _objectives([*written, *_entries(config["presets"])])
     config["presets"] = with_present_keys(
         config["presets"], dict[str, Preset], "presets", objectives
     )
@@ -111,23 +115,27 @@ def read_settings(config: Section, folder: Path) -> Settings:
             }
             raw_settings["targets"] = implied | raw_settings["targets"]
     file = as_plain(converted(raw_settings, ConfigFile, ""))
-    # Protocols get no defaults, since a protocol changes only the keys that it names.
-    protocols = raw_settings["protocols"]
-    full_size = files[DEFAULT_BASE][0].pop("full_size")
+    full_size = files[DEFAULT_BASE][0].value.pop("full_size")
     legacy = _read(folder / "legacy_recipes.yaml")
-    small_protocols = merged(merged(protocols, legacy["protocols"]), config.get("protocols", {}))
+    # Protocols get no defaults, since a protocol changes only the keys that it names.
+    protocols = _protocol_layers(shipped["protocols"], {}, config.get("protocols", {}))
+    small_protocols = _protocol_layers(
+        shipped["protocols"], legacy["protocols"], config.get("protocols", {})
+    )
     if file["legacy_recipes"]:
         protocols, full_size = small_protocols, {}
-        files |= {name: [*files[name], raw] for name, raw in legacy["presets"].items()}
+        files |= {
+            name: [*files[name], Change("", raw, LEGACY_FILE, "preset")]
+            for name, raw in legacy["presets"].items()
+        }
     for name, raw in file["presets"].items():
-        files.setdefault(name, []).append(raw)
-    presets = Presets(protocols)
+        files.setdefault(name, []).append(Change("", raw, f"presets.{name}", "preset", True))
+    presets = Presets(raw_settings["protocols"])
     settings = Settings(
         targets=KnownNames("targets", file["targets"]),
         datasets=KnownNames("datasets", file["datasets"]),
         views=file["views"],
         presets=presets,
-        bases=_bases(files),
         trials=KnownNames("sweeps", {}),
         limits=file["limits"],
         compute=file["compute"],
@@ -141,7 +149,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
     )
     changes = {present_path(path, Preset, "set", objectives): changes[path] for path in changes}
     _resolve_presets(
-        settings, files, full_size, protocols, small_protocols, changes, edited=file["presets"]
+        presets, files, full_size, protocols, small_protocols, changes, edited=file["presets"]
     )
     if not is_known(config, "datasets.kinetics400_val.root"):
         _locate_kinetics_val(settings)
@@ -158,12 +166,22 @@ def read_settings(config: Section, folder: Path) -> Settings:
     return settings
 
 
+@contextmanager
+def without_warnings() -> Iterator[None]:
+    """Silence a first look at the configuration, whose warnings the workflow repeats."""
+    logging.disable(logging.WARNING)
+    try:
+        yield
+    finally:
+        logging.disable(logging.NOTSET)
+
+
 def _resolve_presets(
-    settings: Settings,
-    files: Mapping[str, list[Section]],
+    presets: Presets,
+    files: Mapping[str, list[Change]],
     full_size: Section,
-    full_size_protocols: Mapping[str, Section],
-    small_protocols: Mapping[str, Section],
+    full_size_protocols: Mapping[str, list[Change]],
+    small_protocols: Mapping[str, list[Change]],
     changes: Section,
     edited: Container[str],
 ) -> None:
@@ -172,21 +190,23 @@ def _resolve_presets(
     Typos fail at once: an invalid key or value in a preset that the user has `edited`, and a key
     in `set` that no preset has.
     """
-    presets, unknown_keys = settings.presets, []
+    unknown_keys = []
     # Resolve bases first, so that an error names the preset that caused it.
-    for name in sorted(files, key=lambda name: len(settings.bases_of(name))):
-        chain, key_path = [*reversed(settings.bases_of(name)), name], f"presets.{name}"
+    for chain in sorted(_chains(files), key=len):
+        name, key_path = chain[0], f"presets.{chain[0]}"
         protocols = small_protocols if SMALL_BASE in chain else full_size_protocols
-        layers = [layer for base in chain for layer in _layers(base, files[base], protocols)]
+        layers = [layer for base in chain[::-1] for layer in _layers(base, files[base], protocols)]
         if SMALL_BASE not in chain:
-            layers.insert(1, full_size)  # After paper.yaml, and before the user's overrides of it.
+            # After paper.yaml, and before the user's overrides of it.
+            layers.insert(1, layers[0]._replace(value=full_size))
         preset = None
         try:
-            preset = resolved(layers, key_path)
+            preset = resolved([layer.value for layer in layers], key_path)
             if changes:
                 check_keys(preset, changes, "set")
-                preset = resolved([*layers, nested(changes)], key_path)
-            presets.add(name, preset, protocols)
+                layers.append(Change("", nested(changes), "set", "preset", True))
+                preset = resolved([layer.value for layer in layers], key_path)
+            presets.add(LayeredPreset(chain, (*layers,), protocols), preset)
         except ConfigError as error:
             if preset is None and name in edited:
                 raise
@@ -233,34 +253,54 @@ def _read(path: Path) -> Section:
     return section or {}
 
 
-def _bases(files: Mapping[str, list[Section]]) -> dict[str, str]:
+def _preset_file(path: Path) -> Change:
+    is_edit = path.stem not in BUILT_IN_PRESETS
+    return Change("", _read(path), f"workflow/presets/{path.name}", "preset", is_edit)
+
+
+def _protocol_layers(
+    built_in: Section, legacy: Section, edited: Section
+) -> dict[str, list[Change]]:
+    layers: dict[str, list[Change]] = {}
+    for protocols, file in (
+        (built_in, "workflow/protocols.yaml"),
+        (legacy, LEGACY_FILE),
+        (edited, ""),
+    ):
+        for name, protocol in protocols.items():
+            values, source = {"evaluation": protocol.get("evaluation", {})}, f"protocols.{name}"
+            layer = Change("", values, file or source, "protocol", is_edit=not file)
+            layers.setdefault(name, []).append(layer)
+    return layers
+
+
+def _chains(files: Mapping[str, list[Change]]) -> Iterator[tuple[str, ...]]:
+    """Yield each preset's name, followed by those of its bases."""
     bases = {}
     for name, layers in files.items():
-        raw_settings = functools.reduce(merged, layers)
+        raw_settings = functools.reduce(merged, (layer.value for layer in layers))
         if name != DEFAULT_BASE:
             bases[name] = raw_settings.get("base", DEFAULT_BASE)
             check_one_of(f"presets.{name}.base", bases[name], files)
-    for name in bases:
+    for name in files:
         chain = [name]
         while chain[-1] in bases:
             chain.append(bases[chain[-1]])
             if chain[-1] in chain[:-1]:
                 raise ConfigError(f"presets.{name}: bases form a cycle: {' -> '.join(chain)}")
-    return bases
+        yield (*chain,)
 
 
 def _layers(
-    name: str, files: Iterable[Section], protocols: Mapping[str, Section]
-) -> Iterator[Section]:
+    name: str, files: Iterable[Change], protocols: Mapping[str, list[Change]]
+) -> Iterator[Change]:
     """Yield a preset's overrides in merge order: each file's protocol, then its other keys."""
-    for raw_settings in files:
-        layer = {
-            key: value for key, value in raw_settings.items() if key not in ("base", "protocol")
-        }
-        if protocol := raw_settings.get("protocol"):
+    for file in files:
+        if protocol := file.value.get("protocol"):
             check_one_of(f"presets.{name}.protocol", protocol, protocols)
-            yield {"evaluation": protocols[protocol]["evaluation"]}
-        yield layer
+            values = (layer.value for layer in protocols[protocol])
+            yield file._replace(value=functools.reduce(merged, values))
+        yield file._replace(value=without(without(file.value, "base"), "protocol"))
 
 
 def _entries(section: Any) -> list[Section]:  # noqa: ANN401 - unvalidated
@@ -414,10 +454,7 @@ def _expand(
     target = settings.targets[sweep["target"]]
     common = f"{name}-base-00"
     overrides = present(sweep["overrides"], "overrides")
-    common_preset = presets.overridden(target["preset"], overrides, common)
-    protocols = presets.protocols_of[target["preset"]]
-    presets.add(common, common_preset, protocols)
-    settings.bases[common] = target["preset"]
+    presets.derive(common, target["preset"], overrides, f"{key_path}.overrides")
     for method, grid in sweep["grids"].items():
         check_one_of(f"{key_path}.grids", method, settings.methods(common))
         grid = present(grid, f"grids.{method}")
@@ -426,8 +463,7 @@ def _expand(
         for number, values in enumerate(itertools.product(*(grid[path] for path in paths))):
             overrides = dict(zip(paths, values, strict=True))
             derived = f"{name}-{method}-{number:02d}"
-            presets.add(derived, presets.overridden(common, overrides, derived), protocols)
-            settings.bases[derived] = common
+            presets.derive(derived, common, overrides, f"{key_path}.grids.{method}")
             if presets[derived]["validation"]["fraction"] == 0:
                 raise ConfigError(
                     f"{key_path}: trial {derived} has validation.fraction 0, but trials are "

@@ -10,7 +10,7 @@ from pipelines.io.errors import ConfigError, likely_typo
 from pipelines.settings.checks import members
 from pipelines.settings.config_file import ConfigFile
 from pipelines.settings.preset import Preset
-from pipelines.settings.sections import Section, entry_type, merged, nested
+from pipelines.settings.sections import Section, entry_type, leaves, merged, nested
 
 _NEXT_ASSIGNMENT = re.compile(r"(\s+)(?=[\w.]+=)")
 _EXAMPLE = "--config set=evaluation.finetuning.optimizer.learning_rate=0.01"
@@ -53,6 +53,15 @@ def combined(layers: Iterable[Section]) -> Section:
                 earlier = {path: changes.pop(path, None)}
                 changes |= merged(earlier, {path: value})
     return config | {"set": changes}
+
+
+def files_by_key(layers: Iterable[tuple[str, Section]]) -> dict[str, str]:
+    """Return the name of the last layer that sets each value.
+
+    >>> files_by_key([("a.yaml", {"set": "clips.stride=2"})])
+    {'set.clips.stride': 'a.yaml'}
+    """
+    return {path: name for name, layer in layers for path, _ in leaves(combined([layer]))}
 
 
 def _assignments(value: object) -> Iterator[tuple[str, Any]]:

@@ -1,33 +1,32 @@
-"""Resolution of presets: layers of overrides, merged over the papers' values and validated.
-
-A layer is a file in `workflow/presets/`, a preset section of the user's configuration, a protocol,
-a table row or a sweep trial. Two inheritance rules avoid repetition:
-
-- A value set for all training stages or all methods applies to each, unless the same layer
-  overrides it for one (`FOLLOWERS`).
-- A recipe's `clips` and `validation` hold only overrides of the preset's (`PARTS`).
-"""
+"""Presets and their variants: layers of overrides, merged over the defaults and validated."""
 
 import functools
 import hashlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
-
-import msgspec
 
 from pipelines.io.errors import ConfigError, check_one_of, did_you_mean
 from pipelines.settings.checks import as_plain, converted
+from pipelines.settings.layers import (
+    Change,
+    changed,
+    completed,
+    edits_in,
+    parts,
+    section_at,
+    spread,
+)
 from pipelines.settings.methods import METHODS
+from pipelines.settings.precedence import Resolved, resolve_row, tuning_of
 from pipelines.settings.preset import RECIPES, Preset, check_whole
 from pipelines.settings.pretraining import tagged
-from pipelines.settings.relative import absolute, is_settable
+from pipelines.settings.relative import is_settable
 from pipelines.settings.sections import (
     KnownNames,
     Section,
     at_path,
     canonical,
-    is_known,
     merged,
     nested,
     paths,
@@ -35,30 +34,14 @@ from pipelines.settings.sections import (
     without,
 )
 
-# The sections that inherit the values of each section; `*` in a path matches every entry.
-FOLLOWERS = {
-    "labels": ("training.motion_teacher.labels", "evaluation.labels"),
-    "training.common": (
-        "training.motion_teacher",
-        "training.self_training",
-        "training.distillation",
-        "training.supervised",
-        "pretraining.*",
-        "evaluation.finetuning",
-        "evaluation.detection.recipe",
-    ),
-    "training.motion_teacher": ("training.appearance_teacher",),
-    "evaluation.finetuning": ("evaluation.methods.*",),
-}
-PARTS = {
-    "clips": (
-        "training.self_training.clips",
-        "training.supervised.clips",
-        "pretraining.*.clips",
-        "evaluation.clips",
-    ),
-    "validation": ("training.supervised.validation", "pretraining.*.validation"),
-}
+FULL_SIZE_PRESETS = ("paper", "modist", "modist_ava", "modist_ssv2")
+# Any other file in workflow/presets/ is the user's.
+BUILT_IN_PRESETS = (
+    *FULL_SIZE_PRESETS,
+    *("cpu", "gpu", "smoke", "demo", "demo_claims", "demo_quick"),
+    *("laptop", "laptop_few_labels", "laptop_pretraining", "laptop_tables"),
+)
+DEFAULT = "the default"  # The source of a value that no layer sets.
 DIGEST_LETTERS = 8
 # Size of the variant cache; each entry takes a few hundred kilobytes.
 MAX_CACHED_VARIANTS = 256
@@ -66,37 +49,6 @@ MAX_CACHED_VARIANTS = 256
 
 class UnknownKeyError(ConfigError):
     """An override names a key that a preset lacks."""
-
-
-def changed(preset: Section, layer: Section) -> Section:
-    """Return the preset with a layer of overrides applied."""
-    rows = preset["evaluation"]["methods"]
-    if added := [name for name in _section(layer, "weights") if name not in rows]:
-        rows = rows | dict.fromkeys(added, preset["evaluation"]["finetuning"])
-        preset = replaced(preset, "evaluation.methods", rows)
-    for leader, followers in FOLLOWERS.items():
-        shared = _section(layer, leader)
-        for path in _expanded(preset, followers) if shared else ():
-            layer = merged(layer, nested({path: merged(shared, _section(layer, path))}))
-    return merged(preset, _with_fitting_warmups(preset, layer))
-
-
-def _with_fitting_warmups(before: Section, layer: Section) -> Section:
-    """Scale down inherited warm-ups that do not fit a layer's shorter schedules."""
-    layer = {
-        key: _with_fitting_warmups(before[key], value)
-        if isinstance(value, dict) and isinstance(before.get(key), dict)
-        else value
-        for key, value in layer.items()
-    }
-    if "warmup" in before and "length" in layer and "warmup" not in layer:
-        with suppress(TypeError, ValueError):  # `checked` reports non-numeric values.
-            length, warmup, full_length = map(
-                int, (layer["length"], before["warmup"], before["length"])
-            )
-            if 0 < length <= warmup < full_length:
-                layer["warmup"] = warmup * length // full_length
-    return layer
 
 
 def checked(preset: Section, key_path: str) -> Section:
@@ -109,7 +61,7 @@ def checked(preset: Section, key_path: str) -> Section:
 def _typed(preset: Section, key_path: str) -> Preset:
     """Validate each section of a preset, but not the constraints between them."""
     try:
-        return _converted(_completed(preset), key_path)
+        return _converted(completed(preset, preset), key_path)
     except ConfigError:
         # Report an error in the preset's `clips` once, not for each recipe that inherits it.
         _converted(preset, key_path)
@@ -117,29 +69,19 @@ def _typed(preset: Section, key_path: str) -> Preset:
 
 
 def _converted(preset: Section, key_path: str) -> Preset:
-    if recipes := _section(preset, "pretraining"):
+    if recipes := section_at(preset, "pretraining"):
         preset = preset | {"pretraining": {name: tagged(one) for name, one in recipes.items()}}
     return converted(preset, Preset, key_path)
-
-
-def _completed(preset: Section) -> Section:
-    """Fill in the sections that recipes inherit from the preset."""
-    complete = preset
-    for name, path in _parts(preset):
-        part = at_path(preset, path) if is_known(preset, path) else {}
-        if isinstance(preset[name], dict) and isinstance(part, dict):
-            complete = replaced(complete, path, merged(preset[name], part))
-    return complete
 
 
 def resolved(layers: Sequence[Section], key_path: str) -> Section:
     """Merge layers of overrides into the papers' defaults, and validate each section."""
     try:
-        preset = _apply_layers(layers, changed)
+        preset = functools.reduce(changed, layers, _defaults_for(layers))
         _typed(preset, key_path)
     except (ConfigError, TypeError):  # A scalar instead of a section raises a TypeError.
         # Report the key that was set incorrectly, not every key that inherits from it.
-        written = _apply_layers(layers, merged)
+        written = functools.reduce(merged, layers, _defaults_for(layers))
         _converted(written, key_path)
         _typed(written, key_path)
         raise
@@ -159,23 +101,23 @@ def _check_key(section: Section, path: str, key_path: str) -> None:
         raise UnknownKeyError(f"{key_path}: unknown preset key {path}{hint}")
 
 
-def _apply_layers(
-    layers: Sequence[Section], apply: Callable[[Section, Section], Section]
-) -> Section:
+def _defaults_for(layers: Iterable[Section]) -> Section:
+    """Return the default preset, with the recipes and methods that some layers name."""
     named: Section = functools.reduce(merged, layers, {})
-    recipes, rows = _section(named, "pretraining"), _section(named, "evaluation.methods")
+    recipes, rows = section_at(named, "pretraining"), section_at(named, "evaluation.methods")
     preset: Section = as_plain(Preset())
     preset["pretraining"] = {name: _defaults(recipe) for name, recipe in recipes.items()}
     preset["evaluation"]["methods"] = dict.fromkeys(
-        (*METHODS, *recipes, *_section(named, "weights"), *rows), preset["evaluation"]["finetuning"]
+        (*METHODS, *recipes, *section_at(named, "weights"), *rows),
+        preset["evaluation"]["finetuning"],
     )
-    for name, path in _parts(preset):
+    for name, path in parts(preset):
         inherited = preset[name]
         differing = {
-            key: value for key, value in _section(preset, path).items() if value != inherited[key]
+            key: value for key, value in section_at(preset, path).items() if value != inherited[key]
         }
         preset = replaced(preset, path, differing)
-    return functools.reduce(apply, layers, preset)
+    return preset
 
 
 def _defaults(recipe: Any) -> Section:  # noqa: ANN401 - unvalidated
@@ -184,53 +126,86 @@ def _defaults(recipe: Any) -> Section:  # noqa: ANN401 - unvalidated
     return as_plain(kind()) if kind else {}
 
 
-def _section(section: Section, path: str) -> Section:
-    value = at_path(section, path) if is_known(section, path) else None
-    return value if isinstance(value, dict) else {}
+@dataclass(frozen=True, eq=False)
+class LayeredPreset:
+    """A configured preset before merging."""
 
+    chain: tuple[str, ...]  # Its name and those of its bases, nearest first.
+    layers: tuple[Change, ...]  # In merge order.
+    protocols: Mapping[str, Sequence[Change]]  # The layers of each; a few differ for small presets.
+    is_edited: bool = True  # False leaves out the user's values.
 
-def _expanded(preset: Section, followers: Sequence[str]) -> Iterator[str]:
-    for path in followers:
-        before, star, after = path.partition("*")
-        names = _section(preset, before[:-1]) if star else [""]
-        yield from (f"{before}{name}{after}" for name in names)
+    @property
+    def built_in(self) -> str:
+        """The preset itself or its nearest base that is built in."""
+        return next(name for name in self.chain if name in BUILT_IN_PRESETS)
 
+    @functools.cached_property
+    def resolved(self) -> Resolved:
+        defaults = _defaults_for(layer.value for layer in self.layers)
+        # A stage's default `clips` override the preset's, so they need an origin too.
+        stage_defaults = nested({path: at_path(defaults, path) for _, path in parts(defaults)})
+        preset = Resolved(defaults, Change("", stage_defaults, DEFAULT, "preset").tree(), {})
+        for layer in self.layers:
+            if self.is_edited or not layer.is_edit:
+                preset = preset.with_layer(layer.tree())
+        return preset
 
-def _parts(preset: Section) -> Iterator[tuple[str, str]]:
-    """Yield (section name, dotted path of a section that inherits from it)."""
-    for name, followers in PARTS.items():
-        yield from ((name, path) for path in _expanded(preset, followers))
+    @functools.cached_property
+    def values(self) -> Section:
+        values = self.resolved.values
+        if not self.is_edited:  # The user's own recipes may be invalid without their values.
+            return completed(values, values)
+        return checked(values, f"presets.{self.chain[0]}")
+
+    @functools.cached_property
+    def unedited(self) -> "LayeredPreset":
+        return replace(self, is_edited=False)
+
+    def protocol(self, name: str) -> Section:
+        """Return a protocol as a tree; an empty one for ""."""
+        layers = self.protocols[name] if name else ()
+        trees = (layer.tree() for layer in layers if self.is_edited or not layer.is_edit)
+        return functools.reduce(merged, trees, {})
+
+    def row(self, protocol: str, changes: Sequence[Change]) -> Resolved:
+        preset, values, tree = self.resolved, self.values, self.protocol(protocol)
+        # An edit of the protocol is recorded even if `tables.fixed` leaves it out.
+        preset = preset._replace(edits=merged(preset.edits, spread(values, edits_in(tree))))
+        for path in values["tables"]["fixed"]:
+            tree = without(tree, f"evaluation.{path}")
+        changes = [change for change in changes if self.is_edited or not change.is_edit]
+        return resolve_row(preset, values, tree, tuning_of(preset, values, protocol), changes)
 
 
 class Variant(NamedTuple):
-    """A configured preset with overrides."""
+    """A configured preset with overrides, such as a table's row."""
 
-    root: str  # Name of the configured preset.
-    changes: Section  # Overrides by dotted path.
-    protocol: str = ""  # Entry of `protocols`; "" keeps the root's evaluation.
+    preset: LayeredPreset
+    changes: tuple[Change, ...] = ()
+    protocol: str = ""  # Entry of `protocols`; "" keeps the preset's evaluation.
 
 
 class Presets(KnownNames[Section]):
     """Presets by name, plus the variants that table rows derive from them.
 
-    A variant's name is its root plus a hash of its overrides, so equal variants share a name across
-    tables. Variants are built lazily and are not keys of this dictionary.
+    A variant's name is that of its preset plus a hash of its overrides as they are written. So
+    equal variants share a name across tables, and an edit of the preset renames none. Variants are
+    not keys of this dictionary.
     """
 
     def __init__(self, protocols: Mapping[str, Section]) -> None:
         super().__init__("presets", {})
         self._variants: dict[str, Variant] = {}
         self._protocols = protocols
-        # By preset, since a few values differ for the scaled-down ones.
-        self.protocols_of: dict[str, Mapping[str, Section]] = {}
-        # Presets as returned by `resolved`, before `checked` completes them.
-        self._unvalidated: dict[str, Section] = {}
         # Many tables use the same variants.
         self._build_cached = functools.lru_cache(MAX_CACHED_VARIANTS)(self._build)
+        self.rebased = functools.cache(self._rebased)
 
-    def add(self, name: str, preset: Section, protocols: Mapping[str, Section]) -> None:
-        """Validate and store a preset. Its `tables` must name existing settings and protocols."""
-        complete = checked(preset, f"presets.{name}")
+    def add(self, preset: LayeredPreset, values: Section) -> None:
+        """Validate and store a preset; `values` are from `resolved`."""
+        name = preset.chain[0]
+        complete = checked(values, f"presets.{name}")
         key_path = f"presets.{name}.tables"
         for path in complete["tables"]["fixed"]:
             _check_key(complete["evaluation"], path, f"{key_path}.fixed")
@@ -238,77 +213,70 @@ class Presets(KnownNames[Section]):
             check_one_of(f"{key_path}.protocols", protocol, self._protocols)
             for path in changes:
                 _check_key(complete, path, f"{key_path}.protocols.{protocol}")
-        self[name] = complete
-        self._unvalidated[name] = preset
-        self.protocols_of[name] = protocols
+        self[name], self._variants[name] = complete, Variant(preset)
 
-    def _merged(self, name: str) -> Section:
-        # Looking up an invalid or unknown preset raises its error.
-        return self._unvalidated.get(name) or super().__missing__(name)
+    def derive(self, name: str, base: str, changes: Section, source: str) -> None:
+        """Add a preset that has further edits, by dotted path."""
+        preset, layer = self.layered(base), Change("", nested(changes), source, "preset", True)
+        check_keys(preset.resolved.values, changes, name)
+        derived = replace(preset, chain=(name, *preset.chain), layers=(*preset.layers, layer))
+        self.add(derived, changed(preset.resolved.values, layer.value))
 
-    def overridden(self, name: str, changes: Section, key_path: str) -> Section:
-        """Return a preset with overrides by dotted path, without validating it."""
-        check_keys(self._merged(name), changes, key_path)
-        return changed(self._unvalidated[name], nested(changes))
+    def layered(self, name: str) -> LayeredPreset:
+        """Return a configured preset, or that of a variant."""
+        return self.variant_of(name).preset
 
-    def name(self, root: str, changes: Mapping[str, Any], protocol: str = "") -> str:
-        """Register a variant and return its name, or the root's name if nothing changes.
+    def variant_of(self, name: str) -> Variant:
+        if name not in self._variants:
+            super().__missing__(name)  # Raises the error of an invalid or unknown preset.
+        return self._variants[name]
 
-        `changes` overrides values of the preset `root` by dotted path. `protocol` is an entry of
-        `protocols`, or "" to keep the root's evaluation.
-        """
+    def _rebased(self, name: str, base: str) -> LayeredPreset:
+        """Return another built-in preset, with all edits of the preset `name` on top."""
+        preset, other = self.layered(name), self.layered(base)
+        layers = [layer for layer in other.layers if not layer.is_edit]
+        # Edits of `paper` come before those of `modist`, then those of `mine`, and `set` last.
+        layers += [layer for layer in other.layers if layer.is_edit and layer.source != "set"]
+        layers += [layer for layer in preset.layers if layer.is_edit and layer not in layers]
+        derived = preset.chain[: preset.chain.index(preset.built_in)]
+        return replace(other, chain=(*derived, *other.chain), layers=(*layers,))
+
+    def register(self, variant: Variant) -> str:
+        """Return a variant's name, or that of its preset if it has the same values."""
+        preset, changes, protocol = variant
+        root = preset.chain[0]
+        if variant == self._variants[root]:
+            return root
         if protocol:
             check_one_of("protocol", protocol, self._protocols)
-            if self._build_cached(root, "{}", protocol) == self[root]:
-                protocol = ""
-        plain = self._build_cached(root, "{}", protocol)
-        for path in changes:
-            if not is_settable(plain, path):
-                raise ConfigError(f"{path}: preset {root} has no such key")
-        differing = {
-            path: value
-            for path, value in sorted(changes.items())
-            if not is_known(plain, path) or at_path(plain, path) != value
-        }
-        # A value that a section has already can still change those that inherit from it: for
-        # example, `evaluation.finetuning.trainable` that of `evaluation.methods.random`.
-        if changed(plain, nested(differing)) != changed(plain, nested(dict(changes))):
-            differing = dict(changes)
-        if not differing and not protocol:
-            return root
-        identity = [differing, protocol and self.protocols_of[root][protocol]["evaluation"]]
-        digest = hashlib.sha256(canonical(identity).encode()).hexdigest()[:DIGEST_LETTERS]
-        derived = f"{root}-{digest}"
-        self._variants[derived] = Variant(root, differing, protocol)
-        return derived
+        written = [change._replace(source="") for change in changes]
+        identity = [preset is self.layered(root) or preset.built_in, protocol, written]
+        name = f"{root}-{hashlib.sha256(canonical(identity).encode()).hexdigest()[:DIGEST_LETTERS]}"
+        self._variants[name] = variant
+        return root if self[name] == self[root] else name
 
-    def variant(self, name: str, changes: Mapping[str, Any]) -> str:
-        """Register a preset with overrides and return its name; `name` may itself be a variant."""
-        root, before, protocol = self._variants.get(name, Variant(name, {}))
-        return self.name(root, {**before, **changes}, protocol)
+    def variant(self, name: str, changes: Mapping[str, Any], protocol: str = "") -> str:
+        """Register a preset or variant with overrides by dotted path, and return the new name."""
+        before = self.variant_of(name)
+        added = (Change(*item) for item in sorted(changes.items()))
+        return self.register(
+            Variant(before.preset, (*before.changes, *added), protocol or before.protocol)
+        )
 
     def is_retrieval(self, protocol: str) -> bool:
         return self._protocols.get(protocol, {}).get("measures") == "retrieval"
 
+    def is_full_size(self, name: str) -> bool:
+        """Return whether a preset or variant is based on the papers' settings; False if unknown."""
+        return name in self._variants and self.layered(name).built_in in FULL_SIZE_PRESETS
+
     def root_of(self, name: str) -> str:
         """Return the configured preset of a variant; any other name is returned unchanged."""
-        return self._variants[name].root if name in self._variants else name
+        return self.layered(name).chain[0] if name in self._variants else name
 
     def __missing__(self, name: str) -> Section:
-        if name not in self._variants:
-            return super().__missing__(name)
-        variant = self._variants[name]
-        return self._build_cached(variant.root, canonical(variant.changes), variant.protocol)
+        return self._build_cached(name)
 
-    def _build(self, root: str, changes: str, protocol: str) -> Section:
-        """Build a variant. `changes` is canonical JSON so that it can be a cache key."""
-        preset = self._merged(root)
-        if protocol:
-            tables = self[root]["tables"]
-            evaluation = self.protocols_of[root][protocol]["evaluation"]
-            evaluation = functools.reduce(without, tables["fixed"], evaluation)
-            preset = changed(preset, {"evaluation": evaluation})
-            tuned = absolute(tables["protocols"].get(protocol, {}), self[root])
-            preset = changed(preset, nested(tuned))
-        preset = changed(preset, nested(msgspec.json.decode(changes)))
-        return checked(preset, f"presets.{root}")
+    def _build(self, name: str) -> Section:
+        preset, changes, protocol = self.variant_of(name)
+        return checked(preset.row(protocol, changes).values, f"presets.{preset.chain[0]}")

@@ -1,23 +1,42 @@
 """Overrides that are relative to a preset, so that one definition serves every preset.
 
 - ``{times: 2}`` multiplies the preset's value; ``{times: 0.128, at_least: 2}`` adds a lower bound.
-- ``{from: r2plus1d-18, to: r2d3d-18}`` applies only if the preset has the value `from`. For a
-  section, the keys in `to` are set if all keys in `from` match.
+- Legacy (0.10), in users' tables: ``{from: r2plus1d-18, to: r2d3d-18}`` applies only if the preset
+  has the value `from`. For a section, the keys in `to` are set if all keys in `from` match.
 """
 
 from collections.abc import Mapping
+from functools import reduce
 from typing import Any
 
 from pipelines.io.errors import ConfigError
+from pipelines.settings.preset import Preset
 from pipelines.settings.pretraining import OWN_OBJECTIVE
-from pipelines.settings.sections import Section, at_path, is_known, merged
+from pipelines.settings.sections import Section, at_path, entry_type, is_known, merged
 
 
 def is_settable(preset: Section, path: str) -> bool:
-    """Return whether a preset has a key, or it is an option that only a user's objective knows."""
+    """Return whether a preset has a key, or may get it.
+
+    That includes the options of a user's objective, and `clips.resized_crop.area` while
+    `clips.resized_crop` is null.
+    """
+    if is_known(preset, path):
+        return True
     objective = f"{path.partition('.options.')[0]}.objective"
-    is_own = is_known(preset, objective) and at_path(preset, objective) == OWN_OBJECTIVE
-    return is_own or is_known(preset, path)
+    if is_known(preset, objective) and at_path(preset, objective) == OWN_OBJECTIVE:
+        return True
+    section = path.rpartition(".")[0]
+    is_disabled = is_known(preset, section) and not isinstance(at_path(preset, section), dict)
+    return is_disabled and reduce(entry_type, path.split("."), Preset) is not None
+
+
+def is_scaling(value: object) -> bool:
+    return isinstance(value, dict) and "times" in value and value.keys() <= {"times", "at_least"}
+
+
+def is_exchange(value: object) -> bool:
+    return isinstance(value, dict) and value.keys() == {"from", "to"}
 
 
 def absolute(changes: Mapping[str, Any], preset: Section) -> Section:
@@ -27,9 +46,9 @@ def absolute(changes: Mapping[str, Any], preset: Section) -> Section:
         if not is_settable(preset, path):
             raise ConfigError(f"{path}: the preset has no such key")
         current = at_path(preset, path) if is_known(preset, path) else None
-        if isinstance(value, dict) and "times" in value and value.keys() <= {"times", "at_least"}:
+        if is_scaling(value):
             result[path] = _times(path, current, value["times"], value.get("at_least", 1))
-        elif isinstance(value, dict) and value.keys() == {"from", "to"}:
+        elif is_exchange(value):
             result |= _exchanged(path, current, value["from"], value["to"])
         else:
             result[path] = value

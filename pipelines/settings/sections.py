@@ -2,7 +2,7 @@
 
 import json
 import logging
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from types import MappingProxyType
 from typing import Any, TypeVar, get_args, get_origin
 
@@ -92,6 +92,20 @@ def paths(section: Section, before: str = "") -> Iterator[str]:
             yield from paths(value, f"{before}{key}.")
 
 
+def leaves(section: Section, before: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield the dotted path and the value of everything that is no section."""
+    for key, value in section.items():
+        if isinstance(value, dict):
+            yield from leaves(value, f"{before}{key}.")
+        else:
+            yield f"{before}{key}", value
+
+
+def is_within(path: str, sections: Iterable[str]) -> bool:
+    """Return whether a dotted path is one of these, or below one."""
+    return any(path == section or path.startswith(f"{section}.") for section in sections)
+
+
 def as_given(value: Any) -> Any:  # noqa: ANN401 - any config value
     """Remove `frame_size` recursively: it selects a frame store and is no command argument."""
     if not isinstance(value, dict):
@@ -172,6 +186,11 @@ def present_path(path: str, kind: Any, key_path: str, tags: Mapping[str, str]) -
     """Rename the legacy keys in a dotted path; see `with_present_keys`."""
     renamed: Section = with_present_keys(nested({path: None}), kind, key_path, tags)
     return [*paths(renamed)][-1]
+
+
+def as_yaml(value: object) -> str:
+    """Format a value as a user would write it."""
+    return value if isinstance(value, str) and value else json.dumps(value, default=str)
 
 
 def canonical(section: Any) -> str:  # noqa: ANN401 - any JSON value

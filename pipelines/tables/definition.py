@@ -9,11 +9,19 @@ Each table is a file `<table>.yaml` with the keys of `TableDefinition`, in `work
 `changes` overrides the target's preset, with plain or relative values
 (`pipelines.settings.relative`).
 
-A setup, `setups/<setup>.yaml` in either folder, holds overrides that several tables share.
+A setup, `setups/<setup>.yaml` in either folder, holds overrides that several tables share, such as
+a paper's recipe. Besides dotted paths, `changes` and setups may have two keys. Both select among
+their paths, by a list of paths or sections, or `all`:
+
+- `keys_by_preset: {demo: [clips], gpu: all}` gives a preset only a part. The entry of its nearest
+  base counts, and without one it gets everything.
+- `defines_row` outranks the user's edits. By default, that is all `changes` of a row or of `each`,
+  and nothing else. In a user's file, it is always everything, including the setups of a row.
 """
 
 import itertools
 import re
+from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -25,7 +33,8 @@ from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.settings.checks import converted
 from pipelines.settings.config_file import read_config_file
 from pipelines.settings.evaluation import CurveDefinition
-from pipelines.settings.sections import Section
+from pipelines.settings.layers import Change
+from pipelines.settings.sections import Section, is_within
 
 
 @cache
@@ -50,7 +59,7 @@ RELATIVE_MEASURES = ("gain", "percent_of_supervised")
 Percent = Annotated[int, msgspec.Meta(ge=1, le=100)]
 # Location in published_results.yaml: a column name, or (row, column) to read from another row.
 Column = str | tuple[str, str]
-# Preset overrides by dotted path: a value, `{times: ...}` or `{from: ..., to: ...}`.
+# Preset overrides by dotted path: a value, or `{times: ...}`.
 Changes = dict[str, Any]
 # In a row's `source`, this name stands for the target's own dataset.
 TARGET = "target"
@@ -90,19 +99,33 @@ class Printed(NamedTuple):
     value: float
 
 
-class Setups(NamedTuple):
-    folders: Sequence[Path]
-    skipped: Mapping[str, str]  # The note that replaces a setup, by its name.
+class Context(NamedTuple):
+    """What a definition is read for."""
+
+    folders: Sequence[Path]  # Of tables. The last is the built-in one.
+    skipped_setups: Mapping[str, str]  # The note that replaces a setup, by its name.
     is_legacy: bool  # The setting `legacy_recipes`.
+    presets: Sequence[str]  # The rows' preset and its bases, nearest first.
+
+
+Selection = Literal["all"] | tuple[str, ...]
+
+
+class Selections(msgspec.Struct):
+    """The keys of `changes` and setups that are no paths."""
+
+    keys_by_preset: dict[str, Selection] = {}
+    defines_row: Selection | None = None
 
 
 class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     name: str  # Unique within the table.
     method: Name  # A row of Table 5, a baseline or a recipe of the preset.
     title: str = ""  # Its name in LaTeX; by default that of its method, and its own if needed.
-    changes: Changes = {}
+    changes: tuple[Change, ...] = ()  # Written as `Changes`. They include those of its `setups`.
     # Overrides by target dataset; they take precedence over `changes`.
-    changes_on: dict[str, Changes] = {}
+    changes_on: dict[str, tuple[Change, ...]] = {}
+    omitted: tuple[Change, ...] = ()  # Filled in: the changes that are not for this preset.
     on_encoder: bool = False  # Whether the row trains the target's published encoder.
     protocol: str = ""  # Evaluation protocol; "" for the preset's.
     protocols: dict[str, str] = {}  # Replaces `protocol`, by target dataset.
@@ -126,6 +149,11 @@ class RowDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     note: str = ""  # Shown in the column `reason`; in Table 5, only with a published value.
     caption: str = ""  # What it is trained on, for Table 5's report.
     additional_labels: str = ""  # Labels beyond the target's, for Table 5 and the leaderboard.
+
+    @property
+    def values(self) -> Changes:
+        """The values of `changes` by dotted path."""
+        return {change.key: change.value for change in self.changes}
 
     def judged_by(self, dataset: str) -> str:
         """Return the evaluation protocol for a target on `dataset`."""
@@ -160,6 +188,7 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     # Maps a target to another one, whose videos, preset and seeds this table uses instead.
     targets: dict[str, str] = {}
     columns: dict[str, dict[Measure, Column]] = {}  # Default of `RowDefinition.columns`.
+    quotes_others: bool = True  # Whether to list the paper's results of other methods.
     figure: CurveDefinition | None = None  # How to plot the rows as curves, if at all.
 
     def key(self, row: RowDefinition) -> str:
@@ -183,16 +212,17 @@ class TableDefinition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         cells = self.cells(row, dataset)
         return {measure: printed[cell] for measure, cell in cells.items() if cell in printed}
 
-    def others(self, dataset: str) -> list[Printed]:
-        """Return the paper's results for methods that have no row in this definition."""
+    def others(self, dataset: str, implemented: Iterable[RowDefinition] = ()) -> list[Printed]:
+        """Return the paper's results for methods that are neither rows here nor `implemented`."""
+        rows = [*self.rows, *implemented]
         # Check all datasets: a paper may print each dataset's value in a row of its own.
         ours = {
             cell
-            for row in self.rows
+            for row in rows
             for other_column in row.columns
             for cell in self.cells(row, other_column).values()
         }
-        names = {row.printed for row in self.rows} | {cell.row for cell in ours}
+        names = {row.printed for row in rows} | {cell.row for cell in ours}
         columns = self.columns.get(dataset, {})
         wanted = {(self.printed, column): measure for measure, column in columns.items()}
         for row in self.rows:
@@ -232,22 +262,26 @@ def read_definition(
     skipped_setups: Mapping[str, str] | None = None,
     built_in: Path | None = None,
     legacy_recipes: bool = False,
+    presets: Sequence[str] = (),
 ) -> TableDefinition:
     """Read and check a definition; `skipped_setups` is the setting of that name in a preset.
 
-    A user's table also finds its base and its setups in the folder `built_in`.
+    A user's table also finds its base and its setups in the folder `built_in`. `presets` are the
+    rows' preset and its bases, nearest first.
     """
     folders = [*dict.fromkeys([path.parent, built_in or path.parent])]
-    setups = Setups([folder / "setups" for folder in folders], skipped_setups or {}, legacy_recipes)
+    context = Context(folders, skipped_setups or {}, legacy_recipes, presets)
     try:
-        content = _read_with_base(path, folders)
+        content: Section = {}
+        for file, written in _read_with_bases(path, folders):
+            content |= _with_sources(written, file, context)
         variants, table_keys = (
             content.pop("each", {"": {}}),
             {*TableDefinition.__struct_fields__} - {"columns"},
         )
         defaults = {key: content.pop(key) for key in {*content} - table_keys}
         for key in ("rows", "references"):
-            content[key] = [*_rows(content.get(key, ()), variants, defaults, setups)]
+            content[key] = [*_rows(content.get(key, ()), variants, defaults, context)]
     except ConfigError as error:
         if str(error).startswith(str(path)):
             raise
@@ -284,7 +318,7 @@ def reported_datasets(path: Path) -> set[str]:
     An invalid file has none; `read_definition` reports the error if the table is built.
     """
     try:
-        content = _read_with_base(path, [path.parent])
+        content = ChainMap(*(written for _, written in _read_with_bases(path, [path.parent])[::-1]))
         parts = [content, *content["rows"], *content.get("each", {}).values()]
         return {name for part in parts for name in part.get("columns", {})}
     except (ConfigError, KeyError):
@@ -296,6 +330,7 @@ class _RowShape(msgspec.Struct):
 
     setups: tuple[str, ...] = ()
     changes: Changes = {}
+    changes_on: dict[str, Changes] = {}
     measures: tuple[str, ...] = ()
     columns: dict[str, dict[str, Any]] = {}
     note: str = ""
@@ -308,8 +343,10 @@ class _TableShape(_RowShape):
     each: dict[Any, _RowShape] = {}
 
 
-def _read_with_base(path: Path, folders: Sequence[Path], heirs: Sequence[Path] = ()) -> Section:
-    """Read a definition and inherit missing keys from its `base`."""
+def _read_with_bases(
+    path: Path, folders: Sequence[Path], heirs: Sequence[Path] = ()
+) -> list[tuple[Path, Section]]:
+    """Read a definition's bases, farthest first, and then the definition."""
     if path in heirs:
         raise ConfigError(f"base: {path.stem} inherits from itself; name another table")
     content = read_config_file(path)
@@ -318,17 +355,67 @@ def _read_with_base(path: Path, folders: Sequence[Path], heirs: Sequence[Path] =
     except msgspec.ValidationError as error:
         raise ConfigError(f"{path}: {error}") from error
     if base := content.pop("base", ""):
-        return _read_with_base(find_file("base", base, folders), folders, [*heirs, path]) | content
-    return content
+        bases = _read_with_bases(find_file("base", base, folders), folders, [*heirs, path])
+        return [*bases, (path, content)]
+    return [(path, content)]
+
+
+def _with_sources(part: Section, file: Path, context: Context, is_row: bool = False) -> Section:
+    """Convert the `changes` of a table or a row to `Change` records."""
+    part = dict(part)
+    if "changes" in part:
+        part["changes"], part["omitted"] = _read_changes(part["changes"], file, context, is_row)
+    if "changes_on" in part:
+        part["changes_on"] = {
+            dataset: _read_changes(changes, file, context)[0]
+            for dataset, changes in part["changes_on"].items()
+        }
+    if is_row:
+        return part | {"is_own_row": not file.is_relative_to(context.folders[-1])}
+    for key in {"rows", "references"} & {*part}:
+        part[key] = [_with_sources(row, file, context, is_row=True) for row in part[key]]
+    if "each" in part:
+        variants = part["each"].items()
+        part["each"] = {name: _with_sources(row, file, context, True) for name, row in variants}
+    return part
+
+
+def _read_changes(
+    written: Changes, file: Path, context: Context, is_row: bool = False
+) -> tuple[list[Change], list[Change]]:
+    """Return the changes that the preset gets, and those that it does not."""
+    keys = {key: written[key] for key in Selections.__struct_fields__ if key in written}
+    selections = converted(keys, Selections, "", file=str(file))
+    by_preset, defining = selections.keys_by_preset, selections.defines_row
+    applying = next((by_preset[name] for name in context.presets if name in by_preset), "all")
+    built_in = context.folders[-1]
+    is_edit = not file.is_relative_to(built_in)
+    if is_edit or (is_row and defining is None):
+        defining = "all"
+    source = (file if is_edit else "workflow/tables" / file.relative_to(built_in)).as_posix()
+    changes, omitted = list[Change](), list[Change]()
+    for path, value in written.items():
+        if path not in keys:
+            is_defining = defining == "all" or is_within(path, defining or ())
+            change = Change(path, value, source, "row" if is_defining else "recipe", is_edit)
+            (changes if applying == "all" or is_within(path, applying) else omitted).append(change)
+    return changes, omitted
+
+
+def _read_setup(name: str, context: Context) -> tuple[list[Change], list[Change]]:
+    path = find_file("setup", name, [folder / "setups" for folder in context.folders])
+    if context.is_legacy and (former := path.parent / "legacy" / path.name).exists():
+        path = former
+    return _read_changes(read_config_file(path), path, context)
 
 
 def _rows(
-    rows: Iterable[Section], variants: Mapping[str, Section], defaults: Section, setups: Setups
+    rows: Iterable[Section], variants: Mapping[str, Section], defaults: Section, context: Context
 ) -> Iterator[Section]:
     """Yield each row once per variant, with the table's defaults filled in."""
-    defaults = _over({"measures": ["top1"], "columns": {}}, defaults, setups)
+    defaults = _over({"measures": ["top1"], "columns": {}}, defaults, context)
     for row, (ending, more) in itertools.product(rows, variants.items()):
-        complete = _over(_over(defaults, more, setups), row, setups)
+        complete = _over(_over(defaults, more, context), row, context)
         for key in ("name", "gain_over") if ending else ():
             complete |= {key: f"{row[key]}_{ending}"} if key in row else {}
         if ending and "title" in row:
@@ -342,20 +429,27 @@ def _rows(
         yield complete
 
 
-def _over(defaults: Section, specific: Section, setups: Setups) -> Section:
+def _over(defaults: Section, specific: Section, context: Context) -> Section:
     """Merge a row over its defaults; `changes` and `note` accumulate."""
     names = specific.get("setups", ())
-    applied = [name for name in names if name not in setups.skipped]
-    changes = with_setups(setups.folders, applied, specific.get("changes", {}), setups.is_legacy)
-    notes = specific.get("note"), defaults.get("note"), *map(setups.skipped.get, names)
+    changes, omitted = [*defaults.get("changes", ())], [*defaults.get("omitted", ())]
+    for name in names:
+        if name not in context.skipped_setups:
+            setup_changes, setup_omitted = _read_setup(name, context)
+            if specific.get("is_own_row"):  # The setup is what this row varies.
+                setup_changes = [change._replace(kind="row") for change in setup_changes]
+            changes += setup_changes
+            omitted += setup_omitted
+    changes += specific.get("changes", ())
+    omitted += specific.get("omitted", ())
+    notes = specific.get("note"), defaults.get("note"), *map(context.skipped_setups.get, names)
     note = "; ".join(filter(None, notes))
-    combined = (
-        defaults | specific | {"changes": defaults.get("changes", {}) | changes, "note": note}
-    )
+    combined = defaults | specific | {"changes": changes, "omitted": omitted, "note": note}
     if "protocol" in specific and "protocols" not in specific:
         combined["protocols"] = {}
     # Legacy (0.6): a recipe's row in Table 5 had a `stage` and a `label`.
-    return {key: combined[key] for key in combined if key not in ("setups", "stage", "label")}
+    used = "setups", "is_own_row", "stage", "label"
+    return {key: combined[key] for key in combined if key not in used}
 
 
 def _check_figure(place: str, figure: CurveDefinition, rows: tuple[RowDefinition, ...]) -> None:
@@ -385,15 +479,3 @@ def _check_cell(place: str, cell: Cell) -> None:
     source = f"{place}: {cell.paper}, {cell.table}"
     check_one_of(f"{source}, row", cell.row, sorted({key[2] for key in printed}))
     check_one_of(f"{source}, column", cell.column, sorted({key[3] for key in printed}))
-
-
-def with_setups(
-    folders: Sequence[Path], setups: Iterable[str], changes: Changes, is_legacy: bool = False
-) -> Changes:
-    """Merge the named setups and then `changes`; later values win."""
-    from_setups: Changes = {}
-    for name in setups:
-        path = find_file("setup", name, folders)
-        former = path.parent / "legacy" / path.name
-        from_setups |= read_config_file(former if is_legacy and former.exists() else path)
-    return from_setups | changes

@@ -289,3 +289,24 @@ def test_a_frozen_run_makes_what_is_missing_and_lists_what_is_stale(smoke, tmp_p
 
     another = TABLE.replace(".csv", ".html")
     assert [rule for rule, _ in edited.plan(another, *frozen)] == ["build_table5_page"]
+
+
+@pytest.mark.slow
+def test_a_scaled_row_names_its_changed_keys_and_can_be_frozen(smoke, tmp_path):
+    work, table = smoke.copy(tmp_path / "copy"), "results/smoke_views.csv"
+    row = "{name: more, method: random, changes: {evaluation.test.num_clips: {times: 2}}}"
+    (work.folder / "tables").mkdir()
+    (work.folder / "tables/views.yaml").write_text(f"title: views\nrows: [{row}]")
+    work.make(table)
+    before = (work.folder / table).read_text()
+    # Release 0.10 has recorded such a row under another name.
+    (work.folder / "results/settings/addresses.json").unlink()
+    edits = "--config", "set=evaluation.test.num_clips=7 clips.crop_px=24"
+    frozen = "--workflow-profile", str(work.code / "workflow/profiles/frozen")
+
+    assert "clips.crop_px: 28 -> 24" in work.snakemake(table, "-n", *edits).stdout
+    assert work.plan(table, *frozen, *edits) == []
+
+    (work.folder / table).unlink()
+    work.make(table, *frozen, *edits)
+    assert (work.folder / table).read_text() == before

@@ -54,7 +54,7 @@ rows:
   - {name: motionfit_source_50000, method: motionfit, source_percent: 21, note: "paper: as many videos as its Kinetics-val"}
   - {name: motionfit_source_20000, method: motionfit, source_percent: 8, note: as many videos as the official validation part}
   - {name: random_18_layers, method: random, note: "R(2+1)D-18, as MotionFit's other rows"}
-  - {name: random_10_layers, method: random, changes: {backbones.appearance: {from: r2plus1d-18, to: r2plus1d-10}}, note: "VCOP's network, whose number MotionFit quotes"}
+  - {name: random_10_layers, method: random, changes: {backbones.appearance: r2plus1d-10, keys_by_preset: {modist: [], demo: [], gpu: all}}, note: "VCOP's network, whose number MotionFit quotes"}
   - {name: vcop_test_softmax, method: vcop, protocol: full, note: mean of the clips' probabilities}
   - {name: vcop_test_logits, method: vcop, protocol: vcop_finetuning_code, note: "VCOP's code: mean of the logits"}
   - {name: retrieval_of_clips, method: motionfit, protocol: motionfit_retrieval, measures: [recall_1], note: "MotionFit's text: clips look for clips"}

@@ -15,6 +15,7 @@ rows:
       evaluation.finetuning.dropout: 0.0
       evaluation.finetuning.optimizer.learning_rate: 0.03
       evaluation.finetuning.schedule: {length: 200, warmup: 20}
+      defines_row: [evaluation.finetuning.trainable]
   - {name: mosi_linear, method: mosi, gain_over: untrained_linear, changes: *linear_probe}
   # Linear probes (MoDist, Table 3a; Video LA + IDT, Table 2).
   - {name: rgb_contrast_linear, method: rgb_contrast, measures: &contrast [top1, gain, pretext_top1], gain_over: untrained_linear, changes: *linear_probe}

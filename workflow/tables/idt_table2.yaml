@@ -6,19 +6,13 @@ protocol: idt_few_shot
 # epochs in batches of 4, at one rate. No labels are held out.
 setups: [idt_clips]
 changes:
-  validation.fraction: {from: 0.1, to: 0.0}
-  evaluation.finetuning:
-    from:
-      clips_per_video: 3
-      batch_size: 8
-      optimizer: {name: sgd, learning_rate: 0.001, momentum: 0.9, weight_decay: 0.0005}
-      schedule: {unit: epochs, length: 120, decay: step, drops: [40, 60, 80], drop_factor: 0.1, warmup: 0, validate_every: 1}
-    to:
-      clips_per_video: 1
-      batch_size: 4
-      checkpoint: last
-      optimizer: {name: sgd, learning_rate: 0.01, momentum: 0.9, weight_decay: 0.001, dampening: 0.9}
-      schedule: {unit: epochs, length: 100, decay: step, drops: [], drop_factor: 0.1, warmup: 0, validate_every: 1}
+  validation.fraction: 0.0
+  evaluation.finetuning.clips_per_video: 1
+  evaluation.finetuning.batch_size: 4
+  evaluation.finetuning.checkpoint: last
+  evaluation.finetuning.optimizer: {name: sgd, learning_rate: 0.01, momentum: 0.9, weight_decay: 0.001, dampening: 0.9}
+  evaluation.finetuning.schedule: {unit: epochs, length: 100, decay: step, drops: [], drop_factor: 0.1, warmup: 0, validate_every: 1}
+  keys_by_preset: {modist_ssv2: [], demo: []}
 draws: 3
 figure:
   x: labelled videos per class

@@ -7,13 +7,11 @@ presets: {paper: modist}
 protocol: modist_ssv2_full
 setups: [modist_clips]
 changes: # without the warm-up of 0.19 epochs; decay as in SlowFast
-  evaluation.finetuning: {from: {clips_per_video: 3, batch_size: 8}, to: {clips_per_video: 1, batch_size: 16}}
-  evaluation.finetuning.optimizer:
-    from: {name: sgd, learning_rate: 0.001, momentum: 0.9, weight_decay: 0.0005}
-    to: {name: sgd, learning_rate: 0.03, momentum: 0.9, weight_decay: 0.000001}
-  evaluation.finetuning.schedule:
-    from: {unit: epochs, length: 120, decay: step, drops: [40, 60, 80], drop_factor: 0.1, warmup: 0, validate_every: 1}
-    to: {unit: epochs, length: 22, decay: step, drops: [14, 18], drop_factor: 0.1, warmup: 0, validate_every: 1}
+  evaluation.finetuning.clips_per_video: 1
+  evaluation.finetuning.batch_size: 16
+  evaluation.finetuning.optimizer: {name: sgd, learning_rate: 0.03, momentum: 0.9, weight_decay: 0.000001}
+  evaluation.finetuning.schedule: {unit: epochs, length: 22, decay: step, drops: [14, 18], drop_factor: 0.1, warmup: 0, validate_every: 1}
+  keys_by_preset: {modist_ssv2: [], demo: []}
 columns: {ssv2: {top1: SSv2 top1 full}}
 rows:
   - {name: supervised_full, method: supervised, printed: R3D-50|K400 supervised}

@@ -18,7 +18,10 @@ rows:
     columns:
       ucf101: {top1: [UCF101|R(2+1)D-10, acc@1], top5: [UCF101|R(2+1)D-10, acc@5]}
       hmdb51: {top1: [HMDB51|R(2+1)D-10, acc@1], top5: [HMDB51|R(2+1)D-10, acc@5]}
-    changes: {backbones.appearance: {from: r2plus1d-18, to: r2plus1d-10-mosi}}
+    changes:
+      backbones.appearance: r2plus1d-10-mosi
+      pretraining.mosi.batch_size: {times: 0.5} # 5 videos on each of 16 GPUs, instead of 10
+      keys_by_preset: {modist: [], demo: [], gpu: [backbones]}
     changes_on:
       ucf101: {evaluation.finetuning.optimizer.learning_rate: 0.0015, evaluation.finetuning.grad_accum_steps: 3}
       hmdb51: {evaluation.finetuning.optimizer.learning_rate: 0.00075, evaluation.finetuning.grad_accum_steps: 3}

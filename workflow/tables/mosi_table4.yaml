@@ -14,7 +14,7 @@ rows:
     method: mosi
     source: [imagenet_s5]
     substitute_percent: 17
-    changes: &pictures {pretraining.mosi.clips.frame_size: {from: 240, to: 320}}
+    changes: &pictures {pretraining.mosi.clips.frame_size: 320, defines_row: [], keys_by_preset: {demo: []}}
     columns:
       ucf101: {pretext_top1: [PT=ImageNet-S5|FT=UCF101, Acc-PT], top1: [PT=ImageNet-S5|FT=UCF101, Acc-FT]}
       hmdb51: {pretext_top1: [PT=ImageNet-S5|FT=HMDB51, Acc-PT], top1: [PT=ImageNet-S5|FT=HMDB51, Acc-FT]}

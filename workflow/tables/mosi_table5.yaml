@@ -9,7 +9,9 @@ rows:
     source: [kinetics400]
     printed: MoSI|R-2D3D|K400
     changes:
-      pretraining.mosi.clips.frame_size: {from: 240, to: 320} # section 3.3
-      pretraining.mosi.schedule.length: {from: 100, to: 20}
-      pretraining.mosi.schedule.warmup: {from: 10, to: 2}
-  - {name: r2plus1d, method: mosi, printed: MoSI|R(2+1)D|UCF/HMDB, changes: {backbones.appearance: {from: r2plus1d-18, to: r2plus1d-10-mosi}}}
+      pretraining.mosi.clips.frame_size: 320 # section 3.3
+      pretraining.mosi.schedule.length: 20
+      pretraining.mosi.schedule.warmup: 2
+      defines_row: []
+      keys_by_preset: {demo: []}
+  - {name: r2plus1d, method: mosi, printed: MoSI|R(2+1)D|UCF/HMDB, changes: {backbones.appearance: r2plus1d-10-mosi, keys_by_preset: {modist: [], demo: [], gpu: all}}}

@@ -21,6 +21,7 @@ rows:
       evaluation.labels.per_class: 10
       evaluation.finetuning.schedule: {length: 800, warmup: 80}
       evaluation.finetuning.optimizer.learning_rate: 0.006
+      defines_row: [evaluation.labels]
   - {name: mosi_few, method: mosi, gain_over: random_few, changes: *few_from_scratch}
   - name: motionfit_few
     method: motionfit
@@ -31,6 +32,7 @@ rows:
       evaluation.finetuning.optimizer.learning_rate: 0.002
       training.motion_teacher.labels.per_class: 10
       training.motion_teacher.schedule: {length: 800, warmup: 80}
+      defines_row: [evaluation.labels, training.motion_teacher.labels]
   # All labels, linear probe (MoDist, Table 3a).
   - name: rgb_contrast_linear
     method: rgb_contrast
@@ -38,6 +40,7 @@ rows:
     changes: &linear_probe
       evaluation.finetuning.trainable: linear_probe
       evaluation.finetuning.optimizer.learning_rate: 0.03
+      defines_row: [evaluation.finetuning.trainable]
   - {name: modist_linear, method: modist, gain_over: rgb_contrast_linear, changes: *linear_probe}
   # Ten labels per class, linear probe (Video LA + IDT, Table 2).
   - name: video_la_few
@@ -47,6 +50,7 @@ rows:
       <<: *linear_probe
       evaluation.labels.per_class: 10
       evaluation.finetuning.schedule: {length: 200, warmup: 20}
+      defines_row: [evaluation.finetuning.trainable, evaluation.labels]
   - {name: video_la_idt_few, method: video_la_idt, gain_over: video_la_few, changes: *few_linear}
   # References without a trained network, all labels.
   - {name: idt_svm, method: idt_svm, measures: [top1]}

@@ -5,10 +5,11 @@ printed: Table 8
 protocol: motionfit_semi_supervised
 source: [target]
 changes: # fractions of all training videos; no other label is used
-  validation.fraction: {from: 0.1, to: 0.0}
-  training.motion_teacher.checkpoint: {from: best, to: last}
-  backbones.motion: {from: r2plus1d-18, to: r3d-18}
-  backbones.appearance: {from: r2plus1d-18, to: r3d-18}
+  validation.fraction: 0.0
+  training.motion_teacher.checkpoint: last
+  backbones.motion: r3d-18
+  backbones.appearance: r3d-18
+  keys_by_preset: {modist: [training, backbones.motion], demo: [], gpu: [backbones]}
 rows:
   - {name: random_20, method: random, changes: {evaluation.labels.fraction: 0.2}}
   - {name: random_50, method: random, changes: {evaluation.labels.fraction: 0.5}}

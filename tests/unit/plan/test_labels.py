@@ -10,7 +10,7 @@ from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.data.manifest import ProbedVideo, write_manifest
 from pipelines.plan.runs import runs, validated_roles
 from pipelines.plan.stage import ADDRESS
-from pipelines.plan.table_rows import _row_targets, definition
+from pipelines.plan.table_rows import definition, row_settings
 from pipelines.plan.tables import build_table
 from pipelines.settings.methods import METHODS, ROWS_WITHOUT_NETWORK, TEACHERS, transfer_method
 from pipelines.settings.training import LabelsConfig
@@ -50,8 +50,8 @@ def distinct_rows(plan):
     """Yield (target, method) of all tables' rows, once for each way of getting labels."""
     seen = set()
     for table in plan.tables:
-        for row in definition(plan, table).rows:
-            keys = [key for key in row.changes if "labels" in key or key.startswith("validation")]
+        for row in definition(plan, table, "demo").rows:
+            keys = [key for key in row.values if "labels" in key or key.startswith("validation")]
             is_special = row.method in (*TEACHERS, *ROWS_WITHOUT_NETWORK)
             kind = (
                 is_special and row.method,
@@ -59,10 +59,10 @@ def distinct_rows(plan):
                 row.protocol,
                 *keys,
             )
-            if kind not in seen and not row.on_encoder and "weights" not in row.changes:
+            if kind not in seen and not row.on_encoder and "weights" not in row.values:
                 seen.add(kind)
-                local_row = msgspec.structs.replace(row, source=None, draws=1)
-                yield _row_targets(plan, "demo", table, local_row)[0], row.method
+                preset = row_settings(plan, "demo", table, row).preset
+                yield plan.target_with("demo", preset), row.method
 
 
 @pytest.mark.slow

@@ -24,7 +24,9 @@ def scope_of(make_plan, tmp_path):
 
     def scope(target=(), **config):
         plan = make_plan(targets={"ucf101": {"source": ["ucf101"], **dict(target)}}, **config)
-        return table_scope(plan, "ucf101", plan.preset("ucf101"))
+        for method in "motionfit", "mosi":
+            plan.add_row(method, "ucf101", method)
+        return table_scope(plan, "ucf101", plan.preset("ucf101"), plan.rows.values())
 
     return scope
 
@@ -48,6 +50,8 @@ def test_shortened_lists_and_subsets_count_against_the_official_size(scope_of):
         ({}, {"set": "clustering.kmeans.num_clusters=7"}, "num_clusters"),
         ({}, {"set": "pretraining.mosi.batch_size=7"}, "batch_size"),
         ({}, {"presets": {"paper": {"evaluation": {"finetuning": HALF_BATCHES}}}}, "batch_size"),
+        ({}, {"set": "pretraining.modist.batch_size=7"}, ""),
+        ({}, {"set": "pretraining.mosi.neighbour_score={dataset: ucf101, split: split1}"}, ""),
         ({"splits": ["split2"]}, {}, "split2"),
     ],
 )

@@ -8,7 +8,6 @@ from pipelines.plan.stage import ADDRESS
 from pipelines.plan.table_rows import definition
 from pipelines.plan.tables import build_table
 from pipelines.pretraining.pretrain_instance_recognition import nce_loss
-from pipelines.settings.relative import absolute
 from tests.workflow.workspace import write_ucf101
 
 
@@ -71,13 +70,12 @@ def test_a_protocols_clips_follow_those_of_the_preset(tables_of):
 
 
 def test_no_value_for_the_papers_clips_reaches_the_small_ones(tables_of):
-    """`{from: 1, to: 8}` also matches a stride of 1 at 6 fps."""
     plan = tables_of().plan
 
     for table in plan.tables:
         for row in definition(plan, table, "ucf101").rows:
-            swaps = {k: v for k, v in row.changes.items() if isinstance(v, dict) and "from" in v}
-            assert not absolute(swaps, plan.settings.presets["laptop_tables"]), table
+            recipe = [change.key for change in row.changes if change.kind == "recipe"]
+            assert not [key for key in recipe if "clips." in key and "flip" not in key], table
 
 
 def test_a_preset_that_does_not_scale_the_protocols_says_what_its_rows_get(tables_of):
@@ -160,7 +158,7 @@ def test_a_row_that_is_named_after_the_papers_value_says_which_it_has(tables_of)
 def test_a_change_to_the_common_value_reaches_a_method_that_has_another(tables_of):
     presets = tables_of().plan.settings.presets
 
-    name = presets.name("laptop_tables", {"evaluation.finetuning.trainable": "last_1"})
+    name = presets.variant("laptop_tables", {"evaluation.finetuning.trainable": "last_1"})
 
     assert presets[name]["evaluation"]["methods"]["random"]["trainable"] == "last_1"
 

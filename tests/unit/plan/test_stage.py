@@ -55,7 +55,7 @@ def test_stages_with_a_size_of_their_own_do_not_depend_on_the_usual_frames(make_
 
 def test_equal_settings_have_one_address_however_they_are_reached(make_plan):
     plan = make_plan(presets={"mine": {"base": "smoke", "clips": {"num_frames": 3}}})
-    changes, variant = {"pretraining.vcop.dropout": 0.25}, plan.settings.presets.name
+    changes, variant = {"pretraining.vcop.dropout": 0.25}, plan.settings.presets.variant
     presets = [variant("smoke", changes | {"clips.num_frames": 3}), variant("mine", changes)]
     presets.append(variant("mine", changes, "linear_probe"))
 

@@ -101,7 +101,7 @@ def test_figures_show_the_network_behind_a_row(rows_of, make_plan):
         assert job.made_from["model"] != rows["random"]["initial"]
     with pytest.raises(ConfigError, match="smoke_mosi_figure7, row"):
         draw_clusters(make_plan(), "smoke_mosi_figure7", "unknown", *shown[2:], "5")
-    with pytest.raises(ConfigError, match="expected a preset or a table"):
+    with pytest.raises(ConfigError, match=r"unknown.*presets.*table"):
         draw_clusters(make_plan(), "unknown", "mosi", *shown[2:], "5")
 
 

@@ -9,7 +9,8 @@ import pytest
 from rich.console import Console
 
 from pipelines.plan.stage import Stage
-from pipelines.runner.explanations import describe_repeated_work, explain, show_results
+from pipelines.runner.explanations import explain, show_results
+from pipelines.runner.repeated_work import describe_repeated_work
 
 TABLE = """\
 method,about,top1,interval,published_top1,test_clips
@@ -135,8 +136,8 @@ def repeated(make_plan):
 
 
 def test_hours_of_finished_work_are_named_with_the_reason(repeated):
-    assert re.search("release.* 2 h .*finetune", repeated(7200, "finetune 1"))
-    assert "settings" in repeated(7200, "finetune 2")
+    assert re.search("(?s)release.* 2 h .*finetune", repeated(7200, "finetune 1"))
+    assert "inputs" in repeated(7200, "finetune 2")
     assert repeated(20, "finetune 1") == ""
 
 

@@ -5,7 +5,11 @@ import pytest
 
 from pipelines.plan import evaluation, tables
 from pipelines.plan.stage import ADDRESS, hashed_settings
-from pipelines.runner.legacy_recipes import keeps_former_recipes, remember
+from pipelines.runner.legacy_recipes import (
+    VERSION_FILE,
+    keeps_former_recipes,
+    record_version,
+)
 from pipelines.settings.load import read_settings
 from tests.papers import ROOT, papers_plan
 
@@ -41,36 +45,42 @@ def test_only_full_size_probes_freeze_batch_norm_unless_the_protocol_is_edited(b
         return presets[name]["evaluation"]["finetuning"]["frozen_statistics"]
 
     assert statistics_of("probe") == statistics
-    assert statistics_of(presets.name(base, {}, "modist_linear")) == statistics
-    assert statistics_of(presets.name(base, {}, "modist_linear_8x8")) == "kept"
+    assert statistics_of(presets.variant(base, {}, "modist_linear")) == statistics
+    assert statistics_of(presets.variant(base, {}, "modist_linear_8x8")) == "kept"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("preset", "optimizer"),
-    [("paper", "adamw"), ("modist", "sgd"), ("laptop", "sgd"), ("gpu", "adamw")],
+    ("base", "optimizer", "backbone"),
+    [("paper", "adamw", "tiny3d"), ("modist", "sgd", "slow-r50"), ("laptop", "sgd", "r3d-18")],
 )
-def test_only_an_earlier_training_at_full_size_keeps_them(tmp_path, monkeypatch, preset, optimizer):
+def test_only_an_earlier_training_at_full_size_keeps_them(
+    tmp_path, monkeypatch, base, optimizer, backbone
+):
     monkeypatch.chdir(tmp_path)
-    edit = f"evaluation.finetuning.optimizer.name={optimizer}"
-    plan = papers_plan(tmp_path, targets={"ucf101": {"preset": preset}}, set=edit)
+    preset = {"base": base, "backbones": {"appearance": backbone}}
+    preset["training"] = {"common": {"optimizer": {"name": optimizer}}}
+    targets = {"ucf101": {"preset": "mine"}}
+    config, is_full_size = {"presets": {"mine": preset}, "targets": targets}, base != "laptop"
+    plan = papers_plan(tmp_path, **config, legacy_recipes=True)
     address = evaluation.finetune(plan, "ucf101", "random", "split1", 0)
     plan.stages.save(address)
     stage = plan.stages[address]
     model = Path(stage.folder, "model.pt")
     model.touch()
-    remember()
-    assert not keeps_former_recipes({})
+    assert not keeps_former_recipes(config)
 
     released = json.loads(stage.text()) | {"settings": hashed_settings(stage.settings)}
     stage.path.write_text(json.dumps(released))
-    assert keeps_former_recipes({}) == (preset in ("paper", "modist"))
-    assert not keeps_former_recipes({"legacy_recipes": False})
+    assert keeps_former_recipes(config) == keeps_former_recipes({}) == is_full_size
+    assert not keeps_former_recipes(config | {"legacy_recipes": False})
 
     model.unlink()
-    assert not keeps_former_recipes({})
+    assert not keeps_former_recipes(config)
 
     model.touch()
-    remember()
+    record_version(config)
     stage.path.write_text(stage.text())
-    assert keeps_former_recipes({}) == (preset in ("paper", "modist"))
+    record_version(config)
+    assert keeps_former_recipes({}) == is_full_size
+    assert VERSION_FILE.read_text().strip() == ("0.9" if is_full_size else "0.10")

@@ -83,37 +83,37 @@ def test_a_new_recipe_has_its_objectives_values_and_the_common_training():
 
 
 def test_equal_changes_have_one_name_whatever_their_order(variants):
-    one = variants.name("paper", {"clips.num_frames": 8, "frames.size": [200, 200]})
-    other = variants.name("paper", {"frames.size": [200, 200], "clips.num_frames": 8})
+    one = variants.variant("paper", {"clips.num_frames": 8, "frames.size": [200, 200]})
+    other = variants.variant("paper", {"frames.size": [200, 200], "clips.num_frames": 8})
 
     assert one == other
     assert one.startswith("paper-")
-    assert one != variants.name("paper", {"clips.num_frames": 8})
-    assert variants.name("paper", {"clips.num_frames": 16}) == "paper"
+    assert one != variants.variant("paper", {"clips.num_frames": 8})
+    assert variants.variant("paper", {"clips.num_frames": 16}) == "paper"
 
 
 def test_variants_are_built_when_asked_for_and_do_not_count(variants):
-    name = variants.name("paper", {"evaluation.finetuning.dropout": 0.2, "clips.num_frames": 8})
+    name = variants.variant("paper", {"evaluation.finetuning.dropout": 0.2, "clips.num_frames": 8})
 
     assert variants[name]["pretraining"]["vcop"]["clips"]["num_frames"] == 8
     assert variants[name]["evaluation"]["methods"]["random"]["dropout"] == 0.2
     assert name not in list(variants)
     with pytest.raises(ConfigError):
         variants["paper-00000000"]
-    with pytest.raises(ConfigError, match=r"clips\.num_frame: preset paper has no such key"):
-        variants.name("paper", {"clips.num_frame": 8})
+    with pytest.raises(ConfigError, match=r"clips\.num_frame: "):
+        variants.variant("paper", {"clips.num_frame": 8})
 
 
 def test_a_protocol_is_part_of_the_variant_where_it_changes_anything(variants):
-    probed = variants.name("paper", {}, "linear_probe")
-    both = variants.name("paper", {"clips.num_frames": 8}, "linear_probe")
-    clips = variants.name("paper", {"clips.num_frames": 8})
+    probed = variants.variant("paper", {}, "linear_probe")
+    both = variants.variant("paper", {"clips.num_frames": 8}, "linear_probe")
+    clips = variants.variant("paper", {"clips.num_frames": 8})
 
-    assert variants.name("demo", {}, "full") == "demo"
+    assert variants.variant("demo", {}, "full") == "demo"
     assert len({"paper", probed, both, clips}) == 4
     assert variants[both]["evaluation"]["methods"]["random"]["trainable"] == "linear_probe"
     with pytest.raises(ConfigError, match="did you mean 'full'"):
-        variants.name("paper", {}, "ful")
+        variants.variant("paper", {}, "ful")
 
 
 def test_the_profile_for_8_gpus_trains_on_as_many_videos_a_step_in_bfloat16():

@@ -30,8 +30,8 @@ def test_setups_are_laid_under_the_changes_of_a_table_and_of_a_row(tmp_path):
 
     video, other = definition(tmp_path, text).rows
 
-    assert video.changes == {"rate": 1, "a.b": 1, "k": 3, "clustering.units": "video"}
-    assert other.changes == {"rate": 5, "a.b": 2, "k": 3, "clustering.units": "clip"}
+    assert video.values == {"rate": 1, "a.b": 1, "k": 3, "clustering.units": "video"}
+    assert other.values == {"rate": 5, "a.b": 2, "k": 3, "clustering.units": "clip"}
 
 
 def test_what_a_table_does_not_say_stands_in_its_base(tmp_path):
@@ -52,7 +52,7 @@ def test_each_row_is_made_once_for_each_setting(tmp_path):
     rows = definition(tmp_path, text).rows
 
     assert [row.name for row in rows] == ["video_16", "video_32", "other_16", "other_32"]
-    assert rows[1].changes == {"clips": 32, "clustering.units": "video"}
+    assert rows[1].values == {"clips": 32, "clustering.units": "video"}
     assert rows[1].columns == rows[0].columns != {}
     assert (rows[3].gain_over, rows[3].note) == ("video_32", "longer")
 

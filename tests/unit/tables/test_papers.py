@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from pipelines.settings.load import read_settings
-from pipelines.settings.relative import absolute
+from pipelines.settings.presets import Variant
 from pipelines.tables.definition import read_definition
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -23,11 +23,12 @@ def rows(settings):
     """Factory `rows(tables, root)` of (row, preset that it derives for UCF101) of some tables."""
 
     def make(pattern, root="paper"):
-        found = []
+        found, preset = [], settings.presets.layered(root)
         for path in sorted(TABLES.glob(f"{pattern}.yaml")):
-            for row in read_definition(path).rows:
-                changes = absolute(row.changes, settings.presets[root])
-                name = settings.presets.name(root, changes, row.judged_by("ucf101"))
+            for row in read_definition(path, presets=preset.chain).rows:
+                name = settings.presets.register(
+                    Variant(preset, row.changes, row.judged_by("ucf101"))
+                )
                 found.append((row, settings.presets[name]))
         assert found
         return found

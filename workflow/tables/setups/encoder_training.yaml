@@ -13,3 +13,5 @@ pretraining.modist.batch_size: 4
 pretraining.modist.options.num_groups: 1
 training.self_training.grad_accum_steps: 4
 pretraining.modist.grad_accum_steps: 4
+
+defines_row: [evaluation.finetuning.trainable]

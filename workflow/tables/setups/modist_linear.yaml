@@ -1,15 +1,10 @@
 # [S] MoDist's linear classifier as in amazon-science/self-supervised-maclr at 8a92ef0,
 # configs/UCF101/SLOW_32x8_R50_CLSONLY.yaml. One of its epochs is 50 passes over the videos.
-evaluation.finetuning:
-  from:
-    clips_per_video: 3
-    batch_size: 8
-    optimizer: {name: sgd, learning_rate: 0.001, momentum: 0.9, weight_decay: 0.0005}
-    schedule: {unit: epochs, length: 120, decay: step, drops: [40, 60, 80], drop_factor: 0.1, warmup: 0, validate_every: 1}
-  to:
-    clips_per_video: 1
-    batch_size: 64
-    grad_accum_steps: 4 # equal to its batch of 256, since batch norm is frozen
-    checkpoint: last
-    optimizer: {name: sgd, learning_rate: 32.0, momentum: 0.9, nesterov: true, weight_decay: 0.0}
-    schedule: {unit: epochs, length: 200, decay: cosine, drops: [], drop_factor: 0.1, warmup: 0, validate_every: 1}
+evaluation.finetuning.clips_per_video: 1
+evaluation.finetuning.batch_size: 64
+evaluation.finetuning.grad_accum_steps: 4 # equal to its batch of 256, since batch norm is frozen
+evaluation.finetuning.checkpoint: last
+evaluation.finetuning.optimizer: {name: sgd, learning_rate: 32.0, momentum: 0.9, nesterov: true, weight_decay: 0.0}
+evaluation.finetuning.schedule: {unit: epochs, length: 200, decay: cosine, drops: [], drop_factor: 0.1, warmup: 0, validate_every: 1}
+
+keys_by_preset: {modist_ssv2: [], demo: []}

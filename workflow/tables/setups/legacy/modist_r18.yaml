@@ -1,4 +1,7 @@
 # Legacy (0.9): replaces the setup of this name under `legacy_recipes`.
-backbones.appearance: {from: slow-r50, to: slow-r18}
-clips.crop_px: {from: 224, to: 128}
-evaluation.clips: {from: {crop_px: 224}, to: {frame_size: 146}}
+backbones.appearance: slow-r18
+clips.crop_px: 128
+evaluation.clips.frame_size: 146
+
+defines_row: all
+keys_by_preset: {paper: [], modist: all}

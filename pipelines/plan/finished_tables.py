@@ -1,0 +1,76 @@
+"""The runs from which a table was last built, by row. They survive any edit of its settings."""
+
+import json
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+
+from pipelines.io.errors import PipelineError
+from pipelines.io.parquet import read_stamp, read_table
+from pipelines.plan.plan import Plan
+from pipelines.plan.stage import ADDRESS, SETTINGS
+from pipelines.settings.sections import Section
+from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA, RunConfig
+
+DESCRIPTION = ("backbone", "num_frames", "resolution", "source", "note")  # Keys of a row.
+
+
+def with_finished(plan: Plan, run: RunConfig, *rows: tuple[str, str]) -> RunConfig:
+    """Record which finished run a planned one replaces; if frozen, return that one instead.
+
+    `rows` are where to look for it, such as `("ucf101_table3", "k128")`.
+    """
+    key = run.method, run.repeat(), Path(run.predictions).name
+    candidates = (_finished_runs(plan, result).get((row, *key)) for result, row in rows)
+    finished = next(filter(None, candidates), None)
+    if finished is None or finished.predictions == run.predictions:
+        return run
+    former = ADDRESS.findall(finished.predictions)[0]
+    if plan.stages.is_frozen:
+        return finished
+    plan.stages.replaced[ADDRESS.findall(run.predictions)[0]] = former
+    return run
+
+
+def frozen_initial_model(plan: Plan, result: str, row: str, source: str, seed: int) -> str:
+    """Return the pretrained network of a finished row if the run is frozen, else ""."""
+    runs = _finished_runs(plan, result) if plan.stages.is_frozen else {}
+    for (name, *_), run in runs.items():
+        if (name, run.source, run.seed) == (row, source, seed):
+            return run.initial
+    return ""
+
+
+def keep_descriptions(plan: Plan, result: str, table: Section) -> None:
+    """Describe a frozen table's finished rows as before: they have none of the later edits."""
+    if not plan.stages.is_frozen or not _finished_runs(plan, result):
+        return
+    stored = json.loads(read_stamp(_runs_path(result))["config"])
+    stored_rows = {row["name"]: row for row in stored.get("rows", ()) if "name" in row}
+    has_new_runs = False
+    for row in table["rows"]:
+        before = stored_rows.get(row["name"], {})
+        if all(before.get(key) == row[key] for key in ("runs", "retrievals")):
+            row |= {key: before[key] for key in DESCRIPTION if key in before}
+        elif row["runs"]:
+            has_new_runs = True
+    for key in {"differences", "source_differences", "remarks"} & {*stored.get("scope", ())}:
+        current = table["scope"][key] if has_new_runs else ()
+        table["scope"][key] = [*dict.fromkeys([*stored["scope"][key], *current])]
+
+
+def _runs_path(result: str) -> Path:
+    return Path(f"results/{result}_runs.parquet")
+
+
+@cache
+def _finished_runs(plan: Plan, result: str) -> dict[tuple[object, ...], RunConfig]:
+    path, runs = _runs_path(result), dict[tuple[object, ...], RunConfig]()
+    for schema in (ROW_RUNS_SCHEMA, RUNS_SCHEMA) if path.exists() else ():
+        with suppress(PipelineError):  # It has the other schema, or is damaged.
+            for record in read_table(path, schema, "build_table").to_dict("records"):
+                run = RunConfig(**{name: record[name] for name in RunConfig.__struct_fields__})
+                predictions, row = Path(run.predictions), record.get("row", run.method)
+                if (predictions.parents[3] / SETTINGS).exists():
+                    runs[row, run.method, run.repeat(), predictions.name] = run
+    return runs

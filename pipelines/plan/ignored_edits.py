@@ -1,0 +1,70 @@
+"""Notices of the user's edits that a requested row does not get."""
+
+from collections import defaultdict
+from pathlib import Path
+
+from pipelines.io.errors import listed
+from pipelines.io.provenance import project_folder
+from pipelines.plan.plan import Plan
+from pipelines.settings.presets import DEFAULT
+from pipelines.settings.row_settings import IgnoredEdit
+from pipelines.settings.sections import as_yaml
+
+NULLABLE = ("resized_crop", "frame_size")  # These disable another key unless they are null.
+MAX_CAUSES, MAX_ROWS = 3, 4  # For each edit, and for each of its causes.
+
+
+def describe_ignored_edits(plan: Plan) -> list[str]:
+    """Return one notice for each such edit."""
+    # The rows and their values, by edit and by cause.
+    rows: dict[str, dict[tuple[str, str], dict[str, str]]] = defaultdict(lambda: defaultdict(dict))
+    for name, row in plan.rows.items():
+        for ignored in row.ignored_edits():
+            edit, cause = ignored.edit, ignored.cause
+            if not _is_intended(plan, ignored):
+                title = f"{edit.key}={as_yaml(edit.value)} ({plan.file_of(edit)})"
+                advice = _advice(plan, ignored, row.variant.protocol)
+                rows[title][cause.key, advice][name] = as_yaml(cause.value)
+    notices = []
+    for title, by_cause in rows.items():
+        lines = [
+            f"{listed([*values], MAX_ROWS)}: {key} is "
+            f"{listed([*dict.fromkeys(values.values())], MAX_ROWS)}, {advice}"
+            for (key, advice), values in by_cause.items()
+        ]
+        if len(lines) > MAX_CAUSES + 1:
+            lines[MAX_CAUSES:] = ["further rows: `motion settings TARGET_TABLE ROW` shows each."]
+        notices.append("\n  ".join([f"{title} does not apply to", *lines]))
+    return notices
+
+
+def _advice(plan: Plan, ignored: IgnoredEdit, protocol: str) -> str:
+    cause = ignored.cause
+    reason = "by default" if cause.source == DEFAULT else f"from {plan.file_of(cause)}"
+    if cause.is_scaled:
+        reason += ", which scales it"
+    if ignored.is_disabled:
+        reason += ", and disables it"
+    if cause.key.endswith(".objective"):
+        return f"which ignores it. See {cause.key.removesuffix('.objective')}.options"
+    if cause.is_edit or cause.source.startswith("tables."):
+        return f"{reason}. Change it there"
+    if cause.kind == "row":
+        return f"{reason}. This defines the row; use `changes` in your own table (docs/tables.md)"
+    value = "null" if ignored.is_disabled and cause.key.endswith(NULLABLE) else "VALUE"
+    if ignored.protocol_key:
+        key = f"protocols.{protocol}.{ignored.protocol_key}"
+        return f"{reason}. To change the protocol for all its rows: --config set={key}={value}"
+    return f"{reason}. To change it: --config set={cause.key}={value}"
+
+
+def _is_intended(plan: Plan, ignored: IgnoredEdit) -> bool:
+    """Return whether one of our own files relies on being overridden.
+
+    The profile 8_gpus sets MoSI's batch size in `paper`: a small preset keeps its own, and a row of
+    the model zoo halves it.
+    """
+    file, cause = Path(plan.file_of(ignored.edit)).resolve(), ignored.cause
+    if file.is_relative_to(project_folder() / "workflow/profiles"):
+        return cause.is_scaled or cause.source.startswith("workflow/presets/")
+    return cause.is_scaled and file.is_relative_to(project_folder() / "docs/examples")

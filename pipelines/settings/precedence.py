@@ -1,0 +1,98 @@
+"""The order of precedence of a row's settings. docs/settings.md has it as a table."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+from pipelines.settings.layers import (
+    Change,
+    edits_in,
+    overridden,
+    section_at,
+    spread,
+    values_of,
+    with_weights,
+)
+from pipelines.settings.relative import absolute, is_exchange, is_scaling
+from pipelines.settings.sections import Section, is_known, leaves, merged, nested, without
+
+
+class Resolved(NamedTuple):
+    """Merged layers, not yet validated. All fields but `values` are trees of `Change`."""
+
+    values: Section
+    origins: Section  # What has set each value. Most defaults have no entry.
+    edits: Section  # All that the user wrote, including what was overridden later.
+
+    def with_layer(self, tree: Section) -> "Resolved":
+        if not tree:
+            return self
+        values = with_weights(self.values, tree)
+        tree = spread(values, tree)
+        origins = merged(self.origins, tree)
+        return Resolved(
+            overridden(values, values_of(tree)), origins, merged(self.edits, edits_in(tree))
+        )
+
+    def restoring(self, tree: Section) -> "Resolved":
+        """Apply a part of earlier `origins` again."""
+        values = overridden(self.values, values_of(tree))
+        return Resolved(values, merged(self.origins, tree), self.edits)
+
+
+def resolve_row(
+    preset: Resolved, values: Section, protocol: Section, tuning: Section, table: Sequence[Change]
+) -> Resolved:
+    """Return a row's settings: built-in values, then the user's, then what defines the row.
+
+    `preset` has the user's edits already, and relative changes refer to its complete `values`.
+    `protocol` and the preset's `tuning` for it are trees.
+    """
+    changes = [*made_absolute(table, values)]
+    recipe = tree_of(change for change in changes if change.kind == "recipe")
+    defining = [change for change in changes if change.kind == "row"]
+
+    # The protocol outranks the user. It still comes first, since the tuning and the recipe adapt
+    # it: MoDist's recipe replaces its protocol's crops, for example.
+    row = preset.with_layer(protocol)
+    edits = edits_in(row.origins) if row.edits else {}
+    edits = merged(edits, edits_in(spread(row.values, tuning)))
+    # The user's `clips.stride` also outranks a recipe's `evaluation.clips.stride`.
+    for path, _ in leaves(section_at(merged(edits, edits_in(tree_of(defining))), "clips")):
+        if not is_known(row.origins, f"evaluation.clips.{path}"):
+            recipe = without(recipe, f"evaluation.clips.{path}")
+    row = row.with_layer(tuning).with_layer(recipe).restoring(edits)
+    # A user's table may inherit built-in rows. Its changes and theirs apply in the order written.
+    for _, layer in groupby(defining, key=lambda change: change.is_edit):
+        row = row.with_layer(tree_of(layer))
+    return row
+
+
+def tree_of(changes: Iterable[Change]) -> Section:
+    trees = {change.key: change.tree() for change in changes}
+    return nested(dict(sorted(trees.items())))  # A section comes before its keys.
+
+
+def made_absolute(changes: Sequence[Change], values: Section) -> Iterator[Change]:
+    """Resolve the changes that are relative to `values`."""
+    for index, change in enumerate(changes):
+        # Legacy (0.10): `{from, to}` replaces a setup's whole entry of that key.
+        later = (other.value for other in changes[index + 1 :] if other.key == change.key)
+        if any(map(is_exchange, later)):
+            continue
+        is_scaled = change.is_scaled or is_scaling(change.value)
+        for key, value in absolute({change.key: change.value}, values).items():
+            yield change._replace(key=key, value=value, is_scaled=is_scaled)
+
+
+def tuning_of(preset: Resolved, values: Section, protocol: str) -> Section:
+    """Return a preset's entry of `tables.protocols` as a layer."""
+    changes = []
+    for path, tree in section_at(preset.origins, f"tables.protocols.{protocol}").items():
+        value = values_of(tree)
+        for key, change in leaves({path: tree}):
+            if is_scaling(value) or is_exchange(value):
+                changes.append(change._replace(key=path, value=value, kind="recipe"))
+            else:
+                changes.append(change._replace(key=key, kind="recipe"))
+    return tree_of(made_absolute(changes, values))

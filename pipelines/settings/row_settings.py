@@ -1,0 +1,177 @@
+"""The settings that one row's jobs get: their origins, and what became of the user's edits."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from pipelines.settings.layers import Change, completed, section_at, spread
+from pipelines.settings.precedence import Resolved, tree_of
+from pipelines.settings.presets import DEFAULT, Presets, Variant
+from pipelines.settings.sections import Section, is_known, is_within, leaves, replaced
+from pipelines.settings.usage import Usage
+
+# Sections whose entries the user may add.
+NAMED_SECTIONS = ("pretraining", "weights", "evaluation.methods")
+
+
+class IgnoredEdit(NamedTuple):
+    edit: Change
+    cause: Change  # The value that the row has instead, or the one that disables the edit.
+    is_disabled: bool
+    protocol_key: str  # The key by which the row's protocol sets the cause, or "".
+
+
+class RowSettings:
+    """A method with a variant of a preset; `role` is as for `plan.runs.runs`."""
+
+    def __init__(self, presets: Presets, variant: Variant, method: str, role: str) -> None:
+        self._presets, self.variant, self.method, self._role = presets, variant, method, role
+        self.preset = presets.register(variant)
+
+    @property
+    def values(self) -> Section:
+        return self._presets[self.preset]
+
+    @cached_property
+    def usage(self) -> Usage:
+        return Usage(self.values, self.method, self._role)
+
+    def origin(self, path: str) -> Change:
+        """Return what has set a value, with the value that the row has."""
+        origin = _first_leaf(self._resolved.origins, path) or Change(path, None, DEFAULT, "preset")
+        value = _value_at(self.values, path)
+        if path.endswith(".warmup") and origin.value and not _is_equal(origin.value, value):
+            origin = origin._replace(is_scaled=True)  # It was fitted to a shorter schedule.
+        return origin._replace(value=value)
+
+    def used(self) -> Iterator[tuple[str, Change]]:
+        """Yield the path and the origin of each setting that the row's jobs read."""
+        for path, _ in leaves(self.values):
+            if self.usage.reads(path):
+                yield path, self.origin(path)
+
+    def ignored_edits(self) -> Iterator[IgnoredEdit]:
+        """Yield the edits that a job does not get, or that have an effect on none."""
+        disabled, effective = [], set()
+        for path, edit in self._edits:
+            if other := self.usage.disabled_by(path):
+                # `drops: []` beside a cosine schedule asks for no effect, and gets none.
+                if edit.value:
+                    disabled.append((edit, path, other))
+            else:
+                effective.add(edit.key)
+                yield from self._overridden(edit, path)
+        for edit, path, other in disabled:
+            if edit.key not in effective:
+                yield from self._overridden(edit, path)
+                yield IgnoredEdit(edit, self.origin(other), True, self._protocol_key(other))
+
+    def _overridden(self, edit: Change, path: str) -> Iterator[IgnoredEdit]:
+        origin = self.origin(path)
+        # `validation` concerns the labelled videos, and that of a pretraining its source.
+        is_of_source = edit.key.startswith("validation.") and path != edit.key
+        is_applied = origin._replace(value=edit.value) == edit or _is_equal(
+            edit.value, origin.value
+        )
+        is_scaled_by_user = origin.is_scaled and origin.is_edit and origin.kind != "preset"
+        if not (is_applied or is_of_source or is_scaled_by_user):
+            yield IgnoredEdit(edit, origin, False, self._protocol_key(path))
+
+    def differences(self) -> dict[str, str]:
+        """Return the keys of the configuration that have changed the row's jobs, by path."""
+        changed_keys = {}
+        for path, edit in self._edits:
+            origin = self.origin(path)
+            is_of_table = origin.kind == "row" and not origin.is_scaled
+            if is_of_table or edit.kind == "row" or is_within(edit.key, self._added_methods):
+                continue
+            if origin.value != self.unedited(path) and not self.usage.disabled_by(path):
+                changed_keys[path] = edit.key
+        preset = self.variant.preset
+        for key in section_at(preset.resolved.edits, "tables"):
+            if key != "protocols" and preset.values["tables"][key] != self.unedited(
+                f"tables.{key}"
+            ):
+                changed_keys[f"tables.{key}"] = f"tables.{key}"
+        return changed_keys
+
+    def unedited(self, path: str) -> Any:  # noqa: ANN401 - any setting
+        """Return the value that the row would have without any of the user's."""
+        return _value_at(self._unedited, path)
+
+    @cached_property
+    def _resolved(self) -> Resolved:
+        preset, changes, protocol = self.variant
+        return Resolved(*map(self._completed, preset.row(protocol, changes)))
+
+    @cached_property
+    def _unedited(self) -> Section:
+        preset, changes, protocol = self.variant
+        return self._completed(preset.unedited.row(protocol, changes).values)
+
+    @cached_property
+    def _edits(self) -> list[tuple[str, Change]]:
+        """The user's values for the settings that the row reads, each with its path."""
+        preset, changes, protocol = self.variant
+        layers = *preset.layers, *preset.protocols.get(protocol, ()), *changes
+        if not any(layer.is_edit for layer in layers):
+            return []
+        edits = [*leaves(self._resolved.edits)]
+        # The `clips` of the user's table concern every stage, even one whose own they have set.
+        of_table = tree_of(change for _, change in edits if change.kind == "row")
+        edits += leaves(completed(self.values, of_table))
+        # The user's table or protocol may have overridden those of the preset.
+        edits += leaves(self._completed(preset.resolved.edits))
+        distinct = {(path, edit.source): (path, edit) for path, edit in edits}.values()
+        return [(path, edit) for path, edit in distinct if self.usage.reads(path)]
+
+    @cached_property
+    def _added_methods(self) -> list[str]:
+        """The sections of the user's own methods, which differ from no paper."""
+        layers = [layer.value for layer in self.variant.preset.layers if not layer.is_edit]
+        return [
+            f"{section}.{name}"
+            for name in (*self.values["pretraining"], *self.values["weights"])
+            if not any(is_known(layer, f"pretraining.{name}") for layer in layers)
+            for section in NAMED_SECTIONS
+        ]
+
+    def _completed(self, tree: Section) -> Section:
+        if self.method not in self.variant.preset.values["evaluation"]["methods"]:
+            # Weights that the row itself adds are fine-tuned with the shared values.
+            shared = section_at(tree, "evaluation.finetuning")
+            tree = replaced(tree, f"evaluation.methods.{self.method}", shared)
+        return completed(self.values, tree)
+
+    def _protocol_key(self, path: str) -> str:
+        preset, _, protocol = self.variant
+        is_fixed = is_within(path.removeprefix("evaluation."), preset.values["tables"]["fixed"])
+        if is_fixed or self.origin(path).kind not in ("protocol", "recipe"):
+            return ""
+        change = _first_leaf(spread(self.values, preset.protocol(protocol)), path)
+        return change.key if change else ""
+
+
+def _value_at(section: Any, path: str) -> Any:  # noqa: ANN401 - any setting
+    """Return a value, or what replaces its section: `all` for `trainable.freeze`, for example."""
+    for key in path.split("."):
+        if isinstance(section, dict):
+            section = section.get(key)
+    return section
+
+
+def _first_leaf(tree: Section, path: str) -> Change | None:
+    """Return the change at a path, or for a section the first below it."""
+    branch = _value_at(tree, path)
+    if not isinstance(branch, dict):
+        return branch
+    for rest, change in leaves(branch, "."):
+        return change._replace(key=change.key.removesuffix(rest))
+    return None
+
+
+def _is_equal(written: Any, value: Any) -> bool:  # noqa: ANN401 - any setting
+    with suppress(TypeError, ValueError):
+        return float(written) == value  # YAML reads 1e-3 as text.
+    return bool(written == value)

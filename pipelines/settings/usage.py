@@ -1,0 +1,167 @@
+"""Which settings a method's jobs read, and which of them another setting disables.
+
+This needs no dataset. tests/unit/plan/test_edits.py holds it against the jobs' hashes.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from pipelines.settings.methods import (
+    EQUAL_COMPUTE,
+    FEATURE_ROWS,
+    STUDENT,
+    TEACHERS,
+    transfer_method,
+)
+from pipelines.settings.motion import FLOW_METHODS
+from pipelines.settings.pretraining import OWN_OBJECTIVE
+from pipelines.settings.sections import Section, at_path, is_known, is_within
+
+# The keys of `clips` that concern one modality.
+RGB_KEYS = ("rgb_mean", "rgb_std", "colour_jitter")
+FLOW_KEYS = ("flow_scale_px", "standardise_flow")
+TRAJECTORIES = ("trajectories", "encoding")
+
+# A key, the key of the same section that can disable it, and for which values it does.
+DISABLED_BY: dict[str, tuple[str, Callable[[Any], bool]]] = {
+    "crop_scales": ("resized_crop", bool),
+    "flow_scale_px": ("standardise_flow", bool),
+    "stride": ("sampling", lambda sampling: sampling == "segments"),
+    "momentum": ("name", lambda optimizer: optimizer != "sgd"),
+    "dampening": ("name", lambda optimizer: optimizer != "sgd"),
+    "nesterov": ("name", lambda optimizer: optimizer != "sgd"),
+    "drops": ("decay", lambda decay: decay != "step"),
+    "drop_factor": ("decay", lambda decay: decay == "cosine"),
+    "patience": ("decay", lambda decay: decay != "plateau"),
+    "warmup_start": ("warmup", lambda warmup: warmup == 0),
+    "clip_gap": ("class_weight", lambda weight: weight == 1),
+    "frozen_statistics": ("trainable", lambda stages: stages == "all"),
+    "by_group": ("fraction", lambda fraction: fraction == 0),
+    "scale": ("window", lambda window: window != "short_side"),
+    "percentile": ("granularity", lambda unit: unit != "segment-actionbytes"),
+    "mask_after_jitter": ("mask_ratio", lambda ratio: ratio is None),
+    "negatives": ("terms", lambda terms: "distillation" not in terms),
+    "flow": ("kind", lambda kind: kind == "frame-difference"),
+    "min_box_score": ("boxes", lambda boxes: boxes == "annotated"),
+}
+_AUGMENTATION = ("clips.crop_scales", "clips.resized_crop", "clips.colour_jitter")
+IGNORED_BY_OBJECTIVE = {
+    "mosi": (*_AUGMENTATION, "clips.stride", "clips.sampling", "clips.horizontal_flip"),
+    "modist": _AUGMENTATION,
+    OWN_OBJECTIVE: ("dropout",),  # It makes its own heads.
+}
+
+
+class Usage:
+    """The settings of a complete preset that one method uses; `role` is as for `plan.runs.runs`."""
+
+    def __init__(self, preset: Section, method: str, role: str) -> None:
+        self._preset = preset
+        method = "random" if method == EQUAL_COMPUTE else method
+        self.sections = [*dict.fromkeys(self._evaluation(method, role))]
+        self._unread = {"title", *(() if method in ("mers", "mars") else ["distillation_weight"])}
+        if not {"motion.flow", "motion.edges"} & {*self.sections}:
+            self._unread |= {*FLOW_KEYS}
+        if method == "motion_teacher":
+            self._unread |= {*RGB_KEYS}
+
+    def reads(self, path: str) -> bool:
+        return is_within(path, self.sections) and self._unread.isdisjoint(path.split("."))
+
+    def disabled_by(self, path: str) -> str:
+        """Return the path of the setting because of which this one has no effect, or ""."""
+        preset, (section, _, key) = self._preset, path.rpartition(".")
+        if path.startswith("pretraining."):
+            _, name, rest = path.split(".", 2)
+            objective = preset["pretraining"][name]["objective"]
+            if is_within(rest, IGNORED_BY_OBJECTIVE.get(objective, ())):
+                return f"pretraining.{name}.objective"
+            if objective == OWN_OBJECTIVE and rest.startswith("options."):
+                return ""
+        if path == "frames.size" and "motion.edges" not in self.sections:
+            clips = [name if name.endswith("clips") else f"{name}.clips" for name in self.sections]
+            sizes = [f"{name}.frame_size" for name in clips if is_known(preset, name)]
+            if sizes and all(
+                at_path(preset, size) not in (None, at_path(preset, path)) for size in sizes
+            ):
+                return sizes[0]
+        if section == "motion.flow.tvl1" and section not in self.sections:
+            return "motion.flow.source" if preset["motion"]["flow"]["source"] == "raft" else ""
+        if key == "checkpoint" and at_path(preset, path) == "best":
+            fraction = f"{section}.validation.fraction"
+            fraction = fraction if is_known(preset, fraction) else "validation.fraction"
+            return "" if at_path(preset, fraction) else fraction
+        if key in DISABLED_BY:
+            other_key, is_disabling = DISABLED_BY[key]
+            other = f"{section}.{other_key}"
+            if is_known(preset, other) and is_disabling(at_path(preset, other)):
+                return other
+        return ""
+
+    def _evaluation(self, method: str, role: str) -> Iterator[str]:
+        if method in TEACHERS:
+            yield from (*self._teacher(method), "frames", "evaluation.test")
+        elif method in FEATURE_ROWS:
+            yield from ("looks", "evaluation.labels", "validation")
+        elif method == STUDENT:
+            yield from (STUDENT, "image_teacher.network", "image_teacher.side_px", "timed_pairs")
+            yield from ("looks", "evaluation.labels", "validation")
+        elif method == "idt_svm":
+            yield from (
+                *TRAJECTORIES,
+                "frames",
+                "evaluation.svm",
+                "evaluation.labels",
+                "validation",
+            )
+        else:
+            yield from ("backbones.appearance", "frames", "evaluation.clips")
+            if role == "retrieval":
+                yield "evaluation.retrieval"
+            elif role == "detections":
+                yield from ("evaluation.detection", "validation")
+            else:
+                yield f"evaluation.methods.{method}"
+                yield from ("evaluation.labels", "validation", "evaluation.test")
+            yield from self._initial_weights(method)
+
+    def _initial_weights(self, method: str | None) -> Iterator[str]:
+        transfer = transfer_method(method or "")
+        if transfer.teacher:
+            is_on_flow = transfer.teacher == "flow"
+            yield from self._teacher("motion_teacher" if is_on_flow else "appearance_teacher")
+        if transfer.stage == "self_train":
+            yield from ("clustering.features", "clustering.units", "clustering.kmeans")
+            yield from self._training("training.self_training")
+        elif transfer.stage == "distill_motion":
+            yield "training.distillation"
+        elif transfer.stage == "train_supervised":
+            yield "training.supervised"
+        elif method in self._preset["weights"]:
+            yield f"weights.{method}"
+        elif method in self._preset["pretraining"]:
+            yield from self._training(f"pretraining.{method}")
+
+    def _teacher(self, name: str) -> Iterator[str]:
+        yield from (f"backbones.{name.removesuffix('_teacher')}", "clips", "validation")
+        yield from self._training(f"training.{name}")
+        if name == "motion_teacher":
+            yield from self._flow()
+
+    def _training(self, path: str) -> Iterator[str]:
+        recipe, edges = at_path(self._preset, path), self._preset["motion"]["edges"]
+        yield path
+        if "flow" in recipe.get("reads", ()):
+            yield from self._flow()
+        if "edges" in recipe.get("reads", ()):
+            yield "motion.edges"
+            if edges["kind"] != "frame-difference":
+                yield FLOW_METHODS[edges["flow"]].section
+        if recipe.get("prior") == "trajectories":
+            yield from (*TRAJECTORIES, "clustering.vectors")
+        if recipe.get("prior") == "image_teacher":
+            yield "image_teacher"
+        yield from self._initial_weights(recipe.get("init_from"))
+
+    def _flow(self) -> tuple[str, str]:
+        return "motion.flow", FLOW_METHODS[self._preset["motion"]["flow"]["source"]].section

@@ -27,7 +27,8 @@ MAX_OPEN_SHARDS = 1024
 NUM_SPARE_FILES = 192  # Descriptors for everything else, such as the loader's shared memory.
 # A store with more shards divides the chunk caches of this many among them.
 NUM_CHUNK_CACHES = 64
-METADATA_CACHE_BYTES = 32_768  # Of each shard. HDF5's default would keep its whole chunk index.
+# Likewise for this cache, in which HDF5 would otherwise keep each shard's whole chunk index.
+METADATA_CACHE_BYTES = 262_144
 CHUNK_BYTES = 65_536
 # Writes are batched: one h5py call takes as long as encoding a frame.
 PACKETS_PER_WRITE = 64
@@ -188,12 +189,13 @@ class ShardReader(ABC):
         return hdf5.damaged_as_contract_error(self.paths[shard], self.rule)
 
     def _open_datasets(self, shard: int) -> dict[str, Any]:
-        cache_share = min(1, NUM_CHUNK_CACHES / len(self.paths))
+        cache_share = min(1, NUM_CHUNK_CACHES / min(len(self.paths), MAX_OPEN_SHARDS))
         with self.damage(shard):
             source = h5py.File(self.paths[shard], "r")
             metadata_cache = source.id.get_mdc_config()
             metadata_cache.set_initial_size = False
-            metadata_cache.min_size = metadata_cache.max_size = METADATA_CACHE_BYTES
+            metadata_cache.max_size = int(cache_share * METADATA_CACHE_BYTES)
+            metadata_cache.min_size = metadata_cache.max_size
             source.id.set_mdc_config(metadata_cache)
             opened: dict[str, Any] = {"file": source}
             for name, num_chunks in self.cached_chunks.items():

@@ -99,8 +99,8 @@ for name, target in {"jpeg": 4, "h264": 3, "flow jpeg": None, "flow lossless": N
     benchmark(f"the papers' clips, {name}", "clips/s", peer, target)(partial(contest, name))
 
 
-def epochs_from(num_shards):
-    """Return the measurement of an epoch in one process, which like a worker stays for the next."""
+def batches_from(num_shards):
+    """Return the measurement of two batches, in a process that has loaded an epoch before."""
     frames = original(videos()[0], FRAMES.size, 2 * CLIPS.num_frames)
     paths = [Path(f"loader-{number}-of-{num_shards}.h5") for number in range(num_shards)]
     for number, path in enumerate(paths):
@@ -111,17 +111,17 @@ def epochs_from(num_shards):
     # With one clip per video, a change of shard weighs most.
     dataset = ClipDataset(sorted(store.num_frames), store, None, CLIPS, 1, raw=True)
 
-    def epoch():
-        num_steps = KINETICS_SHARDS // BATCH_SIZE
+    def clips_per_second(num_steps=2):
         keys = step_batches(KINETICS_SHARDS, BATCH_SIZE, next(seeds), 0, num_steps)
         start = cpu_seconds()
         for _ in build_loader(dataset, keys, 0, 0):
             pass
-        return KINETICS_SHARDS / (cpu_seconds() - start)
+        return num_steps * BATCH_SIZE / (cpu_seconds() - start)
 
-    return epoch
+    clips_per_second(KINETICS_SHARDS // BATCH_SIZE)
+    return clips_per_second
 
 
 @benchmark("clips from 480 shards", "clips/s", "the same videos in 4 shards", 0.9)
 def many_shards():
-    return Contest(epochs_from(KINETICS_SHARDS), epochs_from(4))
+    return Contest(batches_from(KINETICS_SHARDS), batches_from(4), repetitions=40)

@@ -45,7 +45,10 @@ def find_units(*sides: Sequence[Animal]) -> Units:
             is_one_animal |= num_units == len(by_subject)
     by_group, units = _join(groups.values(), videos), _join([*groups.values(), *links], videos)
     notes = []
-    if roles and _count(units) == len(videos):
+    # In training, a recording without a group has its own name for one.
+    identified = {video for video, _, group in chain(*sides) if group not in ("", video)}
+    with_roles = {video for video, subject, _ in chain(*sides) if subject in roles}
+    if with_roles.difference(identified, *links):
         notes.append(
             f"The recordings of {listed(sorted(roles), 3)} count as independent. If they show the "
             "same animals, the intervals are too narrow: name the animals in a column `group`."

@@ -85,3 +85,12 @@ def test_cross_validation_counts_the_same_units(is_tracked):
 
     assert len(learn_events.tallies_of(tested)) == 3
     assert Validation(learn_events.pairs_of(tested)).summarise()[0].n_independent == 3
+
+
+@pytest.mark.parametrize(
+    ("groups", "is_warned"), [("xx  ", True), ("1234", True), ("xxyz", False), ("wxyz", False)]
+)
+def test_roles_are_named_until_all_their_recordings_have_a_group(groups, is_warned):
+    side = [(video, "intruder", group.strip()) for video, group in zip("1234", groups, strict=True)]
+
+    assert ("intruder" in str(find_units(side).notes)) == is_warned

@@ -205,6 +205,8 @@ def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
     if path.is_dir():
         opening += " To give each video one class instead, add --as clips."
     closing = f"To train a model on these labels: motion train {command_line([options.root])}"
+    if not table.resolve().is_relative_to(Path(options.root).resolve()):
+        closing += f"\nThat reads {table} only if the dataset's setting `annotations` names it."
     _serve(playlist, path.resolve().name, opening, closing, is_blind)
 
 

@@ -18,6 +18,7 @@ from pipelines.annotations.review_table import (
     limit_to_marks,
     list_named_classes,
     read_review,
+    report_renamed_classes,
 )
 from pipelines.annotations.sheets import EventFile, Format
 from pipelines.annotations.table_names import recording_name
@@ -89,6 +90,8 @@ def _read(file: EventFile) -> Annotations:
             observations += marked.observations
             remarks += marked.remarks
     remarks += on_merged(path, table) + on_pooled(path, table, events)
+    if not is_review:
+        remarks += report_renamed_classes(path, table)
     if notes := [next(filter(None, values.values())) for values in table.form.below]:
         remarks.append(f"{path}: the notes below the table are ignored: {listed(notes, 3)}")
     if is_model_labelled(file) and not observed_path(path).exists():

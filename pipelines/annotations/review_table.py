@@ -178,6 +178,19 @@ def list_named_classes(path: Path, table: Table) -> set[str]:
     return classes
 
 
+def report_renamed_classes(path: Path, table: Table) -> Iterator[str]:
+    """Name the classes that only events have, if others are only in marks."""
+    marks = [row for row in table.rows if row.values["label"].casefold() == NOTHING]
+    marked = list_named_classes(path, table._replace(rows=marks))
+    labels = without_names({row.values["label"] for row in table.rows}, [NOTHING])
+    unlisted, unused = without_names(labels, marked), without_names(marked, labels)
+    if unlisted and unused:
+        yield (
+            f"{path}: no mark lists {listed(sorted(unlisted))}, and {listed(sorted(unused))} has "
+            f"no events. If you renamed a class, do so in {CLASSES} too"
+        )
+
+
 def limit_to_marks(
     path: Path, observation: Observation, rows: Sequence[CsvRow], classes: Collection[str]
 ) -> Annotations:
@@ -193,6 +206,11 @@ def limit_to_marks(
     marks = [(event.subject, _read_mark(path, event, row)) for event, row in background]
     all_marks = [mark for _, mark in marks]
     if statuses.isdisjoint([REVIEWED, OBSERVED]):
+        all_marks += [
+            _read_mark(path, event, row)
+            for event, row in zip(observation.events, rows, strict=True)
+            if _lists_subject(event) and row.values.get(CLASSES)  # so it does more than list it
+        ]
         return _limit_classes(path, observation, Review(all_marks), classes)
     by_subject = {
         subject: [mark for name, mark in marks if class_key(name) in ("", class_key(subject))]

@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -170,6 +170,14 @@ class SearchTable:
         review = Review(marks, list_events([row for row in rows if row.status]))
         events, proposed = list_events(rows), self.recordings[name].proposed
         return Corrections({*(events if proposed is None else proposed)}, {*events}, review)
+
+    def list_excluded(self, name: str, subjects: Iterable[str]) -> list[str]:
+        """Return those without events that a recording's rows omit, if these list any subjects."""
+        rows = self.rows[name]
+        if not (present := [row.event.subject for row in rows if row.lists_subject]):
+            return []
+        present += (event.subject for event in list_events(rows))
+        return sorted(without_names({*subjects} - {""}, present))
 
     def freeze_classes(self, name: str) -> None:
         """Legacy (0.9): give marks a list of classes, so that they don't cover another model's.

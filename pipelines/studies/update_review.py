@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pipelines.annotations.observation import Variables
 from pipelines.annotations.observed_file import Sidecar, observed_path
-from pipelines.annotations.review_table import CLASSES, REVIEWED, STATUS, review_path
+from pipelines.annotations.review_table import CLASSES, STATUS, review_path
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, seconds_text
@@ -194,6 +194,9 @@ def _merge_recording(
         new_subjects -= used  # They were renamed in both tables.
 
     corrections = corrections.follow_renaming(detections, search.former_classes, former_subjects)
+    excluded = old.review.list_excluded(old.name, {*now.subjects} & {*before.subjects})
+    detections = [event for event in detections if event.subject not in excluded]
+    message += "".join(f". {subject} stays excluded" for subject in excluded)
     kept_events, pieces = corrections.confirmed, corrections.find_undecided(detections)
     rows = [row for row in old_rows if row.event in kept_events or row.event.label == NOTHING]
     if corrections.review.marks and new_subjects:  # A mark covers all animals.
@@ -246,11 +249,13 @@ def _restart_recording(
 
 def _withdraw_marks(rows: Sequence[Row]) -> list[Row]:
     """Drop the reviewed intervals, and let their events stay checked."""
-    return [
-        Row(row.event, {**row.cells, STATUS: row.status or "accepted"})
-        for row in rows
-        if row.event.label != NOTHING or row.status not in ("", REVIEWED)
-    ]
+    remaining = []
+    for row in rows:
+        if row.event.label != NOTHING:
+            remaining.append(Row(row.event, {**row.cells, STATUS: row.status or "accepted"}))
+        elif not row.is_mark and (row.status or row.lists_subject):
+            remaining.append(row)
+    return remaining
 
 
 def _list_undecided(

@@ -45,9 +45,9 @@ SOME_SLOTS = st.sets(st.sampled_from(SLOTS), min_size=1, max_size=2)
 
 def write_tracks(path, speed):
     path.parent.mkdir(exist_ok=True)
-    rows = [f"{n},hen,{9 + speed * n},30\n{n},cock,60,{9 + n}\n" for n in range(10 * SECONDS)]
+    rows = [f"{n},hen,{9 + speed * n},30\n{n},cock,60,{9 + n}\n" for n in range(2 * SECONDS)]
     path.write_text("frame,subject,x,y\n" + "".join(rows))
-    path.with_name("track_settings.csv").write_text("video,fps\n,10\n")
+    path.with_name("track_settings.csv").write_text("video,fps\n,2\n")
 
 
 def read_rows(path):
@@ -107,6 +107,10 @@ def read_budget(path):
     return rows
 
 
+def read_training_data(root):
+    return annotated_recordings(CsvOptions(root=root))
+
+
 def covers(spans, slot):
     start, end = slot * SLOT_SECONDS, (slot + 1) * SLOT_SECONDS
     return any(low < end and start < (high or SECONDS) for low, high in spans)
@@ -123,7 +127,7 @@ class Study(RuleBasedStateMachine):
         # Two people review the rounds of one model, and a third reviews another model.
         self.reviews = {"first": Scoring(), "second": Scoring(), "social": Scoring()}
         self.review_paths, self.in_training = {}, {}
-        self.budgets = {}
+        self.results = {}
         self.round, self.videos, self.video_folder = 0, NEW[:1], Path("new")
         self.names = {name: name for name in (*BEHAVIOURS, SOCIAL)}
 
@@ -282,11 +286,13 @@ class Study(RuleBasedStateMachine):
         for person, path in self.review_paths.items():
             review = self.reviews[person]
             observed = review.searched | review.marked
-            assert self._read_budget(path) == self._budget(review.bouts, observed, review.marked)
+            assert self._read(read_budget, path) == self._budget(
+                review.bouts, observed, review.marked
+            )
 
     @invariant()
     def the_folder_of_all_rounds_has_the_latest_of_each_model(self):
-        rows = self._read_budget(Path("searches"))
+        rows = self._read(read_budget, "searches")
         for review in self.reviews["first"], self.reviews["social"]:
             expected = self._budget(review.bouts, review.searched, review.marked)
             assert {key: rows.get(key) for key in expected} == expected
@@ -296,7 +302,7 @@ class Study(RuleBasedStateMachine):
         bouts, marked = self._list_training_data()
         observed = cells({*OLD} - self.partly_observed) | marked
         reviewed = observed if self.in_training else ()
-        assert self._read_budget(Path("train")) == self._budget(bouts, observed, reviewed)
+        assert self._read(read_budget, "train") == self._budget(bouts, observed, reviewed)
 
     @precondition(lambda self: "second" in self.review_paths)
     @invariant()
@@ -308,7 +314,7 @@ class Study(RuleBasedStateMachine):
                 agreement(*paths)
         if common.isdisjoint(first.bouts | second.bouts):
             return
-        table = agreement(*paths)
+        table = self._read(agreement, *paths)
         slots = {(cell.video, cell.animal, cell.slot) for cell in common}
         assert table.attrs["seconds"] == pytest.approx(len(slots) * SLOT_SECONDS)
         for behaviour in BEHAVIOURS:
@@ -322,7 +328,7 @@ class Study(RuleBasedStateMachine):
     def the_training_data_agree(self):
         bouts, expected_marks = self._list_training_data()
         events, marked, behaviours = [], set(), {cell.behaviour for cell in bouts}
-        for recording in annotated_recordings(CsvOptions(root="train")):
+        for recording in self._read(read_training_data, "train"):
             video = Path(recording.path).stem
             events += [(video, *event) for event in recording.events if event.label != MARKER]
             for cell in cells([video], behaviours):
@@ -337,13 +343,14 @@ class Study(RuleBasedStateMachine):
         )
         assert marked == {cell for cell in expected_marks if cell.behaviour in behaviours}
 
-    def _read_budget(self, path):
-        """Read it again only if a file has changed, since most steps change few."""
-        files = path.glob("*.csv*") if path.is_dir() else path.parent.glob(f"{path.name}*")
-        key = path, self.video_folder, *(file.read_bytes() for file in sorted(files))
-        if key not in self.budgets:
-            self.budgets[key] = read_budget(path)
-        return self.budgets[key]
+    def _read(self, read, *paths):
+        """Read again only if a file has changed, since most steps change few."""
+        patterns = (f"{path}/*.csv*" if Path(path).is_dir() else f"{path}*" for path in paths)
+        files = sorted(file for pattern in patterns for file in Path().glob(pattern))
+        key = read, *paths, self.video_folder, *map(Path.read_bytes, files)
+        if key not in self.results:
+            self.results[key] = read(*paths)
+        return self.results[key]
 
     def _budget(self, *scoring):
         rows = ledger.budget(*scoring)

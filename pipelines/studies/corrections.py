@@ -5,9 +5,9 @@ difference shows deletions, and also edits in a spreadsheet.
 """
 
 from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from pipelines.annotations.intervals import ALWAYS, Span, merged, seconds, shared, within, without
 from pipelines.annotations.observation import Decision, Review
@@ -57,23 +57,22 @@ class Corrections(NamedTuple):
 
     def follow_renaming(
         self,
-        detections: Iterable[Event],
-        former_classes: Container[str],
-        former_subjects: Container[str],
+        column: Literal["label", "subject"],
+        before: set[str],
+        after: set[str],
+        detections: Iterable[Event] = (),
     ) -> "Corrections":
-        """Give the proposed events their new names, so that renaming counts as no correction."""
-        by_time = defaultdict(list)
-        for detection in {*detections} - self.proposed:
-            by_time[detection[:2]].append(detection)
-        proposed = self.proposed & self.events
+        """Give the proposed events their new names, so that renaming counts as no correction.
+
+        Of several new names, an event gets the one that a table has at its time.
+        """
+        proposed, in_tables = self.proposed & self.events, self.events.union(detections)
         for event in self.rejected:
-            renamed = [
-                detection
-                for detection in by_time[event[:2]]
-                if detection.label == event.label or event.label in former_classes
-                if detection.subject == event.subject or event.subject in former_subjects
-            ]
-            proposed.update(renamed or [event])
+            names = after - before if getattr(event, column) in before - after else ()
+            renamed = {Event(**event._asdict() | {column: name}) for name in names}
+            if len(renamed) > 1:
+                renamed &= in_tables
+            proposed |= renamed or {event}
         return self._replace(proposed=proposed)
 
     def find_undecided(self, detections: Iterable[Event]) -> dict[Event, list[Event]]:

@@ -84,7 +84,6 @@ class SearchTable:
         self.rows = defaultdict[str, list[Row]](list)
         for entry, cells in read_rows(path, self.table):
             self.rows[respelt.get(cells["video"], cells["video"])].append(Row(entry.event, cells))
-        self.former_classes: list[str] = []
         if self.sidecar.with_events.get("label"):  # A review has none.
             self._follow_classes()
             self._follow_subjects()
@@ -97,7 +96,6 @@ class SearchTable:
         names = Names(searched, sidecar.with_events["label"], {event.label for event in events})
         remaining, _ = current_classes(names)
         if remaining != searched:
-            self.former_classes = names.gone
             classes = {*remaining, *names.new}
             states = {
                 *sidecar.states,
@@ -117,7 +115,7 @@ class SearchTable:
             recording.misses = [
                 (start, end, label, score, subject)
                 for start, end, label, score, subject in recording.misses
-                if subject in subjects and label not in self.former_classes
+                if subject in subjects and label in self.classes
             ]
 
     @property
@@ -258,8 +256,9 @@ def _add_decisions(
         recording = review.recordings.get(observation.video)
         if observation.review and recording and recording.proposed is not None:
             corrections = review.read_corrections(observation.video)
-            if former := review.classes - observation.scheme.behaviours:
-                corrections = corrections.follow_renaming(corrections.events, former, ())
+            corrections = corrections.follow_renaming(
+                "label", review.classes, observation.model_behaviours
+            )
             decisions = [*corrections.list_decisions()]
             observation = observation._replace(
                 review=observation.review._replace(

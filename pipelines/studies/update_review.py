@@ -48,8 +48,7 @@ def update_review(
     added = [name for name in outdated if name not in review.recordings]
     earlier = {} if is_named else find_earlier(search, added, moved_videos, messages)
     for table in dict.fromkeys(recording.review for recording in earlier.values()):
-        if table.identity != search.identity:
-            _adopt_renamed_classes(table)
+        _adopt_renamed_classes(table, search)
         messages += report_edits(table)
     names_by_message = defaultdict(list)
     for name in outdated:
@@ -74,8 +73,7 @@ def _read_review(
         )
     review = SearchTable(path)
     review.recover_proposed(review.read_search() or search)
-    if review.identity != search.identity:
-        _adopt_renamed_classes(review)
+    _adopt_renamed_classes(review, search)
     if review.recordings.keys() - search.recordings.keys():
         _follow_moved(review, pair_recordings(review, search, moved_videos))
     if lacking := sorted(review.recordings.keys() - search.recordings.keys()):
@@ -90,7 +88,6 @@ def _read_review(
             "give that file. To take the new detections and keep your corrections, add it in "
             "--table"
         )
-    _check_renamed_classes(search, review)
     return review
 
 
@@ -109,36 +106,29 @@ def _follow_moved(review: SearchTable, new_names: Mapping[str, str]) -> None:
         ]
 
 
-def _adopt_renamed_classes(review: SearchTable) -> None:
-    """Give an earlier round the classes of its own search, which a user may have renamed since."""
-    search = review.read_search()
-    if not search or search.identity != review.identity or not search.former_classes:
+def _adopt_renamed_classes(review: SearchTable, new_search: SearchTable) -> None:
+    """Give a review the names that its model's classes have in that model's search."""
+    search = new_search if new_search.identity == review.identity else review.read_search()
+    if not search or search.identity != review.identity or search.classes <= review.classes:
         return
-    _check_renamed_classes(search, review)
-    review.sidecar.states, review.sidecar.points = search.sidecar.states, search.sidecar.points
     for name, recording in review.recordings.items():
-        if recording.proposed is not None:
-            corrections = review.read_corrections(name).follow_renaming(
-                list_events(search.rows[name]), search.former_classes, former_subjects=()
-            )
-            recording.proposed = sorted(corrections.proposed)
-
-
-def _check_renamed_classes(search: SearchTable, review: SearchTable) -> None:
-    """Refuse a merge that would give the checked events twice, or zeros for the former name."""
-    if not (former := review.classes.intersection(search.former_classes)):
-        return
-    for name in review.recordings:
         corrections = review.read_corrections(name)
-        checked = {event.label for event in corrections.confirmed}
-        checked |= corrections.review.classes
-        if labels := former & checked:
+        used = corrections.review.classes.union(event.label for event in corrections.confirmed)
+        # A merge would give these events twice, or zeros for the former name.
+        if former := used & (review.classes - search.classes):
             raise ConfigError(
                 f"{review.path}: expected the classes of {search.path}, found "
-                f"{listed(sorted(labels))}, which was renamed there. Replace that name in all "
-                f"columns of the review too, including {CLASSES}, or give the review alone to "
-                "continue it as it is"
+                f"{listed(sorted(former))}, which has another name there. Use one name in all "
+                f"columns of both, including {CLASSES}, or give the review alone to continue it "
+                "as it is"
             )
+        if recording.proposed is not None:
+            detections = list_events(search.rows.get(name, []))
+            renamed = corrections.follow_renaming(
+                "label", review.classes, search.classes, detections
+            )
+            recording.proposed = sorted(renamed.proposed)
+    review.sidecar.states, review.sidecar.points = search.sidecar.states, search.sidecar.points
 
 
 def _copy_recording(search: SearchTable, review: SearchTable, name: str) -> None:
@@ -193,7 +183,9 @@ def _merge_recording(
             return _restart_recording(search, review, name, old, "the animals' names have changed")
         new_subjects -= used  # They were renamed in both tables.
 
-    corrections = corrections.follow_renaming(detections, search.former_classes, former_subjects)
+    corrections = corrections.follow_renaming(
+        "subject", {*before.subjects}, {*now.subjects}, detections
+    )
     excluded = old.review.list_excluded(old.name, {*now.subjects} & {*before.subjects})
     detections = [event for event in detections if event.subject not in excluded]
     message += "".join(f". {subject} stays excluded" for subject in excluded)
@@ -227,7 +219,7 @@ def _list_earlier_models(search: SearchTable, old: ReviewedRecording) -> tuple[s
 
 
 def _describe_lacking_classes(search: SearchTable, earlier: SearchTable) -> str:
-    if not (lacking := sorted(earlier.classes.difference(search.classes, search.former_classes))):
+    if not (lacking := sorted(earlier.classes - search.classes)):
         return ""
     return (
         f". This model lacks {listed(lacking)}, which now counts only in marked time. For a "

@@ -537,3 +537,16 @@ def test_a_class_that_is_renamed_in_the_review_alone_is_named_and_no_correction(
     assert count_events(REVIEW) == [("groom", 1), ("stand", 3)]
     assert count_decisions(REVIEW) == [4, 1, 1, 1, 1, 1]
     assert "rear" in str(time_budget(REVIEW).attrs["assumptions"])
+
+
+def test_renaming_twice_keeps_the_decisions_of_an_earlier_round():
+    correct()
+    open_review(search := search_again())
+    review = Path("round2_reviewed.csv")
+    decisions = count_decisions(review)
+
+    for old, new in ("rear", "stand"), ("stand", "upright"):
+        rename(search, old, new)
+        rename(review, old, new)
+        open_review(search)
+        assert count_decisions(review) == decisions

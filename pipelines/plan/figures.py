@@ -12,7 +12,7 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained, recipe_of
 from pipelines.plan.runs import check_target, declared, runs, unavailable
 from pipelines.plan.stage import Stage
-from pipelines.plan.table_rows import definition, row_target
+from pipelines.plan.table_rows import definition, find_row, row_config, row_target
 from pipelines.settings.methods import ROWS_WITHOUT_NETWORK
 
 
@@ -78,6 +78,7 @@ def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str)
     shown, presets = [], []
     for name in (row, other):
         if is_table:
+            _check_classifies(plan, f"{target}_{protocol}", name)
             variant, method = row_target(plan, f"{target}_{protocol}", name)
         else:
             variant, method = plan.changed_target(target, {}, protocol), name
@@ -98,6 +99,14 @@ def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str)
         predictions=[run.predictions for run in shown],
         **clip_stores(plan, preset, plan.dataset(target), ["rgb"], CLIPS),
     )
+
+
+def _check_classifies(plan: Plan, result: str, name: str) -> None:
+    """Raise a ConfigError unless a table trains a classifier for this row."""
+    row = row_config(plan, *find_row(plan, result, name), result)
+    if not any(run.model for run in row["runs"]):
+        reason = row["unavailable"] or "it trains no classifier"
+        raise ConfigError(f"{result}, row {name}: {reason}; choose another row")
 
 
 def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> Stage:

@@ -12,6 +12,7 @@ from pipelines.plan.stage import ADDRESS, SETTINGS
 from pipelines.settings.sections import Section
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA, RunConfig
 
+ADDED_RUNS = "runs were added to the frozen table, with the settings of that time"
 DESCRIPTION = ("backbone", "num_frames", "resolution", "source", "note")  # Keys of a row.
 
 
@@ -54,6 +55,7 @@ def keep_descriptions(plan: Plan, result: str, table: Section) -> None:
             row |= {key: before[key] for key in DESCRIPTION if key in before}
         elif row["runs"]:
             has_new_runs = True
+            row["note"] = "; ".join(filter(None, [row["note"], ADDED_RUNS]))
     for key in {"differences", "source_differences", "remarks"} & {*stored.get("scope", ())}:
         current = table["scope"][key] if has_new_runs else ()
         table["scope"][key] = [*dict.fromkeys([*stored["scope"][key], *current])]

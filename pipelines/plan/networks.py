@@ -11,7 +11,7 @@ from pipelines.settings.clips import ClipConfig
 from pipelines.settings.config_file import read_config_file
 from pipelines.settings.sections import Section, at_path, is_known, merged
 from pipelines.settings.training import FinetuningRecipe
-from pipelines.settings.usage import FLOW_KEYS, RGB_KEYS
+from pipelines.settings.usage import AUGMENTATION_KEYS, FLOW_KEYS, RGB_KEYS
 
 # These differ only in the stem's temporal stride, which weights don't record but their layout does.
 R50_BY_LAYOUT = {"slowfast": "slow-r50", "modist": "modist-r50"}
@@ -50,6 +50,8 @@ def _unread(stage: Stage, built_in_clips: Section) -> Section:
         if not inputs & readers:
             for section in "clips", "recipe.clips":
                 unread |= {f"{section}.{key}": built_in_clips[key] for key in keys}
+    if stage.command in ("pretrain_mosi", "pretrain_modist"):
+        unread |= {f"recipe.clips.{key}": built_in_clips[key] for key in AUGMENTATION_KEYS}
     if "flow" not in inputs:  # Only MERS and MARS distil.
         unread["recipe.distillation_weight"] = FinetuningRecipe().distillation_weight
     return unread

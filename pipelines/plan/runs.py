@@ -151,7 +151,7 @@ def runs(
 
 def _run(plan: Plan, target: str, method: str, split: str, seed: int, role: str) -> RunConfig:
     if method == EQUAL_COMPUTE:
-        variant = _with_equal_compute(plan, target)
+        variant = with_equal_compute(plan, target)
         return replace(_run(plan, variant, "random", split, seed, role), method=method)
     run, model, labels = (plan, target, method, split, seed), "", ""
     if role == "retrieval":
@@ -181,7 +181,7 @@ def _run(plan: Plan, target: str, method: str, split: str, seed: int, role: str)
     )
 
 
-def _with_equal_compute(plan: Plan, target: str) -> str:
+def with_equal_compute(plan: Plan, target: str) -> str:
     """Return a variant of a target whose baseline trains on as many clips as MotionFit's stages."""
 
     def num_clips(path: str) -> int:

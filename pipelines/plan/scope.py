@@ -13,8 +13,8 @@ from pipelines.settings.sections import Section, at_path
 from pipelines.tables.scope import Coverage, Scope
 
 PAPER_TARGETS, PAPER_SOURCE = ("ucf101", "hmdb51", "ssv2", "ava"), "kinetics400"
-# Settings that affect no score of the papers' methods.
-UNSCORED = {"looks", "neighbour_score"}
+# Settings that affect no score of the papers' methods on their datasets.
+UNSCORED = {"looks", "neighbour_score", "true_motions"}
 # Official dataset sizes by adapter and split, to detect shortened split files.
 OFFICIAL = {
     ("ucf101", "split1"): Coverage(101, 9537, 3783),

@@ -43,7 +43,7 @@ def record_version(config: Section) -> None:
         return
     if _has_former_results(config):
         write_if_changed(VERSION_FILE, f"{FORMER_VERSION}\n")
-    elif not (config.get("legacy_recipes") or any(_earlier_frames()) or any(_unhashed_names())):
+    elif not (config.get("legacy_recipes") or _trained_frames()[0] or any(_unhashed_names())):
         write_if_changed(VERSION_FILE, f"{VERSION}\n")
 
 
@@ -52,15 +52,16 @@ def _has_former_results(config: Section) -> bool:
         return VERSION_FILE.read_text("utf-8").strip() == FORMER_VERSION
     if MARKER.exists():
         return True
-    frames, names = {*_earlier_frames()}, {*_unhashed_names()}
-    if not frames and not names:
+    (earlier, later), names = _trained_frames(), {*_unhashed_names()}
+    if not earlier and not names:
         return False
     with without_warnings():
         settings = read_settings(config, project_folder() / "workflow")
     names |= {settings.targets[name]["preset"] for name in names if name in settings.targets}
-    if any(map(settings.presets.is_full_size, names)):
-        return True
-    return not frames.isdisjoint(_full_size_frames(settings.presets))
+    full_size = {*_full_size_frames(settings.presets)}
+    if later & full_size:  # Release 0.10 would have left `MARKER` with the former recipes.
+        return False
+    return bool(earlier & full_size) or any(map(settings.presets.is_full_size, names))
 
 
 def _full_size_frames(presets: Presets) -> Iterator[str]:
@@ -82,16 +83,18 @@ def _full_size_frames(presets: Presets) -> Iterator[str]:
                     yield Stage(settings, "decode_frames").address()
 
 
-def _earlier_frames() -> Iterator[str]:
-    """Yield the hashes of the frames on which release 0.9 or earlier has begun a training."""
+def _trained_frames() -> tuple[set[str], set[str]]:
+    """Return the hashes of the frames of trainings begun up to release 0.9, and of later ones."""
+    earlier, later = set[str](), set[str]()
     for folder in TRAINING_FOLDERS:
         for path in Path("results").glob(f"{folder}/*/{SETTINGS}"):
             if any(file != path and file.is_file() for file in path.parent.rglob("[!.]*")):
                 with suppress(ValueError, KeyError):  # It is damaged, or no training.
                     stage = Stage.read(path)
                     # Every later release writes this key, whatever its value.
-                    if "nesterov" not in stage.settings["recipe"]["optimizer"]:
-                        yield stage.made_from["index"]
+                    is_later = "nesterov" in stage.settings["recipe"]["optimizer"]
+                    (later if is_later else earlier).add(stage.made_from["index"])
+    return earlier, later
 
 
 def _unhashed_names() -> Iterator[str]:

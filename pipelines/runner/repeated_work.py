@@ -55,15 +55,13 @@ def describe_repeated_work(stages: Stages, jobs: Iterable[Snakemake]) -> str:
 
 
 def describe_unfrozen_work(stages: Stages, jobs: Iterable[Snakemake]) -> str:
-    """Return a warning if a frozen run has trainings that no earlier run has planned."""
-    earlier = {*stages.last.values()}
-    trainings = [job for job in jobs if job.output.get("history") and job.wildcards.get("stage")]
-    new = [job.output[0] for job in trainings if job.wildcards["stage"] not in earlier]
-    if not earlier or not new:
+    """Return a warning if a frozen run, other than a project's first, has any training."""
+    models = sorted(job.output[0] for job in jobs if job.output.get("history"))
+    if not stages.last or not models:
         return ""
     return (
-        f"This run is frozen, but has no record of {listed(sorted(new), 1)}. These trainings get "
-        "the current settings, with your later edits."
+        f"This run is frozen, but has to train {listed(models, 1)}. A new row or seed gets the "
+        "current settings, so after an edit it is not comparable with the finished ones."
     )
 
 

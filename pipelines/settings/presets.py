@@ -18,10 +18,10 @@ from pipelines.settings.layers import (
     spread,
 )
 from pipelines.settings.methods import METHODS
-from pipelines.settings.precedence import Resolved, resolve_row, tuning_of
+from pipelines.settings.precedence import Resolved, made_absolute, resolve_row, tuning_of
 from pipelines.settings.preset import RECIPES, Preset, check_whole
 from pipelines.settings.pretraining import tagged
-from pipelines.settings.relative import is_settable
+from pipelines.settings.relative import is_scaling, is_settable
 from pipelines.settings.sections import (
     KnownNames,
     Section,
@@ -174,8 +174,13 @@ class LayeredPreset:
         preset = preset._replace(edits=merged(preset.edits, spread(values, edits_in(tree))))
         for path in values["tables"]["fixed"]:
             tree = without(tree, f"evaluation.{path}")
-        changes = [change for change in changes if self.is_edited or not change.is_edit]
-        return resolve_row(preset, values, tree, tuning_of(preset, values, protocol), changes)
+        table: list[Change] = []
+        for change in changes:
+            if change.kind == "recipe" and is_scaling(change.value):
+                table += made_absolute([change], self.unedited.values)  # No edit changes a recipe.
+            elif self.is_edited or not change.is_edit:
+                table.append(change)
+        return resolve_row(preset, values, tree, tuning_of(preset, values, protocol), table)
 
 
 class Variant(NamedTuple):

@@ -44,7 +44,9 @@ DISABLED_BY: dict[str, tuple[str, Callable[[Any], bool]]] = {
     "flow": ("kind", lambda kind: kind == "frame-difference"),
     "min_box_score": ("boxes", lambda boxes: boxes == "annotated"),
 }
-_AUGMENTATION = ("clips.crop_scales", "clips.resized_crop", "clips.colour_jitter")
+# MoSI and MoDist have their `options` instead.
+AUGMENTATION_KEYS = ("crop_scales", "resized_crop", "colour_jitter")
+_AUGMENTATION = tuple(f"clips.{key}" for key in AUGMENTATION_KEYS)
 IGNORED_BY_OBJECTIVE = {
     "mosi": (*_AUGMENTATION, "clips.stride", "clips.sampling", "clips.horizontal_flip"),
     "modist": _AUGMENTATION,
@@ -57,16 +59,27 @@ class Usage:
 
     def __init__(self, preset: Section, method: str, role: str) -> None:
         self._preset = preset
-        method = "random" if method == EQUAL_COMPUTE else method
-        self.sections = [*dict.fromkeys(self._evaluation(method, role))]
-        self._unread = {"title", *(() if method in ("mers", "mars") else ["distillation_weight"])}
-        if not {"motion.flow", "motion.edges"} & {*self.sections}:
-            self._unread |= {*FLOW_KEYS}
-        if method == "motion_teacher":
-            self._unread |= {*RGB_KEYS}
+        self._method = "random" if method == EQUAL_COMPUTE else method
+        self.sections = [*dict.fromkeys(self._evaluation(self._method, role))]
 
     def reads(self, path: str) -> bool:
-        return is_within(path, self.sections) and self._unread.isdisjoint(path.split("."))
+        if not is_within(path, self.sections) or path.endswith(".title"):
+            return False
+        if path.endswith(".validation.by_group"):  # A source has no groups.
+            return False
+        if path.startswith("evaluation.") and path.endswith(".distillation_weight"):
+            return self._method == "mars"
+        stage, _, key = path.partition("clips.")
+        if is_within(key, RGB_KEYS):
+            return self._method != "motion_teacher"
+        return key not in FLOW_KEYS or self._reads_flow(stage.removesuffix("."))
+
+    def _reads_flow(self, stage: str) -> bool:
+        if not stage:  # The teachers have the preset's own `clips`.
+            return "training.motion_teacher" in self.sections
+        if stage == "evaluation":
+            return self._method == "mars"
+        return bool({"flow", "edges"} & {*at_path(self._preset, stage).get("reads", ())})
 
     def disabled_by(self, path: str) -> str:
         """Return the path of the setting because of which this one has no effect, or ""."""

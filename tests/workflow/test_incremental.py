@@ -310,3 +310,5 @@ def test_a_scaled_row_names_its_changed_keys_and_can_be_frozen(smoke, tmp_path):
     (work.folder / table).unlink()
     work.make(table, *frozen, *edits)
     assert (work.folder / table).read_text() == before
+    another_seed = work.snakemake(table, "-n", *frozen, *edits, "set=targets.smoke.seeds=[0,9]")
+    assert "not comparable" in another_seed.stdout

@@ -92,7 +92,7 @@ class Sweep:
         in_rows = [dict(leaves(row.values)) for row in self.unedited]
         for key, value in reduce(lambda earlier, row: row | earlier, in_rows, values).items():
             is_repeated = key.startswith("evaluation.methods.") and ".mosi." not in key
-            if is_repeated or key.startswith((*OTHER_SECTIONS, "weights")):
+            if is_repeated or key.startswith((*OTHER_SECTIONS, "weights")) or "true_motions" in key:
                 continue
             if not any(self.may_concern(index, key) for index in range(len(self.rows))):
                 continue

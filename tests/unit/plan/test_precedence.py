@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from pipelines.io.errors import ConfigError
 from pipelines.plan.figures import draw_attention
 from pipelines.plan.ignored_edits import describe_ignored_edits
 from pipelines.plan.plan import Plan
@@ -20,6 +21,7 @@ from pipelines.settings.sections import at_path
 from tests.papers import ROOT, papers_plan
 
 RATE = "evaluation.finetuning.optimizer.learning_rate"
+SCHEDULE = "pretraining.modist.schedule"
 LAPTOP = "targets.ucf101.preset=laptop_tables"
 
 
@@ -46,6 +48,7 @@ def write_table(**keys):
         ("mosi_table1/xy", f"{RATE}=0.004", "evaluation.methods.mosi.optimizer.name", "adam"),
         ("mosi_table1/xy", f"{RATE}=1e-3", RATE, 0.001),  # the default
         ("mosi_table1/xy", "clips.stride=2", "evaluation.clips.stride", 2),
+        ("modist_table3a/modist", f"{SCHEDULE}.length=30", f"{SCHEDULE}.warmup", 6),
         ("mosi_model_zoo/r2d3d", f"{RATE}=0.5", RATE, 0.5),
         ("mosi_model_zoo/r2plus1d", "", "pretraining.mosi.batch_size", 5),
         ("modist_table3a/modist", "evaluation.finetuning.batch_size=32", RATE, 32),
@@ -191,3 +194,5 @@ def test_the_attention_figure_has_the_networks_of_a_table(tmp_path):
     figure = draw_attention(plan, "ucf101", "modist_table3a", "rgb_only", "modist")
 
     assert figure.made_from["models"] == [row["runs"][0]["model"] for row in rows[2:]]
+    with pytest.raises(ConfigError, match="table7"):
+        draw_attention(plan, "ucf101", "table7", "random", "motionfit")

@@ -75,6 +75,12 @@ def test_only_an_earlier_training_at_full_size_keeps_them(
     assert keeps_former_recipes(config) == keeps_former_recipes({}) == is_full_size
     assert not keeps_former_recipes(config | {"legacy_recipes": False})
 
+    later = plan.stages[evaluation.finetune(plan, "ucf101", "random", "split1", 1)]
+    plan.stages.save(later.address())
+    Path(later.folder, "model.pt").touch()
+    assert not keeps_former_recipes(config)  # It has gone on with release 0.10.
+
+    Path(later.folder, "model.pt").unlink()
     model.unlink()
     assert not keeps_former_recipes(config)
 

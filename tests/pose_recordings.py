@@ -12,7 +12,15 @@ SCORER = "DLC_resnet50_miceshuffle1_100"
 
 
 def write_recording(
-    stem, seed=0, body=BODY, fixed=(), unseen=(), has_video=True, seconds=24, travel=19
+    stem,
+    seed=0,
+    body=BODY,
+    fixed=(),
+    unseen=(),
+    has_video=True,
+    seconds=24,
+    travel=19,
+    noise_px=0.15,
 ):
     """Write the files of a recording; return its events as (start, end).
 
@@ -35,7 +43,7 @@ def write_recording(
     columns = {}
     for name, positions in points.items():
         likelihood = np.where(times >= dict(unseen).get(name, np.inf), 0.01, 0.99)
-        values = *(positions + rng.normal(0, 0.15, centres.shape)).T, likelihood
+        values = *(positions + rng.normal(0, noise_px, centres.shape)).T, likelihood
         columns |= {
             (SCORER, name, axis): column.round(2)
             for axis, column in zip(("x", "y", "likelihood"), values, strict=True)

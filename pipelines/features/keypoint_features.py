@@ -10,7 +10,7 @@ Shapes: A animals, F frames, P keypoints, D = 2 or 3 axes, T steps, S samples pe
 import numpy as np
 
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
-from pipelines.tracks.keypoints import Skeleton, allowing_all_nan
+from pipelines.tracks.keypoints import Skeleton, allowing_all_nan, pose_length
 
 # Larger skeletons are subsampled evenly, to bound the number of columns.
 MAX_KEYPOINTS = 24
@@ -122,10 +122,8 @@ def _superimposed(poses: FloatArray, targets: FloatArray) -> FloatArray:
 def _normalised(poses: FloatArray, reference: FloatArray, fallback_length: float) -> FloatArray:
     """Centre and scale poses by the median centroid and diameter of `reference` (A, N, P, D)."""
     centroids = np.nanmean(reference, axis=2, keepdims=True)
-    radii = np.nanmax(_norm(reference - centroids), axis=2)
-    length = 2 * np.median(radii[radii > 0]) if (radii > 0).any() else fallback_length
     origin = np.nan_to_num(np.nanmedian(centroids, axis=(0, 1, 2)))
-    return np.asarray((poses - origin) / length, np.float32)
+    return np.asarray((poses - origin) / pose_length(reference, fallback_length), np.float32)
 
 
 def _columns(poses: FloatArray, animal: int, step_seconds: float) -> FloatArray:

@@ -32,6 +32,7 @@ class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     uses_video: bool = True  # False for a model of keypoints alone
     is_for_network: bool = False  # `video_network_inputs` instead of `step_features`
     has_timed_pairs: bool = False  # of `video_network_inputs`; see the setting `timed_pairs`
+    drops_stray_points: bool = False  # see `has_only_stray_points`; False up to release 0.10
 
 
 def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepSettings:
@@ -46,7 +47,15 @@ def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepS
             "the same names in all track files"
         )
     step_seconds, completes_poses = choose_step_seconds(durations), len(keypoints.names) > 1
-    return StepSettings(step_seconds, keypoints, landmarks, completes_poses, uses_video)
+    # With video, the frames show whether the animal is there, and new features would be expensive.
+    return StepSettings(
+        step_seconds,
+        keypoints,
+        landmarks,
+        completes_poses,
+        uses_video,
+        drops_stray_points=not uses_video,
+    )
 
 
 def _durations(root: Path, recording: "Recording") -> list[float]:

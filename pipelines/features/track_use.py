@@ -13,9 +13,11 @@ from pipelines.annotations.frame_columns import MAX_LISTED_COLUMNS
 from pipelines.data.own.recording_tracks import why_unusable
 from pipelines.features.keypoint_choice import KeypointChoice, choose_keypoints, pooled_visibility
 from pipelines.features.step_settings import StepSettings
-from pipelines.io.arrays import FloatArray
-from pipelines.io.errors import listed
+from pipelines.io.arrays import BoolArray, FloatArray
+from pipelines.io.errors import RECORDING_ERRORS, listed
+from pipelines.tracks.jitter import is_far_noisier, is_far_smoother
 from pipelines.tracks.keypoint_survey import MIN_VISIBILITY, Survey, survey_keypoints
+from pipelines.tracks.keypoints import has_only_stray_points
 from pipelines.tracks.track_files import find_track_files, recordings_below, tracks_without_video
 from pipelines.tracks.tracks import MAX_LOST
 from pipelines.tracks.unused_files import by_reason, describe_unused, unused_track_files
@@ -30,6 +32,8 @@ MAX_DISTORTION = 0.5
 # Limits of `Survey.sides`. An axis differs if the keypoints that were on one side in 85 % of each
 # training recording are there in under 65 % of a new one. Along a horizontal axis, 50 % are.
 MIN_TRAINING_SIDE, MIN_NEW_SIDE = 0.7, 0.3
+# Stray points and constant poses are reported if they last this long, in this many sampled frames.
+MIN_FAULT_SECONDS, MIN_FAULT_SAMPLES = 5.0, 3
 
 
 class TrainingTracks(NamedTuple):
@@ -41,10 +45,13 @@ class TrainingTracks(NamedTuple):
     is_in_pixels: FloatArray  # (recordings,), 1 or 0
     # (recordings, P, 3), see `Survey.sides`. None in 2D; legacy (0.9): not stored.
     sides: FloatArray | None = None
+    # (recordings, 2, lags), see `estimate_jitter`. Legacy (0.10): not stored.
+    jitter: FloatArray | None = None
+    added_jitter: FloatArray | None = None  # (1,) the most that augmentation added, if any
 
 
 def training_tracks(
-    root: Path, recordings: Sequence["Recording"], steps: StepSettings
+    root: Path, recordings: Sequence["Recording"], steps: StepSettings, added_jitter: float = 0.0
 ) -> TrainingTracks | None:
     """Summarise the keypoints of the training recordings; None if there are none."""
     if not (names := steps.keypoints.names):
@@ -61,7 +68,15 @@ def training_tracks(
         np.fmax.reduce(proportions),
         np.array([not one.header.alignment.unit for one in choice.surveys.values()], np.float32),
         sides,
+        np.stack([_jitter(survey, steps) for survey in choice.surveys.values()]),
+        np.array([added_jitter], np.float32) if added_jitter else None,
     )
+
+
+def _jitter(survey: Survey, steps: StepSettings) -> FloatArray:
+    from pipelines.tracks.aligned_tracks import UNKNOWN_SIZE, body_length  # slow to load
+
+    return survey.jitter(steps.keypoints, body_length(survey.header.boxes, np.array(UNKNOWN_SIZE)))
 
 
 def describe_track_use(
@@ -117,6 +132,7 @@ def _keypoint_lines(
     for path, survey in choice.surveys.items():
         if stuck := [*filter(survey.static_keypoints().get, choice.keypoints.names)]:
             yield f"{path}: {_stuck(stuck)}"
+        yield from (f"{path}: {text}" for text in _false_poses(survey, root / path, steps))
     if lost := [*_lost_animals(choice)]:
         yield f"Animals that are often missing from the tracks: {listed(lost, most)}"
     units = ((path, one.header.alignment.unit) for path, one in choice.surveys.items())
@@ -184,7 +200,64 @@ def review_tracks(
         remarks.append(f"{tracks}: {_stuck(static)}")
     elif training and not unusable:
         remarks += (f"{tracks}: {text}" for text in _differences(survey, steps, training))
+    remarks += (f"{tracks}: {text}" for text in _false_poses(survey, video, steps))
     return TrackReview(remarks, unusable, is_each and len(unusable) < len(by_animal))
+
+
+def _on_noise(survey: Survey, steps: StepSettings, training: TrainingTracks) -> Iterator[str]:
+    if training.jitter is None:
+        return
+    jitter = _jitter(survey, steps)
+    added = 0.0 if training.added_jitter is None else float(training.added_jitter[0])
+    if is_far_noisier(jitter, training.jitter, added):
+        difference = "noisier"
+    elif is_far_smoother(jitter, training.jitter):
+        difference = "smoother"
+    else:
+        return
+    yield (
+        f"the tracks are far {difference} than those in training, which can change the totals. "
+        "Track and filter all recordings alike, or annotate one of these and train again"
+    )
+
+
+def _false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[str]:
+    """Warn of long intervals in which the tracker has probably lost an animal without saying so."""
+    names = steps.keypoints.names
+    if not names or not {*names} <= {*survey.header.skeleton.names}:
+        return
+    is_stray, is_constant = has_only_stray_points(survey.of(names)), survey.is_constant(names)
+    effect = "counts as missing" if steps.drops_stray_points else "may get false events"
+    for index, subject in enumerate(survey.header.subjects):
+        animal = subject or "the animal"
+        if time := _describe_long_runs(is_stray[index], survey, video):
+            yield f"{animal} has too few keypoints for a pose {time}, and {effect} there"
+        if time := _describe_long_runs(is_constant[index], survey, video):
+            yield (
+                f"the pose of {animal} is exactly constant {time}. If the tracker filled gaps, "
+                "events there are wrong: export the tracks without filling long gaps"
+            )
+
+
+def _describe_long_runs(is_flagged: BoolArray, survey: Survey, video: Path) -> str:
+    """Return the duration and start of the long runs of sampled frames; "" if there are none."""
+    firsts, ends = np.flatnonzero(np.diff(is_flagged, prepend=False, append=False)).reshape(-1, 2).T
+    has_samples = ends - firsts >= MIN_FAULT_SAMPLES
+    if not has_samples.any():
+        return ""
+    from pipelines.tracks.recording_times import recording_length  # slow to load
+
+    try:
+        _, fps = recording_length(video, is_header_only=True)
+    except RECORDING_ERRORS:
+        return ""  # The extraction reports it.
+    sample_seconds = survey.header.point_stride * (survey.header.alignment.stride or 1) / fps
+    durations = (ends - firsts) * sample_seconds
+    is_long = has_samples & (durations >= MIN_FAULT_SECONDS)
+    if not is_long.any():
+        return ""
+    start = firsts[is_long][0] * sample_seconds
+    return f"for {durations[is_long].sum():.0f} s, first at {start:.0f} s"
 
 
 def _stuck(names: Sequence[str]) -> str:
@@ -220,6 +293,7 @@ def _differences(survey: Survey, steps: StepSettings, training: TrainingTracks) 
             f"along {listed(axes)}, the animal is oriented unlike those in training, so events may "
             "be missed. Check that the axes point the same way, above all the vertical one"
         )
+    yield from _on_noise(survey, steps, training)
     # The unit matters for crops, and for single points, which have no body length.
     unit, is_scale_free = survey.header.alignment.unit, len(names) > 1 and not steps.uses_video
     if (not unit) not in training.is_in_pixels and not is_scale_free:

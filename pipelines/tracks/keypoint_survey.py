@@ -13,7 +13,13 @@ import numpy as np
 
 from pipelines.io.arrays import BoolArray, FloatArray
 from pipelines.io.errors import DatasetError
-from pipelines.tracks.keypoints import Skeleton, allowing_all_nan
+from pipelines.tracks.jitter import UNKNOWN_JITTER, estimate_jitter
+from pipelines.tracks.keypoints import (
+    Skeleton,
+    allowing_all_nan,
+    has_only_stray_points,
+    pose_length,
+)
 from pipelines.tracks.track_reading import read_tracks
 from pipelines.tracks.tracks import Tracks
 
@@ -29,7 +35,7 @@ MIN_FRAMES, MAX_SHAPE_FRAMES = 10, 500
 
 
 class Survey(NamedTuple):
-    header: Tracks  # everything but the boxes
+    header: Tracks  # everything but the points, and only a sample of the boxes
     points: FloatArray  # (A, N, P, D) of `header.skeleton`; N is 0 if the file has an error
     num_frames: int = 0
 
@@ -102,6 +108,22 @@ class Survey(NamedTuple):
             offsets = points - np.nanmean(points, axis=2, keepdims=True)
             return np.asarray(np.nanmean(np.sign(offsets), axis=(0, 1)), np.float32)
 
+    def jitter(self, skeleton: Skeleton, fallback_length: float) -> FloatArray:
+        """Return `estimate_jitter` of some keypoints, in body lengths."""
+        if self.header.bursts is None:
+            return UNKNOWN_JITTER
+        indices = [*map(self.header.skeleton.names.index, skeleton.names)]
+        axes = slice(skeleton.num_axes)
+        length = pose_length(self.points[..., indices, axes], fallback_length)
+        return estimate_jitter(self.header.bursts[..., indices, axes] / length)
+
+    def is_constant(self, names: Sequence[str]) -> BoolArray:
+        """Return whether each pose is exactly that of the next sampled frame, (A, N - 1)."""
+        points = self.of(names)
+        changes = abs(np.diff(points, axis=1)).max(axis=3)
+        is_pose = (np.isfinite(changes).sum(axis=2) > 1) & ~has_only_stray_points(points[:, 1:])
+        return np.asarray(is_pose & ~(changes > 0).any(axis=2))
+
 
 def _range(points: FloatArray) -> FloatArray:
     """Return the extent of points (A, N, ..., D) over time, without the tracker's outliers."""
@@ -132,6 +154,7 @@ def _sample(path: Path, video: Path, skeleton: Skeleton, *_state: object) -> Sur
     with suppress(DatasetError):
         tracks = read_tracks(path, video, None, skeleton, (), MAX_SAMPLED_POINTS)
         if tracks.points is not None:
-            header = tracks._replace(boxes=tracks.boxes[:, :0].copy(), points=None)
+            boxes = tracks.boxes[:, :: 1 + tracks.boxes.shape[1] // MAX_SHAPE_FRAMES].copy()
+            header = tracks._replace(boxes=boxes, points=None)
             return Survey(header, tracks.points, tracks.boxes.shape[1])
     return None

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
-from pipelines.io.arrays import DoubleArray, FloatArray
+from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 from pipelines.io.csv_rows import composed
 
 # Limit on animals * frames * keypoints: two animals with 20 keypoints for 12 hours at 30 frames per
@@ -20,6 +20,10 @@ from pipelines.io.csv_rows import composed
 MAX_POINTS = 52_000_000
 # The only keypoint of tracks without poses. Other tracks have it too: the centre of the box.
 CENTROID = "centroid"
+# A sample of the frames also has bursts of this many consecutive ones, which show the noise.
+BURST_FRAMES = 16
+# Fewer than this share of an animal's keypoints are stray points, and no pose.
+MIN_POSE_SHARE = 0.25
 # All threads share the warning filters, so the first to leave would restore them for the others.
 _FILTERS_LOCK = threading.RLock()
 
@@ -48,15 +52,17 @@ class _Rows(NamedTuple):
     frames: np.ndarray
     positions: FloatArray
 
-    def every(self, stride: int) -> "_Rows":
-        rows = self.frames % stride == 0
+    def every(self, stride: int, burst_frames: int = 1) -> "_Rows":
+        """Keep every `stride`-th frame, and every `stride`-th burst."""
+        rows = (self.frames % stride == 0) | (self.frames // burst_frames % stride == 0)
         return _Rows(self.keypoint, self.animals[rows], self.frames[rows], self.positions[rows])
 
 
 class KeypointBuffer:
     """Records the names of all keypoints that a reader adds, and the positions of `wanted`.
 
-    `landmarks` are the keypoints that belong to the arena and not to an animal.
+    `landmarks` are the keypoints that belong to the arena and not to an animal. `max_points`
+    asks for a sample, which also has `bursts`.
     """
 
     def __init__(
@@ -69,6 +75,7 @@ class KeypointBuffer:
         self.unique_bodyparts: tuple[str, ...] = ()  # what the file itself lists as landmarks
         self.has_3d_poses = False
         self.stride = 1  # tracked frames per kept frame
+        self._burst_frames = BURST_FRAMES if max_points else 1
         self._axes_by_name: dict[str, int] = {}
         self._rows: list[_Rows] = []
 
@@ -110,15 +117,33 @@ class KeypointBuffer:
             owners, numbers = owners[is_kept].astype(np.int16), numbers[is_kept].astype(np.int32)
             self._fit(int(owners.max()) + 1, int(numbers.max()) + 1)
             rows = _Rows(self.wanted.names.index(name), owners, numbers, positions[is_kept])
-            self._rows.append(rows.every(self.stride))
+            self._rows.append(rows.every(self.stride, self._burst_frames))
 
     def points(self, num_animals: int, num_frames: int) -> FloatArray:
         """Return the wanted keypoints (A, N, P, D) in every `stride`-th frame."""
+        return self._gather(num_animals, num_frames, 1)[:, :, 0]
+
+    def bursts(self, num_animals: int, num_frames: int) -> FloatArray | None:
+        """Return every `stride`-th burst of a sample, (A, bursts, `BURST_FRAMES`, P, D)."""
+        if self._burst_frames == 1:
+            return None
+        return self._gather(num_animals, num_frames, self._burst_frames)
+
+    def bursts_of(self, points: FloatArray) -> FloatArray:
+        """Return such bursts of points (A, N, P, D) that were not added, as centres of boxes."""
+        num_bursts, stride = points.shape[1] // BURST_FRAMES, 1 + points.size // self._max_points
+        shape = len(points), num_bursts, BURST_FRAMES, *points.shape[2:]
+        return points[:, : num_bursts * BURST_FRAMES].reshape(shape)[:, ::stride]
+
+    def _gather(self, num_animals: int, num_frames: int, burst_frames: int) -> FloatArray:
         self._fit(num_animals, num_frames)
-        shape = num_animals, -(-num_frames // self.stride), len(self.wanted.names)
+        period = self.stride * burst_frames
+        shape = num_animals, -(-num_frames // period), burst_frames, len(self.wanted.names)
         points = np.full((*shape, self.wanted.num_axes), np.nan, np.float32)
         for keypoint, animals, frames, positions in self._rows:
-            points[animals, frames // self.stride, keypoint] = positions
+            bursts, offsets = np.divmod(frames, period)
+            rows = offsets < burst_frames
+            points[animals[rows], bursts[rows], offsets[rows], keypoint] = positions[rows]
         return points
 
     def _fit(self, num_animals: int, num_frames: int) -> None:
@@ -126,7 +151,7 @@ class KeypointBuffer:
             self.stride *= 2
             # Replace the chunks one by one: a new list would hold all old and new ones at once.
             for index, rows in enumerate(self._rows):
-                self._rows[index] = rows.every(self.stride)
+                self._rows[index] = rows.every(self.stride, self._burst_frames)
 
 
 def without_placeholders(points: np.ndarray) -> FloatArray:
@@ -140,6 +165,21 @@ def without_placeholders(points: np.ndarray) -> FloatArray:
     is_placeholder = (points[..., 0] <= 0) & (points == points[..., :1]).all(axis=-1)
     is_missing = is_placeholder | ~np.isfinite(points[..., :2]).all(axis=-1)
     return np.where(is_missing[..., None], np.nan, points).astype(np.float32)
+
+
+def has_only_stray_points(points: FloatArray) -> BoolArray:
+    """Flag poses (..., P, D) with too few keypoints for an animal: 1 of 3 to 8, or 2 of 9."""
+    num_seen, num_keypoints = np.isfinite(points[..., 0]).sum(axis=-1), points.shape[-2]
+    min_seen = max(2, MIN_POSE_SHARE * num_keypoints) if num_keypoints > 2 else 1
+    return np.asarray((num_seen > 0) & (num_seen < min_seen))
+
+
+def pose_length(points: FloatArray, fallback_length: float) -> float:
+    """Return the median diameter of poses (A, N, P, D); for single keypoints, the fallback."""
+    with allowing_all_nan():
+        offsets = points - np.nanmean(points, axis=2, keepdims=True)
+        radii = np.nanmax(np.sqrt(np.einsum("...d,...d->...", offsets, offsets)), axis=2)
+    return float(2 * np.median(radii[radii > 0])) if (radii > 0).any() else fallback_length
 
 
 @contextmanager

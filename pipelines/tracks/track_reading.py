@@ -91,7 +91,8 @@ def _with_keypoints(
         return tracks
     if wanted == Skeleton((CENTROID,)) and CENTROID not in names and not tracks.is_fixed:
         corners = tracks.boxes.reshape(*tracks.boxes.shape[:2], 2, 2)
-        return tracks._replace(points=corners.mean(axis=2, keepdims=True))
+        centres = corners.mean(axis=2, keepdims=True)
+        return tracks._replace(points=centres, bursts=buffer.bursts_of(centres))
     if missing := [name for name in wanted.names if name not in tracks.skeleton.names]:
         raise DatasetError(
             f"{path}: expected the keypoints that the model was trained on, found no "
@@ -104,7 +105,9 @@ def _with_keypoints(
             f"{path}: expected 3D keypoints, as in the model's training recordings, found 2D "
             f"ones. Provide 3D tracks, and state their unit in {TRACK_SETTINGS}"
         )
-    points = buffer.points(*tracks.boxes.shape[:2])
+    points, bursts = buffer.points(*tracks.boxes.shape[:2]), buffer.bursts(*tracks.boxes.shape[:2])
     remark = f"{path}: to limit memory, keypoints are read from one in {buffer.stride} frames"
     remarks = (*tracks.remarks, remark) if buffer.stride > 1 else tracks.remarks
-    return tracks._replace(points=points, point_stride=buffer.stride, remarks=remarks)
+    return tracks._replace(
+        points=points, point_stride=buffer.stride, bursts=bursts, remarks=remarks
+    )

@@ -75,6 +75,7 @@ class Tracks(NamedTuple):
     # The requested keypoints in every `point_stride`-th frame, (A, N, P, D); NaN where missing.
     points: FloatArray | None = None
     point_stride: int = 1
+    bursts: FloatArray | None = None  # see `KeypointBuffer.bursts`
     fps: float = 0.0  # tracked frames per second, if the file states it
     time_column: str = ""  # its title, which may state the unit
     timestamps: DoubleArray | None = None  # (N, 2) frame numbers and values of `time_column`

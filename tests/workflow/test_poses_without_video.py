@@ -41,11 +41,15 @@ def test_track_files_stand_in_for_videos(workspace, monkeypatch):
 
     # A video is used for its frame times if it is there. This animal is lost after 2 s.
     write_recording(new / "day9", 9, fixed=CORNERS, unseen=dict.fromkeys(BODY, 2))
+    write_recording(new / "day6", 6, has_video=False, noise_px=1)
     events = pipelines.find_events(model, "new", "events.csv")
     assert events[events["video"].str.contains("day7")]["start"].tolist() == starts.tolist()
     assert events.query("video == 'new/day9.mp4' and start > 3").empty
     assert "nose" in events.attrs["skipped"][f"new/{tracks_of(new / 'day8').name}"]
-    assert "missing from the tracks" in (work.folder / "events_budget.html").read_text("utf-8")
+    report = (work.folder / "events_budget.html").read_text("utf-8")
+    assert all(words in report for words in ("missing from the tracks", "noisier"))
+    notes = pipelines.time_budget("events.csv").attrs["notes"]
+    assert ["day6" in note for note in notes if "noisier" in note] == [True]
 
     rows = "".join(f"day7.avi,{FPS * start:.0f},{FPS * end - 1:.0f},sniff\n" for start, end in true)
     (new / "manual.csv").write_text(f"video,start_frame,end_frame,label\n{rows}")

@@ -111,7 +111,8 @@ def test_landmarks_do_not_define_the_animal(tmp_path, trained_with):
             {
                 "body": {
                     name: 3 * np.array(BODY[name]) for name in ["nose", "tail", "centre", "ear"]
-                }
+                },
+                "noise_px": 0.45,
             },
             "",
             "",

@@ -1,0 +1,140 @@
+"""Tracks with other noise than in training, stray keypoints and constant poses."""
+
+import msgspec
+import numpy as np
+import pandas as pd
+import pytest
+from scipy.ndimage import gaussian_filter1d
+
+from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.features.extract_steps import crops_of
+from pipelines.features.step_features import absent_steps, read_step_features
+from pipelines.features.step_settings import choose_step_settings
+from pipelines.features.step_source import StepSource
+from pipelines.features.track_use import review_tracks, training_tracks
+from pipelines.settings.datasets import CsvOptions
+from pipelines.tracks.jitter import estimate_jitter, is_far_smoother
+from pipelines.tracks.keypoints import BURST_FRAMES, has_only_stray_points
+from pipelines.tracks.track_reading import read_tracks
+
+NAMES, FPS, NUM_FRAMES = ("nose", "neck", "back", "tail"), 10, 480
+
+
+def poses(seed=9, noise_px=0.3, correlation_frames=0.01, active_seconds=4):
+    """Return the points of an animal of 100 px, which walks and grooms for a part of each 12 s."""
+    rng, time = np.random.default_rng(seed), np.arange(NUM_FRAMES) / FPS
+    walks, grooms = time % 12 < active_seconds, time % 12 >= 12 - active_seconds
+    heading = seed + (walks * rng.normal(0.08, 0.1, NUM_FRAMES)).cumsum()
+    axis = np.c_[np.cos(heading), np.sin(heading)]
+    position = 900 + (8 * axis * walks[:, None]).cumsum(0)
+    points = position[:, None] + axis[:, None] * np.array([100, 75, 40, 0])[:, None]
+    points[:, :2] += grooms[:, None, None] * rng.normal(0, 2, (NUM_FRAMES, 2, 2))
+    noise = gaussian_filter1d(rng.normal(size=points.shape), correlation_frames, axis=0)
+    return points + noise_px * noise / noise.std()
+
+
+def write(path, points):
+    columns = [f"{name}_{axis}" for name in NAMES[: points.shape[1]] for axis in "xy"]
+    table = pd.DataFrame(points.reshape(len(points), -1), columns=columns)
+    table.assign(time_s=table.index / FPS).rename_axis("frame").round(3).to_csv(path)
+    return path
+
+
+def summarise(root, keypoints=slice(None)):
+    for seed in range(2):
+        write(root / f"m{seed}.csv", poses(seed)[:, keypoints])
+    (root / "annotations.csv").write_text("video,start,end,label\nm0,4,8,rest\nm1,4,8,rest\n")
+    recordings = annotated_recordings(CsvOptions(root=str(root)))
+    steps = choose_step_settings(root, recordings)
+    return steps, training_tracks(root, recordings, steps)
+
+
+@pytest.fixture(scope="module")
+def model(tmp_path_factory):
+    return summarise(tmp_path_factory.mktemp("mice"))
+
+
+def remarks_on(points, folder, steps, training):
+    path = write(folder / "new.csv", points)
+    return " ".join(review_tracks(path, path, steps, training, True).remarks).replace(str(path), "")
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, ""),
+        ({"active_seconds": 12}, ""),
+        ({"active_seconds": 0}, ""),
+        ({"noise_px": 1}, "noisier"),
+        ({"noise_px": 1.5, "correlation_frames": 1}, "noisier"),
+        ({"noise_px": 0.03}, "smoother"),
+    ],
+)
+def test_other_noise_is_reported_but_not_other_activity(tmp_path, model, options, expected):
+    remarks = remarks_on(7 * poses(**options), tmp_path, *model)  # in another unit
+    assert expected in remarks if expected else not remarks
+
+
+def test_a_single_point_is_checked_too(tmp_path):
+    model = summarise(tmp_path, [3])
+    assert not remarks_on(poses(active_seconds=12)[:, 3:], tmp_path, *model)
+    assert "noisier" in remarks_on(poses(noise_px=1.5)[:, 3:], tmp_path, *model)
+
+
+def test_augmentation_widens_the_range_and_an_older_model_has_none(tmp_path, model):
+    steps, training = model
+    augmented = training._replace(added_jitter=np.array([0.02]))
+    assert not remarks_on(poses(noise_px=2), tmp_path, steps, augmented)
+    assert remarks_on(poses(noise_px=4), tmp_path, steps, augmented)
+    assert not remarks_on(poses(noise_px=4), tmp_path, steps, training._replace(jitter=None))
+
+
+def jitter_of(points):
+    return estimate_jitter(points.reshape(1, -1, BURST_FRAMES, *points.shape[1:]) / 100)
+
+
+def test_the_median_jitter_is_the_standard_deviation_of_white_noise():
+    assert jitter_of(poses(noise_px=1))[1] == pytest.approx([0.01, 0.01], rel=0.2)
+
+
+def test_filtering_is_noticed_without_a_noise_floor():
+    calm, points = (poses(noise_px=size, active_seconds=0) for size in (0.01, 1))
+    points[:150] = calm[:150]
+    training = jitter_of(points)[None]
+    assert is_far_smoother(jitter_of(gaussian_filter1d(points, 1, axis=0)), training)
+    assert not is_far_smoother(jitter_of(calm), training)
+
+
+def test_a_sample_of_a_long_file_has_consecutive_frames(tmp_path, model):
+    path = write(tmp_path / "new.csv", points := poses())
+    tracks = read_tracks(path, path, None, model[0].keypoints, max_points=500)
+    assert np.allclose(tracks.points[0], points[::4])
+    assert np.allclose(tracks.bursts[0], points.reshape(-1, BURST_FRAMES, 4, 2)[::4])
+
+
+@pytest.mark.parametrize(("num_keypoints", "stray"), [(1, []), (2, []), (5, [1]), (9, [1, 2])])
+def test_how_many_keypoints_make_a_pose(num_keypoints, stray):
+    by_num_seen = np.where(np.tri(num_keypoints + 1, num_keypoints, -1), 1, np.nan)[..., None]
+    assert np.flatnonzero(has_only_stray_points(by_num_seen)).tolist() == stray
+
+
+@pytest.mark.parametrize("is_older_model", [False, True])
+def test_a_stray_keypoint_is_no_animal(tmp_path, model, is_older_model):
+    (steps, training), points, path = model, poses(), tmp_path / "new.csv"
+    if is_older_model:
+        steps = msgspec.structs.replace(steps, drops_stray_points=False)
+    points[:120, :3] = points[200:205, :3] = np.nan  # The short gap is interpolated.
+
+    assert "12 s" in remarks_on(points, tmp_path, steps, training)
+    crops = crops_of(StepSource.of(path, path, "each", steps))
+    ((features,),) = read_step_features(path, steps, crops)
+    assert absent_steps(features).sum() * steps.step_seconds == (0 if is_older_model else 12)
+
+
+@pytest.mark.parametrize("seconds", [2, 20])
+def test_a_pose_that_is_constant_for_long_is_reported(tmp_path, model, seconds):
+    points = poses()
+    points[100 : 100 + seconds * FPS] = points[100]
+    remarks = remarks_on(points, tmp_path, *model)
+    assert "20 s" in remarks if seconds == 20 else not remarks
+    assert "smoother" not in remarks

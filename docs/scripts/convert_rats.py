@@ -2,6 +2,7 @@
 
     git clone https://github.com/Blossom0913/Mouse-Behavior-Classifier-Train encounters
     python docs/scripts/convert_rats.py encounters rats
+    python docs/scripts/convert_rats.py encounters rats_fine --fine
 
 See docs/data_sources.md for the source of the data.
 """
@@ -17,16 +18,17 @@ NUM_HEADER_LINES = 4
 NOT_ANNOTATED, BACKGROUND = "base", "nonsocial"
 
 
-def read_bouts(path: Path) -> list[tuple[int, int, str]]:
-    """Return the first frame from 0, the end and the label of each bout in the first stream."""
-    stream = re.split(r"S\d:", path.read_text(encoding="utf-8"))[1]
+def read_bouts(path: Path, stream_number: int = 1) -> list[tuple[int, int, str]]:
+    """Return the first frame from 0, the end and the label of each bout in a stream."""
+    streams = re.split(r"S\d:", path.read_text(encoding="utf-8"))
+    stream = streams[stream_number] if stream_number < len(streams) else ""
     rows = re.findall(r"(\d+)\s+(\d+)\s+([a-z]+)", stream)
     return [
         (int(start) - 1, int(end), label) for start, end, label in rows if label != NOT_ANNOTATED
     ]
 
 
-def convert(dataset: Path, out: Path) -> None:
+def convert(dataset: Path, out: Path, is_fine: bool = False) -> None:
     """Write the annotated part of each track file, annotations.csv and track_settings.csv."""
     events = []
     for path in sorted(dataset.glob("dlc_csv/*[02468]DLC*.csv")):
@@ -34,10 +36,14 @@ def convert(dataset: Path, out: Path) -> None:
         name = f"rats{int(number):02}"
         lines = path.read_text(encoding="utf-8").splitlines()
         header, frames = lines[:NUM_HEADER_LINES], lines[NUM_HEADER_LINES:]
-        bouts = read_bouts(dataset / f"annotations/{number}_annot.txt")
+        annotations = dataset / f"annotations/{number}_annot.txt"
+        bouts = read_bouts(annotations)
         first, last = bouts[0][0], min(bouts[-1][1], len(frames))
         rows = [f"{index},{row.partition(',')[2]}" for index, row in enumerate(frames[first:last])]
         (out / f"{name}DLC{scorer}").write_text("\n".join([*header, *rows, ""]), encoding="utf-8")
+        if is_fine:
+            kinds = read_bouts(annotations, 2)
+            bouts = [(max(start, first), end, label) for start, end, label in kinds if end > first]
         events += [
             (f"{name}.mp4", (start - first) / FPS, (min(end, last) - first) / FPS, label, name)
             for start, end, label in bouts
@@ -52,6 +58,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Convert the rats' tracks and annotations.")
     parser.add_argument("clone", type=Path, help="a clone of their repository")
     parser.add_argument("out", type=Path, help="a new folder")
+    parser.add_argument("--fine", action="store_true", help="label the kinds of aggression")
     args = parser.parse_args()
     dataset = args.clone / "data"
     if not (dataset / "dlc_csv").is_dir():
@@ -59,7 +66,7 @@ def main() -> None:
     if args.out.exists():
         parser.error(f"{args.out} exists; name a new folder")
     args.out.mkdir(parents=True)
-    convert(dataset, args.out)
+    convert(dataset, args.out, args.fine)
 
 
 if __name__ == "__main__":

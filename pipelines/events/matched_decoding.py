@@ -25,6 +25,9 @@ from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 MIN_BOUTS, MIN_KAPPA = 10, 0.2
 # Any other class keeps this threshold.
 UNMATCHED_THRESHOLD = 0.5
+# Unless such classes are only confused with others: they have this share of the annotated time,
+# and are told from the background with this Youden's J (recall minus false positive rate).
+MIN_CONFUSED_SHARE, MIN_YOUDEN = 0.2, 0.2
 THRESHOLD_RANGE, COST_RANGE = (0.1, 0.9), (0.01, 30.0)
 NUM_ITERATIONS, INITIAL_RATE = 50, 2.0
 
@@ -77,6 +80,9 @@ def match_totals(
 ) -> Smoothing:
     """Return a tier's matched decoding, unless `shared` has a lower error of each animal's totals.
 
+    Similar behaviours also keep `shared`: they split their probability, so that only its
+    class-agnostic score detects them.
+
     `scores` are out-of-fold probabilities, by recording index. They must be those of a network
     alone: a kernel regression would classify the events of `shared` again, and change its totals.
     """
@@ -92,6 +98,8 @@ def match_totals(
     while (is_undetectable := is_matched & (_kappas(animals, matched) < MIN_KAPPA)).any():
         is_matched &= ~is_undetectable
         matched = _fit(animals, shared, is_matched)
+    if _are_confused(animals, shared, ~is_matched):
+        return shared
 
     def relative_error(smoothing: Smoothing) -> float:
         errors = sum(abs(animal.detected_totals(smoothing) - animal.totals) for animal in animals)
@@ -114,6 +122,23 @@ def _fit(animals: Sequence[_Animal], shared: Smoothing, is_matched: BoolArray) -
         thresholds = expit(logit(thresholds) + rate * excess_time).clip(*THRESHOLD_RANGE)
         costs = (costs * np.exp(rate * excess_bouts)).clip(*COST_RANGE)
     return matched
+
+
+def _are_confused(animals: Sequence[_Animal], shared: Smoothing, is_unmatched: BoolArray) -> bool:
+    """Return whether the unmatched classes are common, and `shared` detects them as some class."""
+    num_steps = np.sum([animal.totals[0] for animal in animals], axis=0)
+    if len(num_steps) == 1 or num_steps[is_unmatched].sum() <= MIN_CONFUSED_SHARE * num_steps.sum():
+        return False
+    in_bouts, in_background = [], []
+    for animal in animals:
+        is_detected = np.asarray(animal.decode(shared).any(axis=0))
+        is_background = animal.is_evaluated.any(axis=0) & ~animal.is_true.any(axis=0)
+        in_bouts.append(is_detected[animal.is_true[is_unmatched].any(axis=0) & animal.is_tracked])
+        in_background.append(is_detected[is_background & animal.is_tracked])
+    hits, false_positives = np.concatenate(in_bouts), np.concatenate(in_background)
+    if not len(false_positives):
+        return False
+    return bool(hits.mean() - false_positives.mean() >= MIN_YOUDEN)
 
 
 def _kappas(animals: Sequence[_Animal], smoothing: Smoothing) -> DoubleArray:

@@ -120,6 +120,19 @@ def test_an_undetectable_class_is_not_filled_with_false_positives(monkeypatch):
     assert detected_labels() == {"a", "b"}
 
 
+def test_behaviours_that_are_confused_with_each_other_are_still_detected():
+    def confused(recording):
+        """Split the probability of any behaviour, which half of the background gets too."""
+        is_active = scores_of(recording).max(axis=1, keepdims=True) > 0.5
+        shares = np.random.default_rng(0).uniform(0.3, 0.45, (len(is_active), 2))
+        is_false = np.arange(len(is_active))[:, None] % 100 < 50
+        return recording._replace(features=step_features(keypoints=(is_active | is_false) * shares))
+
+    *animals, unseen = (confused(animal(seed, (0.7, 0.7), 0.05)) for seed in range(5))
+
+    assert {event.label for event in decode(match(animals), scores_of(unseen))} == {"a", "b"}
+
+
 def test_matching_is_refused_if_it_spreads_one_animals_error_over_the_others():
     animals = [animal(seed, (0.7, 0.7), 0.05) for seed in range(4)]
     shared = Smoothing(0.55, 0.1)

@@ -3,6 +3,7 @@
     python -m docs.scripts.score_poses                  # from docs/scores/poses.csv
     python -m docs.scripts.score_poses mice             # after `motion train mice`: its scores
     python -m docs.scripts.score_poses mice --baseline  # gradient boosting in the same folds
+    python -m docs.scripts.score_poses mice --folds 3   # trains again, in other folds
 
 The recordings must be fully annotated with exclusive states, of one animal or of all together.
 """
@@ -21,31 +22,68 @@ from sklearn.ensemble import HistGradientBoostingClassifier
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.recordings import Recording
 from pipelines.evaluation.intervals import estimate_icc
-from pipelines.events import smoothing
+from pipelines.events import fit_detector, smoothing
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
+from pipelines.events.detector import EventDetector
 from pipelines.events.learn_events import MAX_FOLDS, Tested, classes_of, read_tested
+from pipelines.events.noise_augmentation import with_noisy_copies
 from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.events.viterbi import NOTHING, runs
+from pipelines.features.extract_steps import crops_of
 from pipelines.features.step_settings import StepSettings
+from pipelines.features.step_source import StepSource
 from pipelines.features.step_supply import RESULTS, StepSupply
 from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.observations.metrics import tally
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
+from pipelines.tracks.crops import TrackCrop
 from pipelines.video.probed_files import read_list
 
 SCORES = Path(__file__).parents[1] / "scores/poses.csv"
 SHORT_WINDOW_STEPS, LONG_WINDOW_STEPS = 5, 21
 TRAINING_STRIDE = 4  # Neighbouring steps are nearly equal.
+SEED = 0  # that of `motion train`
 
 
-def read_training_data(target: str) -> list[AnnotatedRecording]:
+def read_sources(target: str) -> tuple[Sequence[Recording], list[StepSource]]:
     settings = Stage.read(SETTINGS_FOLDER / "learn_events" / target / SETTINGS).settings
     recordings = read_list(Path(settings["recordings"]), Recording)
     steps = msgspec.convert(settings["steps"], StepSettings)
-    sources = sources_of(Path(settings["root"]), recordings, steps)
+    return recordings, sources_of(Path(settings["root"]), recordings, steps)
+
+
+def read_training_data(target: str) -> list[AnnotatedRecording]:
+    recordings, sources = read_sources(target)
     with StepSupply(sources, None, RESULTS, 1) as supply:
         read, _ = read_annotated_recordings(recordings, sources, map(supply.parts, sources))
     return [animal for _, by_subject in read for animal in by_subject.values()]
+
+
+def read_augmented(target: str) -> tuple[list[AnnotatedRecording], list[TrackCrop]]:
+    rng = np.random.default_rng(SEED)
+    crops = [crops_of(source)[0] for source in read_sources(target)[1]]
+    recordings = [
+        with_noisy_copies({crop.subject: recording}, [crop], rng)[0]
+        for recording, crop in zip(read_training_data(target), crops, strict=True)
+    ]
+    return recordings, crops
+
+
+def fit_folds(
+    recordings: Sequence[AnnotatedRecording], num_folds: int
+) -> Iterator[tuple[list[int], EventDetector]]:
+    for held in held_out_folds(recordings, num_folds):
+        training = [recording for index, recording in enumerate(recordings) if index not in held]
+        yield held, fit_detector.fit(training, SEED, is_network_alone=True).detector
+
+
+def detect_in_folds(target: str, num_folds: int) -> dict[str, list[Event]]:
+    recordings, _ = read_augmented(target)
+    return {
+        recordings[index].path: [event.event for event in detector.find(recordings[index].features)]
+        for held, detector in fit_folds(recordings, num_folds)
+        for index in held
+    }
 
 
 def window_features(recording: AnnotatedRecording) -> FloatArray:
@@ -101,6 +139,10 @@ def detect_by_boosting(recordings: Sequence[AnnotatedRecording]) -> dict[str, li
     return detected
 
 
+def short_name(path: str) -> str:
+    return path.partition("DLC")[0].rstrip("_")
+
+
 def count(tested: Sequence[Tested], detected: dict[str, list[Event]]) -> Iterator[pd.DataFrame]:
     """Yield each recording's annotated, detected and correct seconds and events, by class."""
     classes = classes_of(tested)
@@ -109,7 +151,7 @@ def count(tested: Sequence[Tested], detected: dict[str, list[Event]]) -> Iterato
         events = [event._replace(subject="") for event in detected[recording.path]]
         counts = tally(true, events, classes, recording.evaluated)._asdict()
         del counts["background_seconds"], counts["false_positive_seconds"]
-        name = recording.path.partition("DLC")[0].rstrip("_")
+        name = short_name(recording.path)
         yield pd.DataFrame({"recording": name, "label": classes, **counts}).round(3)
 
 
@@ -145,6 +187,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("targets", nargs="*", help="trained targets of the project in this folder")
     parser.add_argument("--baseline", action="store_true")
+    parser.add_argument("--folds", type=int)
     args = parser.parse_args()
     for target in args.targets:
         tested = read_tested(RESULTS / "events" / target / "tested.parquet")
@@ -152,6 +195,9 @@ def main() -> None:
             store(
                 target, "gradient boosting", tested, detect_by_boosting(read_training_data(target))
             )
+        elif args.folds:
+            detected = detect_in_folds(target, args.folds)
+            store(target, f"this tool, {args.folds} folds", tested, detected)
         else:
             detected = {
                 recording.path: [event.event for event in recording.found] for recording in tested

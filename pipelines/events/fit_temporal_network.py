@@ -8,12 +8,13 @@ import numpy as np
 from pipelines.events import tcn
 from pipelines.events.feature_sets import KEYPOINTS, FeatureSet
 from pipelines.events.model_selection import best_blend
+from pipelines.events.noise_augmentation import with_wiener_filter
 from pipelines.events.targets import per_step_targets
 from pipelines.events.temporal_scorer import Projection, TemporalScorer, temporal_inputs
 from pipelines.events.training_recordings import held_out_folds
 from pipelines.events.training_set import TrainingSet
 from pipelines.features.step_features import StepFeatures
-from pipelines.io.arrays import FloatArray
+from pipelines.io.arrays import FloatArray, IntArray
 
 NUM_TEMPORAL_FOLDS = 3
 # Candidates for the temporal network's weight; the kernel regressions share the rest.
@@ -43,7 +44,8 @@ def fit_temporal_network(
 
 def fit_keypoint_network(training: TrainingSet) -> tuple[TemporalScorer, dict[int, FloatArray]]:
     """Return the ensemble of the folds' networks on keypoints, and their out-of-fold scores."""
-    projections = [Projection.standardising(KEYPOINTS, _sample(training))]
+    standardising = Projection.standardising(KEYPOINTS, _sample(training))
+    projections = [with_wiener_filter(standardising, training.recordings)]
     targets = [
         per_step_targets(recording, training.classes, training.apart, border_steps=0)
         for recording in training.recordings
@@ -68,6 +70,7 @@ class _Trainer:
         max_updates: int,
     ) -> None:
         self._features = [recording.features for recording in training.recordings]
+        self._copies = [recording.noisy_copies for recording in training.recordings]
         self._inputs = [temporal_inputs(projections, features) for features in self._features]
         self._projections, self._targets = projections, targets
         self._rng, self._max_updates = training.rng, max_updates
@@ -76,7 +79,14 @@ class _Trainer:
         used = [index for index in range(len(self._inputs)) if index not in without]
         inputs = [self._inputs[index] for index in used]
         targets = [self._targets[index] for index in used]
-        return tcn.train(inputs, targets, self._rng, self._max_updates)
+
+        def draw_version(sequence: int, steps: IntArray) -> FloatArray:
+            versions = self._features[used[sequence]], *self._copies[used[sequence]]
+            features = versions[self._rng.integers(len(versions))]
+            return temporal_inputs(self._projections, features[steps])
+
+        augment = draw_version if any(self._copies) else None
+        return tcn.train(inputs, targets, self._rng, self._max_updates, augment)
 
     def cross_validate(
         self, folds: Sequence[Sequence[int]], sharpening_steps: int = 0

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
+import numpy as np
 import safetensors.numpy
 
 from pipelines.annotations.intervals import ALWAYS, Span, merged, within, without
@@ -28,10 +29,12 @@ from pipelines.events.fit_with_video_network import (
     combined,
     with_out_of_fold,
 )
+from pipelines.events.noise_augmentation import MAX_JITTER, with_noisy_copies
 from pipelines.events.novelty import flicker, sampled_frame_rates
 from pipelines.events.search_cost import minutes_per_hour
 from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.features.appearance import read_encoder
+from pipelines.features.extract_steps import crops_of
 from pipelines.features.frame_rates import rate_range
 from pipelines.features.step_settings import StepSettings, choose_step_settings
 from pipelines.features.step_source import video_digest
@@ -273,13 +276,17 @@ def main(args: LearnEvents) -> None:
         check_testable(recording for recording, _ in read)
     except DatasetError as error:
         raise DatasetError(". ".join([str(error), *skipped_notes(skipped)[:3]])) from error
-    annotated = with_event_volumes(
-        [one for _, crops in read for one in crops.values()], args.seed, args.threads
-    )
+    annotated = [one for _, crops in read for one in crops.values()]
+    is_network_alone = suits_network_alone(annotated)
+    # A single point has no body length by which to scale the noise.
+    is_augmented = is_network_alone and len(steps.keypoints.names) > 1
+    if is_augmented:
+        annotated = [*_augmented(args, read, steps)]
+    annotated = with_event_volumes(annotated, args.seed, args.threads)
     video_networks = [*map(FoldVideoNetwork.read, args.networks)]
     if video_networks:
         annotated = [with_out_of_fold(one, video_networks) for one in annotated]
-    learn = partial(_detectors, args, video_networks, suits_network_alone(annotated))
+    learn = partial(_detectors, args, video_networks, is_network_alone)
     results = learn_and_test(annotated, learn)
     *_, (detector, detected) = results.values()
     tested, variants = [*_tested(read, iter(detected))], []
@@ -302,7 +309,9 @@ def main(args: LearnEvents) -> None:
         "false positives cover %s %% of the background time",
         *(score_text(measured.value, 1) for measured in agreement(tallies_of(tested))),
     )
-    detector.tracks = training_tracks(args.root, recordings, steps)
+    detector.tracks = training_tracks(
+        args.root, recordings, steps, MAX_JITTER if is_augmented else 0.0
+    )
     if steps.uses_video:
         detector.min_side_px = min(short_side_px(args.root / one.path) for one, _ in read)
         detector.max_flicker = max(flicker([one.features]) for one in annotated)
@@ -335,6 +344,17 @@ def main(args: LearnEvents) -> None:
     reviewed = [recording.path for recording, _ in read if recording.is_reviewed]
     records["reviewed"] = msgspec.json.encode(reviewed).decode()
     write_tested(args.tested, tested, {**stamp, **records}, skipped)
+
+
+def _augmented(
+    args: LearnEvents,
+    read: Sequence[tuple[Recording, Mapping[str, AnnotatedRecording]]],
+    steps: StepSettings,
+) -> Iterator[AnnotatedRecording]:
+    rng = np.random.default_rng(args.seed)
+    sources = sources_of(args.root, [recording for recording, _ in read], steps)
+    for (_, by_subject), source in zip(read, sources, strict=True):
+        yield from with_noisy_copies(by_subject, crops_of(source), rng)
 
 
 def _detectors(

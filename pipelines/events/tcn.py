@@ -8,13 +8,15 @@ Shapes: T steps, B sequences, F features, C channels, K classes. A batch is flat
 so that a shift in time is a contiguous slice.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 import numpy as np
 
-from pipelines.io.arrays import DoubleArray, FloatArray
+from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 
 Parameters = Mapping[str, FloatArray]
+# Returns augmented features (T, F), given the index of a sequence and its steps (T,).
+Augmentation = Callable[[int, IntArray], FloatArray]
 
 NUM_CHANNELS, NUM_LAYERS = 48, 6
 # Steps on each side that affect an output. Layer l has dilation 2**l.
@@ -38,6 +40,7 @@ def train(
     targets: Sequence[FloatArray],
     rng: np.random.Generator,
     max_updates: int = MAX_UPDATES,
+    augment: Augmentation | None = None,
 ) -> Parameters:
     """Fit sequences (T, F) to targets (T, K) by AdamW on the cross-entropy; NaN is unannotated."""
     crops = _Crops(features, targets, rng)
@@ -51,7 +54,9 @@ def train(
         offsets = rng.integers(len(masks) - num_rows, size=NUM_LAYERS)
         dropout = [masks[offset : offset + num_rows] for offset in offsets]
         rate = LEARNING_RATE * min(update / WARMUP_UPDATES, 1) * (1 - update / (num_updates + 1))
-        for name, gradient in gradients(parameters, *crops.batch(), BATCH_SIZE, dropout).items():
+        for name, gradient in gradients(
+            parameters, *crops.batch(augment), BATCH_SIZE, dropout
+        ).items():
             means[name] += 0.1 * (gradient - means[name])
             squares[name] += max(0.01, 1 / update) * (gradient * gradient - squares[name])
             if not name.endswith("bias"):
@@ -151,7 +156,7 @@ class _Crops:
         shape = 4 * CROP_STEPS * BATCH_SIZE, len(spread)
         self._noise = rng.standard_normal(shape, np.float32) * (NOISE * spread)
 
-    def batch(self) -> tuple[FloatArray, FloatArray]:
+    def batch(self, augment: Augmentation | None = None) -> tuple[FloatArray, FloatArray]:
         """Return inputs (T B, F) and targets (T B, K); beyond a sequence they are 0 and NaN."""
         rng, weights, num_rows = self._rng, self._cumulative_weights, CROP_STEPS * BATCH_SIZE
         anchors = np.searchsorted(weights, rng.random(BATCH_SIZE) * weights[-1], "right")
@@ -162,6 +167,9 @@ class _Crops:
         steps = anchors + np.rint(offsets * speeds).astype(np.int64)
         inside = steps.clip(first, end - 1)
         inputs, targets = self._features[inside], self._targets[inside]
+        if augment:
+            for crop in range(BATCH_SIZE):
+                inputs[:, crop] = augment(sequences[crop] - 1, inside[:, crop] - first[crop])
         start = rng.integers(len(self._noise) - num_rows)
         inputs += self._noise[start : start + num_rows].reshape(inputs.shape)
         inputs += self._noise[rng.integers(len(self._noise), size=BATCH_SIZE)]

@@ -32,6 +32,7 @@ class AnnotatedRecording(NamedTuple):
     step_settings: StepSettings = StepSettings()  # the same for all recordings of a detector
     unobserved: intervals.Unobserved = intervals.ALL_OBSERVED  # by class, overrides `annotated`
     video_inputs: VideoInputs | None = None
+    noisy_copies: Sequence[StepFeatures] = ()  # of `features`, see `noise_augmentation`
 
     @property
     def seconds(self) -> float:

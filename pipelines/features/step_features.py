@@ -117,7 +117,7 @@ def read_step_features(
     With `ignores_noise`, frames that differ only by noise share their appearance features.
     """
     if not settings.uses_video:
-        yield from _pose_blocks(settings, crops, reached, start, stop)
+        yield from pose_blocks(settings, crops, reached, start, stop)
         return
     step_seconds, looks_steps = settings.step_seconds, _looks_steps(settings.step_seconds)
     reuse_steps, num_crops = REUSE_INTERVALS * looks_steps, max(1, len(crops))
@@ -182,12 +182,12 @@ def read_step_features(
             position += block.shape[1]
 
 
-def _pose_blocks(
+def pose_blocks(
     settings: StepSettings,
     crops: Sequence[TrackCrop],
-    reached: Callable[[float], object],
-    start: int,
-    stop: int | None,
+    reached: Callable[[float], object] = float,
+    start: int = 0,
+    stop: int | None = None,
 ) -> Iterator[StepFeatures]:
     """Yield blocks (A, T) with only the fields `absent` and `keypoints`."""
     num_steps = max(1, int(crops[0].times.starts[-1] / settings.step_seconds))

@@ -60,6 +60,11 @@ def describe_detector(detector: EventDetector, config: EventsConfig) -> str:
         f"Time steps of {steps.step_seconds:g} s were scored by "
         f"{', and by '.join(_describe_scorers(detector, config))}.",
     ]
+    if detector.tracks and detector.tracks.added_jitter is not None:
+        sentences.append(
+            "The training keypoints were augmented with Gaussian jitter of up to "
+            f"{100 * detector.tracks.added_jitter[0]:.1f} % of the body length."
+        )
     if config.cutting == "each":
         sentences.append("Each tracked animal or region was analysed separately.")
     elif config.cutting == "together":

@@ -181,6 +181,13 @@ def limited_memory(num_bytes: int) -> Iterator[bool]:
         resource.setrlimit(resource.RLIMIT_AS, (soft, hard))
 
 
+def count_open_files() -> int:
+    """Return the number of this process's file descriptors; 0 if unknown, as on Windows."""
+    with suppress(OSError):
+        return len([*Path("/dev/fd").iterdir()])
+    return 0
+
+
 def allow_open_files(num_files: int) -> int:
     """Raise the soft limit on open files to `num_files`; return how many of them it allows."""
     if sys.platform != "win32":  # Its C runtime allows 8,192.

@@ -18,13 +18,13 @@ from numpy.typing import NDArray
 from pipelines.io import hdf5
 from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ConfigError, ContractError, remedy
-from pipelines.io.system import allow_open_files
+from pipelines.io.system import allow_open_files, count_open_files
 from pipelines.settings.values import Size
 
 # Opening a shard takes as long as decoding a clip, so a process keeps two stores of Kinetics' size
 # (480 shards) open. Each open shard costs a file descriptor, and 0.5 MB besides its caches.
 MAX_OPEN_SHARDS = 1024
-NUM_SPARE_FILES = 192  # Descriptors for everything else, such as the loader's shared memory.
+NUM_SPARE_FILES = 192  # Descriptors that are opened later, such as the loader's shared memory.
 # A store with more shards divides the chunk caches of this many among them.
 NUM_CHUNK_CACHES = 64
 # Likewise for this cache, in which HDF5 would otherwise keep each shard's whole chunk index.
@@ -83,6 +83,8 @@ class ShardReader(ABC):
     bytes_per_pixel: int  # of a decoded row
     max_gap_rows: ClassVar[int] = 7  # Rows separated by at most this gap are read in one call.
     _readers: ClassVar["WeakSet[ShardReader]"] = WeakSet()  # These share `MAX_OPEN_SHARDS`.
+    # By process id. A forked loader worker inherits CUDA's files, and four for each earlier worker.
+    _num_other_files: ClassVar[dict[int, int]] = {}
 
     def __init__(self, paths: Sequence[Path], cache_mb: float = 0) -> None:
         self.paths = [Path(path) for path in paths]
@@ -178,8 +180,11 @@ class ShardReader(ABC):
     def _make_room(self) -> None:
         """At the limit, close the least recently used shard of the store with the most open."""
         self._readers.add(self)
-        limit = max(1, allow_open_files(MAX_OPEN_SHARDS + NUM_SPARE_FILES) - NUM_SPARE_FILES)
         open_shards = [reader._open for reader in self._readers]
+        if (pid := os.getpid()) not in self._num_other_files:
+            self._num_other_files[pid] = max(0, count_open_files() - sum(map(len, open_shards)))
+        num_reserved = self._num_other_files[pid] + NUM_SPARE_FILES
+        limit = max(1, allow_open_files(MAX_OPEN_SHARDS + num_reserved) - num_reserved)
         while sum(map(len, open_shards)) >= limit:
             # This releases the file. h5py's `close` would visit the objects of all open files.
             max(open_shards, key=len).popitem(last=False)

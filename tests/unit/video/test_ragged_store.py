@@ -69,7 +69,7 @@ def test_stores_share_what_the_hard_limit_allows(tmp_path, write_shard, hard_lim
 
     def read_all():
         before = num_open_files()
-        ragged_store.NUM_SPARE_FILES, ragged_store.ShardReader._readers = before + 4, WeakSet()
+        ragged_store.NUM_SPARE_FILES, ragged_store.ShardReader._readers = 4, WeakSet()
         resource.setrlimit(resource.RLIMIT_NOFILE, (before + 1, before + hard_limit))
         for store in 2 * stores:
             store.read("c", np.array([0]))

@@ -111,7 +111,15 @@ def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False
 
 def growing(mem_mb, runtime, gpus=0, **more):
     """Return a job's resources; `gpus` is a number or a function of the wildcards."""
-    return {"mem_mb": memory(mem_mb, **more), **session.cluster.resources(runtime, gpus)}
+    default_mb, resources = memory(mem_mb, **more), session.cluster.resources(runtime, gpus)
+    # That of compute.gpu_resources, which is None for a job without a GPU, such as TV-L1's.
+    gpu_job_mb = resources.pop("mem_mb", lambda wildcards: None)
+
+    def total_mb(wildcards, threads, attempt):
+        configured_mb = gpu_job_mb(wildcards)
+        return default_mb(wildcards, threads, attempt) if configured_mb is None else configured_mb
+
+    return {"mem_mb": total_mb, **resources}
 
 
 def torchrun(wildcards, output):

@@ -120,6 +120,14 @@ def test_a_job_asks_for_a_gpu_only_if_it_uses_one(workspace):
     assert rules_with_gpus(work, *files, edges, compute={"device": "cpu"}) == set()
 
 
+def test_memory_for_gpu_jobs_leaves_the_others_theirs(workspace):
+    overlay = {"compute": {"gpu_resources": {"mem_mb": 64000}}}
+    output = workspace().snakemake("results/smoke_table5.csv", "-n", overlay=overlay).stdout
+
+    memory = dict(re.findall(r"rule (\w+):\n(?:    .*\n)*?    resources: .*mem_mb=(\d+)", output))
+    assert (memory["extract_flow"], memory["test_model"]) == ("2000", "64000")
+
+
 @pytest.fixture
 def submit(workspace, slurm):
     """Function that returns the table of sbatch's options, and Snakemake's output."""

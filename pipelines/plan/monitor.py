@@ -71,15 +71,23 @@ def _paths(plan: Plan, monitor: Section) -> Inputs:
     }
 
 
-def with_legacy_monitor(plan: Plan, stage: Stage, configured: Section) -> Stage:
-    """Legacy (0.10): a training that began with a monitor in its hash keeps both."""
+def with_legacy_monitor(plan: Plan, stage: Stage, configured: Section, job_folder: str) -> Stage:
+    """Legacy (0.10): a training that began with a monitor in its hash keeps both.
+
+    `job_folder` is the part of the training's folder after the hash.
+    """
     # Release 0.2 recognises its results by all their arguments.
-    if configured and any(FOLDER.glob("*/*/*/*/.provenance")):
+    if configured and any(FOLDER.glob(f"*/{job_folder}/.provenance")):
         return _with_monitor(stage, configured)
     if not (monitors := _hashed_monitors(plan)):
         return stage
-    candidates = (_with_monitor(stage, monitor) for monitor in [configured, {}, *monitors])
-    return next((candidate for candidate in candidates if _has_begun(plan, candidate)), stage)
+    candidates = [_with_monitor(stage, monitor) for monitor in [configured, {}, *monitors]]
+    # A finished training comes before an attempt that was abandoned for another monitor.
+    for pattern in f"{job_folder}/model.pt", "*/*/seed*/[!.]*":
+        for candidate in candidates:
+            if _has_files(plan, candidate, pattern):
+                return candidate
+    return stage
 
 
 @cache
@@ -101,10 +109,10 @@ def _with_monitor(stage: Stage, monitor: Section) -> Stage:
     return stage
 
 
-def _has_begun(plan: Plan, stage: Stage) -> bool:
+def _has_files(plan: Plan, stage: Stage, pattern: str) -> bool:
     """Look for a training's files under both hashes that `addressed` may give it."""
     plan.stages.add_code(stage)
     without_unread = copy.copy(stage)
     without_unread.settings = merged(stage.settings, nested(stage.unread))
     addresses = stage.address(), without_unread.address()
-    return any(any(FOLDER.glob(f"{address}/*/*/seed*/[!.]*")) for address in addresses)
+    return any(any(FOLDER.glob(f"{address}/{pattern}")) for address in addresses)

@@ -42,7 +42,7 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
         made_from["content"] = digest_of(canonical(values["options"]).encode())
     command = "pretrain_own" if "code" in values else f"pretrain_{values['objective']}"
     stage = network_stage(plan, preset, Stage(settings, command, **made_from))
-    return with_legacy_monitor(plan, stage, monitor)
+    return with_legacy_monitor(plan, stage, monitor, f"{recipe}/{source}/seed{seed}")
 
 
 def _check_room_to_move(place: str, recipe: Section) -> None:

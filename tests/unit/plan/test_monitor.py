@@ -36,6 +36,23 @@ def test_a_training_with_a_monitor_in_its_hash_keeps_its_folder_and_inputs(plann
         assert legacy_address == stage.address() != address
         assert all(monitor_inputs(plan, legacy_address, *JOB).values())
 
+    # Turning the monitor on had restarted the training, and left the first attempt behind.
+    abandoned = Path(folder.as_posix().replace(legacy_address, address))
+    abandoned.mkdir(parents=True)
+    (abandoned / "steps.csv").touch()
+    (folder / "model.pt").touch()
+    assert planned(None)[1] == planned(MONITOR)[1] == legacy_address
+
+
+def test_a_monitor_repeats_nothing_beside_results_of_release_0_2(planned):
+    Path("results/pretraining/0123456789ab/vcop/demo.split1/seed0/.provenance").mkdir(parents=True)
+    address = planned(None)[1]
+    folder = Path("results/pretraining", address, "mosi/demo_smoke.split1/seed0")
+    folder.mkdir(parents=True)
+    (folder / "model.pt").touch()
+
+    assert planned(MONITOR)[1] == address
+
 
 @pytest.mark.parametrize(
     ("preset", "num_kept", "num_models"), [("paper", None, 6), ("paper", 0, 1), ("smoke", None, 1)]

@@ -7,17 +7,20 @@ import re
 import sys
 from pathlib import Path
 
+import msgspec
 import torch
 from torch import Tensor, nn
 
 from pipelines.io import code_loading
 from pipelines.io.command import log
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import ConfigError, ContractError, listed
 from pipelines.io.provenance import PACKAGE
 from pipelines.models.heads import Classifier
 from pipelines.models.inspection import MapLayer
 from pipelines.models.own_backbone import OwnBackbone
+from pipelines.models.weights import load_stored_model
 from pipelines.pretraining.pretrain_own import OwnTask
+from pipelines.settings.clips import ClipConfig
 from pipelines.training.tasks import (
     Task,
 )
@@ -25,6 +28,20 @@ from pipelines.training.tasks import (
 # What torchvision and timm call a network's classifier.
 CLASSIFIER_NAMES = ("fc", "head", "classifier")
 _BY_NAME = re.compile(r"backbone\.(named_(?:parameters|modules|children)|load_state_dict)\(")
+
+
+def warn_of_normalisation(checkpoint: Path, clips: ClipConfig) -> None:
+    """Warn if a job's `clips` are normalised unlike those that a `model.pt` was trained on."""
+    try:
+        trained = load_stored_model(checkpoint, "pretrain").training_clips()
+    except (ContractError, msgspec.ValidationError):  # Such as a plain state dict.
+        return
+    if trained and (trained.rgb_mean, trained.rgb_std) != (clips.rgb_mean, clips.rgb_std):
+        log.warning(
+            f"{checkpoint} was trained with clips.rgb_mean {[*trained.rgb_mean]} and clips.rgb_std "
+            f"{[*trained.rgb_std]}, but gets {[*clips.rgb_mean]} and {[*clips.rgb_std]} here, "
+            "which can lower its scores. Set these keys to the training's values"
+        )
 
 
 def describe_backbone(reference: str, backbone: OwnBackbone) -> None:

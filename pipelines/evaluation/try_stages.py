@@ -52,6 +52,7 @@ class Trial(msgspec.Struct):
     code: dict[str, Code]
     edge_kind: str = ""
     teacher: str = ""  # The backbone whose features are distilled.
+    checkpoint: str = ""  # If given, only its clips are compared with those in `settings`.
 
 
 class TryStages(Arguments):
@@ -64,6 +65,10 @@ def main(args: TryStages) -> None:
     library_folders = [Path(folder) for folder in sys.path]
     distributed.join_as_first_of(args.num_processes)
     for trial in args.trials:
+        if trial.checkpoint:
+            clips = msgspec.convert(trial.settings["clips"], ClipConfig)
+            findings.warn_of_normalisation(Path(trial.checkpoint), clips)
+            continue
         files = {file for code in trial.code.values() for file in code.files}
         with code_loading.allowing(trial.code):
             try:

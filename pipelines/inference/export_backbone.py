@@ -6,7 +6,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import torch
 
 from pipelines.io.atomic import write_bytes, write_text
@@ -37,7 +36,7 @@ def export_backbone(path: Path, library: str, out: Path, code: str | None = None
             f"{modality}; use --format {' or '.join([*libraries, PROGRAM])}. The format {PROGRAM} "
             "needs only PyTorch to load"
         )
-    clips = _training_clips(stored)
+    clips = stored.training_clips()
     with allowing_backbone(code, {name: (clips.num_frames, clips.crop_px) if clips else None}):
         backbone = load_classifier(path, RULE)[0].backbone
     description = {
@@ -93,13 +92,6 @@ def _program(backbone: Backbone, modality: str, clips: ClipConfig) -> torch.expo
     )
     program.example_inputs = None
     return program
-
-
-def _training_clips(stored: StoredModel) -> ClipConfig | None:
-    """Return the clip settings that a network was trained with; None for imported weights."""
-    settings = json.loads(stored.stamp.get("config", "{}"))
-    clips = settings.get("clips") or settings.get("recipe", {}).get("clips")
-    return msgspec.convert(clips, ClipConfig) if clips else None
 
 
 def _describe_input(clips: ClipConfig, modality: str) -> dict[str, Any]:

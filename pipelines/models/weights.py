@@ -19,6 +19,7 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ContractError, listed, raise_machine_error, remedy
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import Classifier, build_classifier, load_state
+from pipelines.settings.clips import ClipConfig
 
 ARTIFACT = "model"
 VERSION = 1
@@ -60,6 +61,12 @@ class StoredModel:
     meta: ModelMeta
     state: dict[str, torch.Tensor]
     stamp: dict[str, str]
+
+    def training_clips(self) -> ClipConfig | None:
+        """Return the clip settings that a network was trained with; None for imported weights."""
+        settings = json.loads(self.stamp.get("config", "{}"))
+        clips = settings.get("clips") or settings.get("recipe", {}).get("clips")
+        return msgspec.convert(clips, ClipConfig) if clips else None
 
 
 def save_model(

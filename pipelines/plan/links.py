@@ -9,6 +9,7 @@ from pipelines.io.errors import PipelineError
 from pipelines.io.link_result import leads_to, link
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import CODE_FOLDER, SETTINGS, Stages, new_input
+from pipelines.settings.training import KEPT_FOLDER
 
 # Without symlinks, larger files are copied only if their documented path is requested.
 MAX_COPIED_BYTES = 10_000_000
@@ -33,7 +34,9 @@ def link_all(stages: Stages, addresses: Iterable[str]) -> None:
                 file.is_relative_to(Path(stages[address].folder, CODE_FOLDER))
                 and file.suffix == ".py"
             )
-            if file.is_file() and file.name != SETTINGS and not is_code:
+            # While a training runs, links to kept checkpoints would be those of the previous one.
+            is_kept = file.match(f"{KEPT_FOLDER}/*.pt")
+            if file.is_file() and file.name != SETTINGS and not is_code and not is_kept:
                 # The folder may be read-only, or a copy open in another program.
                 with suppress(OSError, PipelineError):
                     for path in documented(stages, address, file):

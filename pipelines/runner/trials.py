@@ -53,6 +53,10 @@ def try_stages(
             for name, code in stage.code.items():
                 settings = {"backbone": name, "clips": stage.settings["clips"]}
                 trials[name] = {"settings": settings, "code": {name: code}}
+        if not is_dry and (checkpoint := _initial_checkpoint(stages, stage)):
+            clips = stage.settings.get("clips") or stage.settings["recipe"]["clips"]
+            trial = {"settings": {"clips": clips}, "code": {}, "checkpoint": checkpoint}
+            trials[canonical(trial)] = trial
     if not trials:
         return
     arguments = {
@@ -143,6 +147,16 @@ def _run(command: str, arguments: Section, environment: Mapping[str, str]) -> tu
         check=False,
     )
     return process.returncode, _LOGGED.sub("", process.stdout).rstrip()
+
+
+def _initial_checkpoint(stages: Stages, stage: Stage) -> str:
+    """Return the file of the layout `ours` that a stage on RGB starts from, or ""."""
+    if stage.settings.get("modality") == "flow":
+        return ""
+    for address in stages.keys() & ADDRESS.findall(stage.made_from.get("init_from") or ""):
+        if stages[address].settings.get("layout") == "ours":
+            return str(stages[address].settings["weights"])
+    return ""
 
 
 def _trial(stages: Stages, stage: Stage) -> Section:

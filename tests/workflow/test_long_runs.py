@@ -73,7 +73,7 @@ def test_watching_a_training_changes_nothing(smoke, tmp_path, monkeypatch, capsy
     monkeypatch.chdir(work.folder)
     clean(remove=True)
     assert "checkpoints" in capsys.readouterr().out
-    assert sum(path.exists() for path in work.folder.glob(f"{FOLDER}/checkpoints/*")) == 7
+    assert len([*checkpoints()[0].parent.glob("*.pt")]) == 7
     description = export_backbone(checkpoints()[0], "pt2", tmp_path / "net.pt2", None)
     description = json.loads(description.read_bytes())
     assert (description["notes"]["step"], description["input"]["crop_px"]) == ("5", 28)

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import project_folder
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage, write_if_changed
 from pipelines.runner.legacy import has_records
@@ -30,7 +31,16 @@ NOTICE = (
 
 def keeps_former_recipes(config: Section) -> bool:
     """Return whether `legacy_recipes` is not configured, and the project's results call for it."""
-    return config.get("legacy_recipes") is None and _has_former_results(config)
+    if config.get("legacy_recipes") is not None:
+        return False
+    versions = _trained_versions(config)
+    if len(versions) > 1:
+        raise ConfigError(
+            "legacy_recipes: this project has full-size trainings of version 0.9 or earlier and "
+            "later ones, and no record of which recipes to use. Add `legacy_recipes: true` to "
+            "config.yaml for the former ones, or `false` for the corrected ones"
+        )
+    return FORMER_VERSION in versions
 
 
 def record_version(config: Section) -> None:
@@ -41,27 +51,29 @@ def record_version(config: Section) -> None:
     """
     if VERSION_FILE.exists():
         return
-    if _has_former_results(config):
+    if _trained_versions(config) == {FORMER_VERSION}:
         write_if_changed(VERSION_FILE, f"{FORMER_VERSION}\n")
     elif not (config.get("legacy_recipes") or _trained_frames()[0] or any(_unhashed_names())):
         write_if_changed(VERSION_FILE, f"{VERSION}\n")
 
 
-def _has_former_results(config: Section) -> bool:
+def _trained_versions(config: Section) -> set[str]:
+    """Return the recorded version, or else those of an older project's full-size trainings."""
     if VERSION_FILE.exists():
-        return VERSION_FILE.read_text("utf-8").strip() == FORMER_VERSION
+        return {VERSION_FILE.read_text("utf-8").strip()}
     if MARKER.exists():
-        return True
+        return {FORMER_VERSION}
     (earlier, later), names = _trained_frames(), {*_unhashed_names()}
     if not earlier and not names:
-        return False
+        return set()
     with without_warnings():
         settings = read_settings(config, project_folder() / "workflow")
     names |= {settings.targets[name]["preset"] for name in names if name in settings.targets}
     full_size = {*_full_size_frames(settings.presets)}
-    if later & full_size:  # Release 0.10 would have left `MARKER` with the former recipes.
-        return False
-    return bool(earlier & full_size) or any(map(settings.presets.is_full_size, names))
+    versions = {VERSION} if later & full_size else set()
+    if earlier & full_size or any(map(settings.presets.is_full_size, names)):
+        versions.add(FORMER_VERSION)
+    return versions
 
 
 def _full_size_frames(presets: Presets) -> Iterator[str]:

@@ -54,10 +54,10 @@ def describe_repeated_work(stages: Stages, jobs: Iterable[Snakemake]) -> str:
     return "\n".join([f"Finished work will be recomputed, because {reason}", *lines])
 
 
-def describe_unfrozen_work(stages: Stages, jobs: Iterable[Snakemake]) -> str:
-    """Return a warning if a frozen run, other than a project's first, has any training."""
+def describe_unfrozen_work(jobs: Iterable[Snakemake]) -> str:
+    """Return a warning if a frozen run has any training."""
     models = sorted(job.output[0] for job in jobs if job.output.get("history"))
-    if not stages.last or not models:
+    if not models:
         return ""
     return (
         f"This run is frozen, but has to train {listed(models, 1)}. A new row or seed gets the "

@@ -205,7 +205,7 @@ class SnakemakeRun:
         self._has_explained_edits = True
         stages = self._plan.stages
         if stages.is_frozen:
-            warnings = [describe_unfrozen_work(stages, jobs)]
+            warnings = [describe_unfrozen_work(jobs)]
         else:
             warnings = describe_ignored_edits(self._plan)
         for warning in filter(None, [*warnings, describe_repeated_work(stages, jobs)]):
@@ -263,6 +263,8 @@ class SnakemakeRun:
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
             self._while_jobs_run.enter_context(shared_imports.serving(self._environment))
         self._explain_edits(waiting)
+        if self._plan.stages.is_frozen:  # It must stay so after an interruption.
+            self._plan.stages.remember()
         if self._workflow.local_exec and not self._workflow.touch:
             self._announce()
         if not self._terminal:
@@ -328,7 +330,7 @@ class SnakemakeRun:
         legacy.save_pins(self._configuration.pins, is_dry)
         if self._configuration.keeps_former_recipes:
             logger.warning(legacy_recipes.NOTICE)
-        if self._plan.settings.legacy_recipes and not is_dry:
+        if not is_dry and Path("results").is_dir():
             # Now already, since the run rewrites the settings files that show it.
             legacy_recipes.record_version(self._configuration.values)
 

@@ -312,3 +312,17 @@ def test_a_scaled_row_names_its_changed_keys_and_can_be_frozen(smoke, tmp_path):
     assert (work.folder / table).read_text() == before
     another_seed = work.snakemake(table, "-n", *frozen, *edits, "set=targets.smoke.seeds=[0,9]")
     assert "not comparable" in another_seed.stdout
+
+
+@pytest.mark.slow
+def test_a_frozen_run_that_fails_has_recorded_its_jobs(smoke, tmp_path):
+    work = smoke.copy(tmp_path / "copy")
+    for name in "settings/addresses.json", "smoke_table5_runs.parquet", "smoke_table5.csv":
+        (work.folder / "results" / name).unlink()
+    (work.folder / "results/data/overlap/smoke.parquet").write_text("damaged")
+    frozen = "--workflow-profile", str(work.code / "workflow/profiles/frozen"), "--cores", "1"
+
+    assert work.snakemake(TABLE, *frozen).returncode
+
+    edit = in_preset("evaluation.finetuning.dropout", 0.123)
+    assert "finetune" not in work.counts(TABLE, *frozen, overlay=edit)

@@ -141,6 +141,7 @@ def test_a_project_keeps_its_former_recipes_until_one_line_switches_them(workspa
     path.write_text(path.read_text().replace('"nesterov": false,', ""))
     before = times(work, model)
 
+    work.make("results/data/demo_smoke/manifest.parquet", "--config", "legacy_recipes=false")
     work.make(model, "--config", "legacy_recipes=true")  # This rewrites the settings file.
 
     assert times(work, model) == before

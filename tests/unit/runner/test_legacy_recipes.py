@@ -1,8 +1,10 @@
 import json
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
+from pipelines.io.errors import ConfigError
 from pipelines.plan import evaluation, tables
 from pipelines.plan.stage import ADDRESS, hashed_settings
 from pipelines.runner.legacy_recipes import (
@@ -78,7 +80,8 @@ def test_only_an_earlier_training_at_full_size_keeps_them(
     later = plan.stages[evaluation.finetune(plan, "ucf101", "random", "split1", 1)]
     plan.stages.save(later.address())
     Path(later.folder, "model.pt").touch()
-    assert not keeps_former_recipes(config)  # It has gone on with release 0.10.
+    with pytest.raises(ConfigError, match="legacy_recipes") if is_full_size else nullcontext():
+        assert not keeps_former_recipes(config)  # It has gone on with release 0.10.
 
     Path(later.folder, "model.pt").unlink()
     model.unlink()

@@ -200,6 +200,8 @@ def review_tracks(
         remarks.append(f"{tracks}: {_stuck(static)}")
     elif training and not unusable:
         remarks += (f"{tracks}: {text}" for text in _differences(survey, steps, training))
+    if training:
+        remarks += (f"{tracks}: {text}" for text in _on_noise(survey, steps, training))
     remarks += (f"{tracks}: {text}" for text in _false_poses(survey, video, steps))
     return TrackReview(remarks, unusable, is_each and len(unusable) < len(by_animal))
 
@@ -293,7 +295,6 @@ def _differences(survey: Survey, steps: StepSettings, training: TrainingTracks) 
             f"along {listed(axes)}, the animal is oriented unlike those in training, so events may "
             "be missed. Check that the axes point the same way, above all the vertical one"
         )
-    yield from _on_noise(survey, steps, training)
     # The unit matters for crops, and for single points, which have no body length.
     unit, is_scale_free = survey.header.alignment.unit, len(names) > 1 and not steps.uses_video
     if (not unit) not in training.is_in_pixels and not is_scale_free:

@@ -16,6 +16,7 @@ FLOOR_QUANTILE = 0.1
 MIN_BURSTS = 10
 # Tracks are far noisier than others at this multiple of their jitter.
 JITTER_FACTOR = 2.0
+FLOOR_OF_NOISE = 0.6  # The floor of white noise, as a share of its standard deviation.
 NEGLIGIBLE_JITTER = 0.0005  # in body lengths
 UNKNOWN_JITTER = np.full((2, len(LAGS)), np.nan, np.float32)
 
@@ -63,7 +64,7 @@ def is_far_noisier(jitter: FloatArray, training: FloatArray, added: float = 0.0)
     An animal that never rests has a higher floor, so that must also exceed the training's medians.
     """
     floor, median = np.fmax.reduce(training)
-    limit = np.hypot(np.maximum(JITTER_FACTOR * floor, median), added)
+    limit = np.hypot(np.maximum(JITTER_FACTOR * floor, median), FLOOR_OF_NOISE * added)
     return bool((jitter[0] > limit + NEGLIGIBLE_JITTER).any())
 
 

@@ -75,6 +75,12 @@ def test_other_noise_is_reported_but_not_other_activity(tmp_path, model, options
     assert expected in remarks if expected else not remarks
 
 
+def test_a_missing_keypoint_does_not_hide_the_noise(tmp_path, model):
+    points = poses(noise_px=5)
+    points[10:, 3] = np.nan
+    assert "noisier" in remarks_on(points, tmp_path, *model)
+
+
 def test_a_single_point_is_checked_too(tmp_path):
     model = summarise(tmp_path, [3])
     assert not remarks_on(poses(active_seconds=12)[:, 3:], tmp_path, *model)
@@ -83,9 +89,9 @@ def test_a_single_point_is_checked_too(tmp_path):
 
 def test_augmentation_widens_the_range_and_an_older_model_has_none(tmp_path, model):
     steps, training = model
-    augmented = training._replace(added_jitter=np.array([0.02]))
+    augmented = training._replace(added_jitter=np.array([0.025]))
     assert not remarks_on(poses(noise_px=2), tmp_path, steps, augmented)
-    assert remarks_on(poses(noise_px=4), tmp_path, steps, augmented)
+    assert remarks_on(poses(noise_px=3.5), tmp_path, steps, augmented)
     assert not remarks_on(poses(noise_px=4), tmp_path, steps, training._replace(jitter=None))
 
 

@@ -19,6 +19,7 @@ motion export results/clips_model --format onnx           a network, or the mode
 motion export model.pt --format torchvision -o net.pth    a pretrained backbone
 motion download ucf101                                    a dataset used in the papers
 motion make results/demo.html                             any other result of the workflow
+motion settings ucf101_table5 motionfit                   a row's settings and their sources
 motion runs                                               stored runs, their scores and settings
 """
 

@@ -1,4 +1,4 @@
-"""Which settings a method's jobs read, and which of them another setting disables.
+"""List the settings that a method's jobs read, and those that another setting disables.
 
 This needs no dataset. tests/unit/plan/test_edits.py holds it against the jobs' hashes.
 """

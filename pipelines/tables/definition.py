@@ -100,7 +100,7 @@ class Printed(NamedTuple):
 
 
 class Context(NamedTuple):
-    """What a definition is read for."""
+    """The folders and the preset with which a definition is read."""
 
     folders: Sequence[Path]  # Of tables. The last is the built-in one.
     skipped_setups: Mapping[str, str]  # The note that replaces a setup, by its name.

@@ -9,7 +9,7 @@ import numpy as np
 from pipelines.io.arrays import FloatArray
 from pipelines.tracks.keypoints import allowing_all_nan
 
-# Of the second differences, in frames. The longer lag also shows temporally correlated noise.
+# Lags of the second differences, in frames. The longer also shows temporally correlated noise.
 LAGS = (1, 3)
 # This quantile selects the calmest bursts, and the most rigid pair of keypoints.
 FLOOR_QUANTILE = 0.1

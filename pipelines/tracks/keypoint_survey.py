@@ -112,7 +112,12 @@ class Survey(NamedTuple):
         """Return `estimate_jitter` of some keypoints, in body lengths."""
         if self.header.bursts is None:
             return UNKNOWN_JITTER
-        indices = [*map(self.header.skeleton.names.index, skeleton.names)]
+        # A keypoint that is stuck far from the animal would inflate the body length.
+        is_static = self.static_keypoints()
+        names = [name for name in skeleton.names if not is_static.get(name)]
+        if len(names) < min(2, len(skeleton.names)):
+            return UNKNOWN_JITTER
+        indices = [*map(self.header.skeleton.names.index, names)]
         axes = slice(skeleton.num_axes)
         length = pose_length(self.points[..., indices, axes], fallback_length)
         return estimate_jitter(self.header.bursts[..., indices, axes] / length)

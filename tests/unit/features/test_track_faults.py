@@ -81,6 +81,15 @@ def test_a_missing_keypoint_does_not_hide_the_noise(tmp_path, model):
     assert "noisier" in remarks_on(points, tmp_path, *model)
 
 
+@pytest.mark.parametrize("noise_px", [0.3, 2])
+def test_a_stuck_keypoint_does_not_change_the_noise(tmp_path, model, noise_px):
+    points = poses(noise_px=noise_px)
+    points[:, 1] = 5
+    remarks = remarks_on(points, tmp_path, *model)
+    assert "smoother" not in remarks
+    assert ("noisier" in remarks) == (noise_px == 2)
+
+
 def test_a_single_point_is_checked_too(tmp_path):
     model = summarise(tmp_path, [3])
     assert not remarks_on(poses(active_seconds=12)[:, 3:], tmp_path, *model)

@@ -5,7 +5,7 @@ In an empty folder, with the clone on PYTHONPATH and a simulated GPU:
     python -m tests.simulated_cuda.machines "RTX 4090" python -m tests.benchmarks.forecasts
 
 It writes forecasts.csv: the steps of docs/table5.md on 16 cores, each without the jobs of earlier
-steps, the checks of docs/checks.md, and the totals of each paper.
+steps, its cheap checks, and the totals of each paper.
 """
 
 import json

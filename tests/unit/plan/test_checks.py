@@ -1,4 +1,4 @@
-"""The cheap checks of docs/checks.md."""
+"""The cheap checks of docs/table5.md."""
 
 import shutil
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Train video classifiers from a few labelled clips and many unlabelled ones.
+"""Learn video representations from motion, classify clips, and detect events in recordings.
 
 >>> from pipelines import train  # train a model on a folder of clips
 >>> from pipelines import load_model  # apply a trained model to new videos

@@ -40,7 +40,10 @@ class StudySteps:
         files_with_video: Callable[[Readings], Container[Path]],
         assumptions: list[Assumption],
     ) -> Readings:
-        """Choose among the videos that a file links. `files_with_video` tries a choice."""
+        """Choose one video for each file that links several, such as two cameras.
+
+        `files_with_video(readings)` returns the files whose linked video can be found.
+        """
         return readings
 
     def name_alike(

@@ -248,7 +248,7 @@ def final_run(plan: Plan, target: str, method: str) -> RunConfig:
 
 
 @cache
-def quick_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
+def batched_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
     """Return the runs batched in `learn_classifiers`, by hash; none for a large dataset."""
     small = [row for row in FEATURE_ROWS if row not in ENCODER_ROWS]
     methods = [row for row in compared_methods(plan, target) if row in small]
@@ -267,7 +267,7 @@ def quick_runs(plan: Plan, target: str) -> dict[str, RunConfig]:
 def learn_classifiers(plan: Plan, target: str) -> Stage:
     steps: list[Section] = []
     made_from: Section = {}
-    for address, run in quick_runs(plan, target).items():
+    for address, run in batched_runs(plan, target).items():
         stage = plan.stages[address]
         made_from |= stage.made_from
         source = stage.made_from.get("source")
@@ -280,7 +280,7 @@ def learn_classifiers(plan: Plan, target: str) -> Stage:
     return Stage(
         {"runs": steps, "overlap_settings": overlap.settings},
         **made_from
-        | {"sources": overlap.made_from["sources"], "runs": [*quick_runs(plan, target)]},
+        | {"sources": overlap.made_from["sources"], "runs": [*batched_runs(plan, target)]},
     )
 
 
@@ -293,8 +293,10 @@ def declared(plan: Plan, target: str, paths: Iterable[str]) -> list[str]:
     """Map run files to Snakemake outputs; runs batched in `learn_classifiers` share one output."""
 
     def output(path: str) -> str:
-        is_small = any(f"/{row}/" in path for row in FEATURE_ROWS)
-        is_quick = is_small and ADDRESS.findall(path)[0] in quick_runs(plan, target)
-        return learned(plan, target) if is_quick else path
+        if any(f"/{row}/" in path for row in FEATURE_ROWS):
+            run_hash = ADDRESS.findall(path)[0]
+            if run_hash in batched_runs(plan, target):
+                return learned(plan, target)
+        return path
 
     return [*dict.fromkeys(map(output, filter(None, paths)))]

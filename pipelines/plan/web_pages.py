@@ -10,7 +10,7 @@ from pipelines.plan.evaluation import teacher_of
 from pipelines.plan.events import has_network, has_recordings
 from pipelines.plan.flow import extract_flow
 from pipelines.plan.plan import Plan
-from pipelines.plan.runs import compared, learned, quick_runs
+from pipelines.plan.runs import batched_runs, compared, learned
 from pipelines.plan.stage import Stage
 from pipelines.plan.table_rows import row_target
 from pipelines.plan.tables import build_table, compare_methods
@@ -52,7 +52,7 @@ def build_page(plan: Plan, target: str) -> Stage:
     asked = plan.settings.targets[target]["compare"] or plan.setting(preset, "compare")
     wants_looks = {*LOOKS_ROWS} & {*asked} and not plan.settings.legacy_motion
     overlap = f"results/data/overlap/{target}.parquet"
-    if quick_runs(plan, target):
+    if batched_runs(plan, target):
         overlap = learned(plan, target, "overlap.parquet")
     stage = _about_clips(plan, target, "problems")
     stage.settings |= {

@@ -81,15 +81,13 @@ def pooled(maps: Tensor) -> Tensor:
     frames, cells = maps.mean(dim=(2, 3)), maps.mean(dim=0)
     mean, side = frames.mean(dim=0), maps.shape[2]
     middle = slice(side // 4, side - side // 4)
-    change = (maps - cells).square().mean(dim=0).sum(dim=0).square() + 1e-6
-    statistics = [
-        mean,
-        (frames - mean).square().mean(dim=0).sqrt(),
-        (frames[2:] - frames[:2]).mean(dim=0),
-        cells[:, middle, middle].mean(dim=(1, 2)),
-        (cells * change / change.sum()).sum(dim=(1, 2)),
-    ]
-    return torch.stack(statistics)
+    cell_variance = (maps - cells).square().mean(dim=0).sum(dim=0)  # over time; shape (S, S)
+    cell_weights = cell_variance.square() + 1e-6  # Squaring favours the cells that change most.
+    temporal_std = (frames - mean).square().mean(dim=0).sqrt()
+    late_minus_early = (frames[2:] - frames[:2]).mean(dim=0)
+    centre_mean = cells[:, middle, middle].mean(dim=(1, 2))
+    change_weighted_mean = (cells * cell_weights / cell_weights.sum()).sum(dim=(1, 2))
+    return torch.stack([mean, temporal_std, late_minus_early, centre_mean, change_weighted_mean])
 
 
 class MotionBackbone(Backbone):

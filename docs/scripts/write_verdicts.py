@@ -4,6 +4,7 @@ python -m docs.scripts.write_verdicts [--check] [results/ucf101_CLAIMS_counts.cs
 
 This writes docs/scores/ucf101_verdicts.csv and the table in docs/results.md. The counts of any file
 of claims that is named first replace those of the same claims, so a claim can be run on its own.
+The committed counts of claims 1 to 5, 7 and 16 are from an AMD EPYC, and the rest from Intel Xeons.
 """
 
 import re

@@ -376,7 +376,7 @@ class DistInitRecipe(ImageTransferRecipe, kw_only=True, tag_field="objective", t
 
 
 class StcOptions(Config):
-    """The pairs of clips and frames."""
+    """How STC samples negative pairs: a clip with the frames of another video."""
 
     num_negatives: Count = 1  # Negative pairs per clip.
 

@@ -74,18 +74,18 @@ A row of a table gets each value from the last of these that sets it:
 | | layer | where |
 |---|---|---|
 | 1 | the defaults and the built-in presets | this page, `workflow/presets/` |
-| 2 | the preset's tuning for the protocol | its `tables.protocols` |
+| 2 | the preset's values for the row's protocol | its `tables.protocols` |
 | 3 | the paper's recipe | `workflow/tables/setups/`, and a built-in table's hyperparameters |
 | 4 | **your values**, even if they equal a default | `presets`, a preset that you derive, `set` |
 | 5 | the row's protocol, such as frozen stages and test views | `workflow/protocols.yaml` |
-| 6 | your edits of that protocol or its tuning | `protocols`, `tables.protocols` |
+| 6 | your edits of layers 2 and 5 | `protocols`, `tables.protocols` |
 | 7 | the value that the row varies, and all that your own table states | its `changes` |
 
-- A recipe applies by the preset's nearest built-in base. Its `keys_by_preset` lists the part that
-  a small preset gets.
-- An edit of a base yields to the built-in presets that derive from it: `laptop` keeps its
-  optimiser after an edit of `paper`. Edit the target's preset, or use `set`. MoDist's tables
-  replace a target's `paper` by `modist` as part of their recipe, so they do get your edits of it.
+- A recipe's `keys_by_preset` can limit it to some keys for a small preset, such as `demo`, and for
+  the presets that derive from it.
+- A built-in preset overrides your edits of its base: `laptop` keeps its optimiser if you edit that
+  of `paper`. Edit the target's preset, or use `set`. If that preset is `paper`, your edits also
+  apply to MoDist's tables, although they switch to `modist`.
 - Your `clips` replaces a recipe's clips for fine-tuning. A stage with a value of its own keeps it,
   such as the 8 frames of `pretraining.modist.clips`.
 - `tables.num_steps` replaces the length of every schedule.
@@ -99,9 +99,8 @@ motion settings ucf101_mosi_table1 xy --config evaluation.finetuning.dropout=0.8
 This lists the settings that the row `xy` reads, each with the file that set it. It needs no
 dataset, and takes `--configfile` and `--workflow-profile` too. A run or dry run also names:
 
-- each edit that a requested row does not get, what the row has instead, and how to change that.
-  This includes a key that another disables, as `resized_crop` does `crop_scales`. Settings of
-  stages that a row lacks get no notice, such as MoSI's in MotionFit's row.
+- each edit that a requested row overrides or ignores, and how to make it apply. For example,
+  `resized_crop` disables `crop_scales`. Edits of other methods' settings get no notice.
 - the keys for which finished work is recomputed, with their old and new values. The old results
   stay on disk, and `motion runs` lists them.
 """

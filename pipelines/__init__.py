@@ -59,9 +59,9 @@ os.environ.setdefault("HDF5_USE_FILE_LOCKING", "FALSE")
 # Run operations that Apple's GPU lacks on the CPU. This must be set before PyTorch is imported.
 os.environ.setdefault("PYTORCH_ENABLE_MPS_FALLBACK", "1")
 
-if "PIPELINE_IMPORT_SERVER" in os.environ:
-    # In a job of `motion train`, hand over to the fork server before importing any library.
-    importlib.import_module("pipelines.io.shared_imports").hand_over()
+if "PIPELINE_PID_SOCKET" in os.environ:
+    # In a local job, hand over to the fork server before importing any library.
+    importlib.import_module("pipelines.io.shared_imports").hand_over_job()
 
 
 def __getattr__(name: str) -> object:

@@ -74,4 +74,4 @@ def _make(args: argparse.Namespace) -> None:
     if {"-h", "--help"} & {*args.options}:
         sys.stdout.write(HELP)
     else:
-        run_here(args.options, {})
+        run_here(args.options)

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pipelines.cli.arguments import add_machine_options, add_tiers
-from pipelines.io import shared_imports
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.provenance import project_folder
@@ -28,9 +27,6 @@ HEADER = """\
 # Settings of `motion train`, which keeps your edits. For other results and options:
 # motion make results/{name}.html --configfile {name}.yaml
 """
-
-# Environment variable that enables the jobs' fork server, unless the user sets it to "0".
-SHARED_IMPORTS = {shared_imports.WANTED: "1"}
 
 
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
@@ -74,7 +70,7 @@ def _train(args: argparse.Namespace) -> None:
     )
     options += ["--cores", str(num_processors())] if args.cores else []
     options += launch.RETRAIN if args.force else []
-    launch.run_here(options, SHARED_IMPORTS)
+    launch.run_here(options)
 
 
 def train(
@@ -302,7 +298,7 @@ def _run(command: list[str]) -> None:
     is_terminal = sys.stderr.isatty()
     with subprocess.Popen(
         command,
-        env=SHARED_IMPORTS | launch.environment(),
+        env=launch.environment(),
         stdout=None if is_terminal else subprocess.PIPE,
         stderr=None if is_terminal else subprocess.STDOUT,
         encoding="utf-8",

@@ -1,13 +1,15 @@
-"""A fork server that saves the import time of short jobs, a third of `motion train`'s time.
+"""A fork server that saves local jobs the time of their imports.
 
-The server imports each job's module and forks a child to run it. The job's original process,
-`python -m pipelines...`, only passes on its arguments and streams and waits for the exit code.
-Snakemake is unaware of this, so it can measure only the job's duration. Without a server, jobs run
-normally.
+A job starts as `python -m pipelines...`, so `ps` and `kill` find it by its command. That process,
+the client, only passes its arguments and streams to the server and waits for the exit code. The
+server imports the job's module and forks a process to run it. Without a server, the client runs
+the job itself.
 """
 
+import atexit
 import gc
 import importlib
+import io
 import json
 import os
 import runpy
@@ -16,14 +18,16 @@ import signal
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-# Environment variables: WANTED enables the fork server, and ADDRESS holds its socket path.
+# Environment variables: WANTED=0 turns the server off, and ADDRESS is its socket while it runs.
 WANTED, ADDRESS = "PIPELINE_SHARE_IMPORTS", "PIPELINE_IMPORT_SERVER"
-# Packages whose jobs use the fork server. Network training is long and may be multi-process.
-PACKAGES = "video data features classifiers events tables inference web_pages labelling"
+# Set for a job that is to be forked: the descriptor of a socket that receives the fork's process
+# id. The fork is not reaped before that socket is closed, so its CPU time can still be read.
+PID_SOCKET = "PIPELINE_PID_SOCKET"
 # Linux limits a socket's path to 107 bytes, so this path is relative.
 SOCKET = Path(".snakemake/imports.socket")
 STREAMS = (0, 1, 2)
@@ -31,9 +35,9 @@ STREAMS = (0, 1, 2)
 
 @contextmanager
 def serving(environment: Mapping[str, str]) -> Iterator[None]:
-    """Run a fork server with the jobs' environment, if requested and supported."""
+    """Run a fork server with the jobs' environment, unless it is turned off or unsupported."""
     # On macOS, system libraries may crash after a fork.
-    is_wanted = os.environ.get(WANTED) == "1" and sys.platform == "linux"
+    is_wanted = os.environ.get(WANTED) != "0" and sys.platform == "linux"
     server = _start(environment) if is_wanted else None
     if server is None:
         yield
@@ -60,74 +64,99 @@ def _start(environment: Mapping[str, str]) -> "subprocess.Popen[bytes] | None":
             [sys.executable, "-m", __name__, str(listener.fileno())],
             env={**os.environ, **environment},
             stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
             pass_fds=[listener.fileno()],
         )
 
 
-def hand_over() -> None:
-    """If this process is an eligible job, run it on the server and exit with its exit code."""
-    address, command = os.environ.pop(ADDRESS, ""), sys.orig_argv[2:]
-    is_job = sys.orig_argv[1:2] == ["-m"] and command[0].startswith(
-        tuple(f"pipelines.{package}." for package in PACKAGES.split())
-    )
+def hand_over_job() -> None:
+    """Run this process's command on the workflow's server, and exit. Return if there is none."""
+    pid_socket = int(os.environ.pop(PID_SOCKET))
+    hand_over(os.environ[ADDRESS], sys.orig_argv[2:], pid_socket)
+    os.close(pid_socket)
+
+
+def hand_over(address: str, command: Sequence[str], pid_socket: int) -> None:
+    """Run `python -m COMMAND` on a server and exit with its code. Return if it does not start."""
+    request = [command, str(Path.cwd()), dict(os.environ), os.getpid()]
     with socket.socket(socket.AF_UNIX) as server:
-        if not is_job or server.connect_ex(address):
-            return
-        # Ctrl-C also reaches the forked child; wait while it cleans up.
-        signal.signal(signal.SIGINT, signal.SIG_IGN)
-        code = b""
-        with suppress(OSError):
-            socket.send_fds(server, [b"\n"], STREAMS)
-            request = [command, dict(os.environ), os.getpid()]
+        try:
+            server.connect(address)
+            socket.send_fds(server, [b"\n"], [*STREAMS, pid_socket])
             server.sendall(json.dumps(request).encode() + b"\n")
-            code = server.recv(8)
-        os._exit(int(code or 1))
+            has_started = bool(server.recv(1))
+        except OSError:
+            return
+        if has_started:
+            # Ctrl-C also reaches the fork; wait while it cleans up.
+            signal.signal(signal.SIGINT, signal.SIG_IGN)
+            os._exit(int(server.recv(8) or 1))
 
 
-def _serve(listener: socket.socket) -> list[str]:
-    """Fork for each job until stdin closes. Returns only in a child, with the job's command."""
+def serve(listener: socket.socket, prepare: Callable[[str], bool]) -> list[str]:
+    """Fork for each job until stdin closes. Returns only in a fork, with the job's command.
+
+    `prepare` is called with a job's module before the fork. If it returns False, the server ends.
+    """
+    import tempfile
+
     from pipelines.io.system import end_with
 
     # Ctrl-C ends the server at once, so that no job starts after it.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     gc.disable()
-    while select.select([listener, sys.stdin], [], [])[0] == [listener]:
+    is_serving = True
+    while is_serving and select.select([listener, sys.stdin], [], [])[0] == [listener]:
+        is_job = False
         with listener.accept()[0] as client, client.makefile("rb") as lines:
-            streams = socket.recv_fds(client, 1, len(STREAMS))[1]
-            command, environment, waiting_process = json.loads(lines.readline())
-            # Ignore import errors here: the forked job imports the module again and logs them.
-            with suppress(Exception):
-                importlib.import_module(command[0])
-            gc.freeze()
-            is_job = _fork_job(listener, client)
-        for number, stream in zip(STREAMS, streams, strict=True):
-            if is_job:
-                os.dup2(stream, number)
-            os.close(stream)
+            descriptors = socket.recv_fds(client, 1, len(STREAMS) + 1)[1]
+            request = lines.readline()
+            if request.endswith(b"\n"):  # Otherwise the client was killed.
+                command, folder, environment, client_id = json.loads(request)
+                is_serving = prepare(command[0])
+                if is_serving:
+                    is_job = _fork_job(listener, client, pid_socket=descriptors[-1])
+        if is_job:
+            for number in STREAMS:
+                os.dup2(descriptors[number], number)
+        for descriptor in descriptors:
+            os.close(descriptor)
         if is_job:
             gc.enable()
             signal.signal(signal.SIGINT, signal.default_int_handler)
+            os.chdir(folder)
             os.environ.clear()
             os.environ.update(environment)
-            end_with(waiting_process)
+            tempfile.tempdir = None  # The job has its own TMPDIR.
+            end_with(client_id)
             return list(command)
         _collect_forks(os.WNOHANG)
+    listener.close()
     _collect_forks(0)
     os._exit(0)
 
 
-def _fork_job(listener: socket.socket, client: socket.socket) -> bool:
+def _fork_job(listener: socket.socket, client: socket.socket, pid_socket: int) -> bool:
     """Fork twice and return True in the job; the intermediate process reports its exit code."""
+    # Otherwise the job's garbage collector would visit, and so copy, all of the server's memory.
+    gc.freeze()
     if os.fork():
         return False
     listener.close()
+    with suppress(OSError):
+        client.sendall(b"\n")
     if not (job := os.fork()):
         return True
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    code = os.waitstatus_to_exitcode(os.waitpid(job, 0)[1])
     with suppress(OSError):
-        client.sendall(b"%d" % (code if code >= 0 else 128 - code))
+        os.write(pid_socket, b"%d" % job)
+        status = os.waitid(os.P_PID, job, os.WEXITED | os.WNOWAIT)
+        assert status
+        is_killed = status.si_code != os.CLD_EXITED
+        client.sendall(b"%d" % (128 + status.si_status if is_killed else status.si_status))
+        os.read(pid_socket, 1)
+    _collect_forks(0)
     os._exit(0)
 
 
@@ -138,8 +167,57 @@ def _collect_forks(options: int) -> None:
             pass
 
 
+class _Imports:
+    """The server's imports, which must not hide an edit of this project's code during a run."""
+
+    def __init__(self) -> None:
+        self._modification_times: dict[Path, int] = {}
+
+    def add(self, module_name: str) -> bool:
+        """Import a job's module, and return whether all imported code is still current."""
+        # The job imports the module again, and logs any error.
+        with suppress(Exception):
+            importlib.import_module(module_name)
+            if "torch" in sys.modules:
+                importlib.import_module("torch._dynamo")  # Each optimiser needs it.
+        for name, module in [*sys.modules.items()]:
+            if name.startswith("pipelines.") and (file := getattr(module, "__file__", None)):
+                path = Path(file)
+                modified = path.stat().st_mtime_ns if path.exists() else 0
+                if self._modification_times.setdefault(path, modified) != modified:
+                    return False
+        return True
+
+
+def run_as_main(command: list[str]) -> None:
+    """Run a module with its arguments and exit, as `python -m` does."""
+    sys.argv, exit_code = command, 0
+    sys.modules.pop(command[0], None)
+    try:
+        runpy.run_module(command[0], run_name="__main__", alter_sys=True)
+    except SystemExit as request:
+        if isinstance(request.code, int):
+            exit_code = request.code
+        elif request.code is not None:
+            sys.stderr.write(f"{request.code}\n")
+            exit_code = 1
+    except BaseException as error:  # noqa: BLE001 - printed, as by Python
+        sys.excepthook(type(error), error, error.__traceback__)
+        exit_code = 128 + signal.SIGINT if isinstance(error, KeyboardInterrupt) else 1
+    _exit_fork(exit_code)
+
+
+def _exit_fork(exit_code: int) -> None:
+    """Exit without unloading the modules, which takes longer than many jobs."""
+    threading._shutdown()  # type: ignore[attr-defined]
+    # A user's code may leave a file open, and rely on Python to flush it.
+    files = [file for file in gc.get_objects() if issubclass(type(file), io.IOBase)]
+    atexit._run_exitfuncs()
+    for file in (*files, sys.stdout, sys.stderr):
+        with suppress(Exception):
+            file.flush()
+    os._exit(exit_code)
+
+
 if __name__ == "__main__":
-    sys.argv = _serve(socket.socket(fileno=int(sys.argv[1])))
-    # Run the module again as __main__.
-    sys.modules.pop(sys.argv[0], None)
-    runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
+    run_as_main(serve(socket.socket(fileno=int(sys.argv[1])), _Imports().add))

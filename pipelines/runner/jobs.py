@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 import psutil
 from snakemake import utils
@@ -25,6 +25,7 @@ from pipelines.costs.hardware import spare_cores
 from pipelines.io import shared_imports
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import WORKFLOW_VARIABLE
+from pipelines.io.gpu_slots import visible_gpus
 from pipelines.io.system import IS_WINDOWS, command_line
 from pipelines.plan.job import Snakemake
 
@@ -69,17 +70,52 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
     except OSError as error:
         raise RuleException(f"cannot write {log}: {error.strerror}", rule=rule) from None
     with output:
-        process = subprocess.Popen(
-            words,
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=output,
-            env=os.environ | variables,
-        )
-    with measured(process.pid, job["bench_record"]):
-        process.wait()
-    if process.returncode:
-        raise RuleException(f"{COMMAND_FAILED} {process.returncode}", rule=rule)
+        run = _run_forked if _can_fork(words, job["resources"], variables) else _run
+        exit_code = run(words, os.environ | variables, output, job["bench_record"])
+    if exit_code:
+        raise RuleException(f"{COMMAND_FAILED} {exit_code}", rule=rule)
+
+
+def _can_fork(
+    words: Sequence[str], resources: Mapping[str, Any], variables: Mapping[str, str]
+) -> bool:
+    """Return whether the fork server runs, and the job is a single process on the CPU."""
+    if shared_imports.ADDRESS not in os.environ or not words[2].startswith("pipelines."):
+        return False
+    if not requests_gpu(resources):
+        return True
+    device = variables["PIPELINE_DEVICE"]
+    return device == "cpu" or (device == "auto" and not visible_gpus())
+
+
+def _run(
+    words: Sequence[str], environment: dict[str, str], output: BinaryIO, record: Snakemake
+) -> int:
+    process = subprocess.Popen(
+        words, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment
+    )
+    with measured(process.pid, record):
+        return process.wait()
+
+
+def _run_forked(
+    words: Sequence[str], environment: dict[str, str], output: BinaryIO, record: Snakemake
+) -> int:
+    receiver, sender = socket.socketpair()
+    with receiver:
+        with sender:
+            client = subprocess.Popen(
+                words,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                env=environment | {shared_imports.PID_SOCKET: str(sender.fileno())},
+                pass_fds=[sender.fileno()],
+            )
+        # Nothing arrives if the server has ended, and the client runs the job itself.
+        fork_pid = int(receiver.recv(16) or 0)
+        with measured(client.pid, record, fork_pid):
+            return client.wait()
 
 
 def on_all_nodes(words: Sequence[str], num_nodes: int, num_threads: int) -> list[str]:
@@ -117,25 +153,25 @@ def within_limit(words: Sequence[str], file: Path, limit: int = MAX_COMMAND_LENG
 
 
 @contextmanager
-def measured(pid: int, record: Snakemake) -> Iterator[None]:
+def measured(pid: int, record: Snakemake, fork_pid: int = 0) -> Iterator[None]:
     """Fill a job's benchmark record, with the exact CPU time on Linux.
 
     Snakemake samples the process tree, after the first seconds only twice a minute, and so misses
-    the end of each job. A job that runs in the import server is not in that tree at all. For these,
-    and on Windows, where sampling can fail with a warning each time, only the duration is recorded.
+    the end of each job. On Windows, where sampling can fail with a warning each time, only the
+    duration is recorded. `fork_pid` is the fork server's process that works for the child `pid`.
     """
-    if shared_imports.ADDRESS in os.environ or IS_WINDOWS:
+    if IS_WINDOWS:
         start, record.process_gone = time.monotonic(), True  # Suppresses a warning about NA.
         yield
         record.running_time = time.monotonic() - start
         return
     cpu_seconds = None
-    with benchmarked(pid, record):
+    with benchmarked(fork_pid or pid, record):
         if sys.platform == "linux":
             with suppress(OSError, psutil.Error):
                 # Until it is reaped, an exited process reports its and its children's CPU times.
                 os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
-                cpu_seconds = sum(psutil.Process(pid).cpu_times()[:4])
+                cpu_seconds = sum(psutil.Process(fork_pid or pid).cpu_times()[:4])
         yield
     if cpu_seconds is not None:
         record.cpu_time, record.cpu_usage = cpu_seconds, 100 * cpu_seconds

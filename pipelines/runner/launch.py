@@ -21,9 +21,9 @@ RETRAIN = (
 )
 
 
-def run_here(options: Sequence[str], variables: dict[str, str]) -> NoReturn:
+def run_here(options: Sequence[str]) -> NoReturn:
     """Replace this process with the workflow, so that Ctrl-C and `kill` reach it."""
-    replace_process(command(options), variables | environment())
+    replace_process(command(options), environment())
 
 
 def command(options: Sequence[str]) -> list[str]:

@@ -44,7 +44,7 @@ def _run(
     assert "tests.workflow.rehearsal" in sys.modules  # The server hides an ImportError.
     os.chdir(folder)
     os.environ.clear()
-    os.environ.update(environment)
+    os.environ.update(environment, PIPELINE_SHARE_IMPORTS="0")  # `python` has a fork server.
     with out.open("wb") as target:
         os.dup2(target.fileno(), 1)
         os.dup2(target.fileno(), 2)

@@ -1,24 +1,22 @@
-"""Tiny jobs spend their time on imports: here they are forks of a process that has done them.
+"""One fork server for all runs of the tests, since even one import of PyTorch per run is too slow.
 
-`python_folder` holds a `python` that hands each `python -m pipelines...` over to that process, and
-is the real one for everything else.
+It is the workflow's server with all jobs' modules imported. `python_folder` holds a `python` that
+hands each `python -m pipelines...` over to it, and is the real one for everything else.
 """
 
 import atexit
-import gc
 import importlib.metadata
-import json
 import os
 import re
 import runpy
-import signal
 import socket
 import subprocess
 import sys
-import traceback
 from functools import cache
 from pathlib import Path
 from tempfile import mkdtemp
+
+from pipelines.io import shared_imports
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 LIBRARIES = (
@@ -29,15 +27,13 @@ LIBRARIES = (
 
 CLIENT = """\
 #!{python} -IS
-import json, os, socket, sys
+import os, sys
 if sys.argv[1] != "-m" or not sys.argv[2].startswith("pipelines."):
     os.execv({python!r}, [{python!r}, *sys.argv[1:]])
-request = json.dumps([sys.argv[2:], os.getcwd(), dict(os.environ)]).encode()
-with socket.socket(socket.AF_UNIX) as server:
-    server.connect({address!r})
-    socket.send_fds(server, [len(request).to_bytes(8, "big")], [0, 1, 2])
-    server.sendall(request)
-    sys.exit(int(server.recv(8) or 1))
+sys.path.append({folder!r})
+from shared_imports import hand_over
+hand_over({address!r}, sys.argv[2:], os.open(os.devnull, os.O_RDWR))
+sys.exit("the tests' fork server has ended")
 """
 
 
@@ -47,13 +43,15 @@ def python_folder() -> Path:
     folder = Path(mkdtemp(prefix="warm-"))
     address = str(folder / "jobs")
     client = folder / "python"
-    client.write_text(CLIENT.format(python=sys.executable, address=address))
+    module_folder = str(Path(shared_imports.__file__).parent)
+    client.write_text(CLIENT.format(python=sys.executable, address=address, folder=module_folder))
     client.chmod(0o755)
     one_thread = {"OMP_NUM_THREADS": "1", "MKL_NUM_THREADS": "1", "OMP_WAIT_POLICY": "passive"}
     server = subprocess.Popen(
         [sys.executable, "-m", "tests.workflow.warm", address],
         cwd=REPOSITORY,
         env=os.environ | one_thread,
+        stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
     )
     atexit.register(server.kill)
@@ -70,65 +68,27 @@ def serve(address: str) -> None:
         importlib.import_module(name)
     importlib.metadata.version = cache(importlib.metadata.version)
     importlib.import_module("pipelines.io.provenance").library_versions()
-    # Otherwise a job's garbage collector would visit, and so copy, all of this.
-    gc.freeze()
     # The jobs that a forked `motion` starts are forks too.
     sys.executable = str(Path(address).with_name("python"))
-    # Nobody waits for forks.
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
-    with socket.socket(socket.AF_UNIX) as server:
-        server.bind(address)
-        server.listen()
-        print(flush=True)  # noqa: T201 - whoever waits for it reads a line
-        while True:
-            client, _ = server.accept()
-            if os.fork() == 0:
-                signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-                _answer(client)
-            client.close()
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind(address)
+    listener.listen()
+    print(flush=True)  # noqa: T201 - whoever waits for it reads a line
+    command = shared_imports.serve(listener, prepare=lambda module: True)
+    _apply_environment()
+    shared_imports.run_as_main(command)
 
 
-def _answer(client: socket.socket) -> None:
-    size, streams, _, _ = socket.recv_fds(client, 8, 3)
-    request = b""
-    while len(request) < int.from_bytes(size, "big"):
-        request += client.recv(1 << 16)
-    job = os.fork()
-    if job == 0:
-        client.close()
-        _run(*json.loads(request), streams)
-    _, status = os.waitpid(job, 0)
-    client.sendall(str(os.waitstatus_to_exitcode(status) & 255).encode())
-    os._exit(0)
-
-
-def _run(command: list[str], folder: str, environment: dict[str, str], streams: list[int]) -> None:
-    for number, stream in enumerate(streams):
-        os.dup2(stream, number)
-    os.chdir(folder)
-    os.environ.clear()
-    os.environ.update(environment, PIPELINE_SHARE_IMPORTS="0")
-    sys.path[:0] = [folder, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
-    is_copy = environment.get("PYTHONPATH", "").partition(os.pathsep)[0] != str(REPOSITORY)
-    if "SIMULATED_GPU" in environment:  # A new process gets it from its sitecustomize.
+def _apply_environment() -> None:
+    """Do in a fork what a new Python would do with the test's environment variables."""
+    os.environ[shared_imports.WANTED] = "0"
+    python_path = os.environ.get("PYTHONPATH", "").split(os.pathsep)
+    sys.path[:0] = [str(Path.cwd()), *filter(None, python_path)]
+    if "SIMULATED_GPU" in os.environ:  # A new process gets it from its sitecustomize.
         runpy.run_path(str(REPOSITORY / "tests/simulated_cuda/device.py"), run_name="__main__")
-    for name in [*sys.modules]:
-        if name == command[0] or (is_copy and name.partition(".")[0] == "pipelines"):
+    if python_path[0] != str(REPOSITORY):  # A copy of the code.
+        for name in [name for name in sys.modules if name.partition(".")[0] == "pipelines"]:
             del sys.modules[name]
-    sys.argv, code = command, 0
-    try:
-        runpy.run_module(command[0], run_name="__main__", alter_sys=True)
-    except SystemExit as end:
-        code = end.code if isinstance(end.code, int) else int(end.code is not None)
-        if isinstance(end.code, str):
-            sys.stderr.write(f"{end.code}\n")
-    except BaseException:  # noqa: BLE001 - as Python does
-        traceback.print_exc()
-        code = 1
-    atexit._run_exitfuncs()
-    sys.stdout.flush()
-    sys.stderr.flush()
-    os._exit(code)
 
 
 if __name__ == "__main__":

@@ -1,43 +1,76 @@
+"""Jobs start as in the workflow, from a copy of the package that has the job `probe`."""
+
 import os
+import re
+import shutil
 import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
+from snakemake.benchmark import BenchmarkRecord
+from snakemake.exceptions import RuleException
 
-from pipelines.io.shared_imports import ADDRESS, SOCKET, WANTED, serving
+from pipelines.io.shared_imports import SOCKET, WANTED, serving
+from pipelines.runner.jobs import run_job
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems have no server")
 
 ROOT = Path(__file__).resolve().parents[3]
-JOB = (sys.executable, "-m", "pipelines.data.select_split")
+PROBE = """
+import atexit, os, sys, tempfile, threading, time
+from pipelines import imported
+if __name__ == "__main__":
+    exec(sys.argv[1])
+"""
+IMPORTED = "import os, tempfile; pid, version = os.getpid(), {}; tempfile.gettempdir()"
 
 
 @pytest.fixture(autouse=True)
 def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("PYTHONPATH", str(ROOT))
-    monkeypatch.setenv(WANTED, "1")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    monkeypatch.delenv(WANTED, raising=False)
     SOCKET.parent.mkdir()
+    Path("pipelines").mkdir()
+    Path("pipelines/io").symlink_to(ROOT / "pipelines/io")
+    for name in ("__init__.py", "moved.py"):
+        shutil.copy(ROOT / "pipelines" / name, "pipelines")
+    Path("pipelines/probe.py").write_text(PROBE)
+    Path("pipelines/imported.py").write_text(IMPORTED.format(1))
 
 
-def outcome(*arguments):
-    # The width of the help shows whether the job has its own environment.
-    environment = os.environ | {"COLUMNS": "50"}
-    done = subprocess.run(
-        [*JOB, *arguments], env=environment, capture_output=True, text=True, check=False
-    )
-    return done.returncode, done.stdout, done.stderr.splitlines()[-1:]
+def run(code, record=None, device="auto", launcher="", **resources):
+    """Return a job's exit code and the last line of its log."""
+    command = f"python {launcher} -m pipelines.probe {{code}}"
+    rule = SimpleNamespace(shellcmd=command, name="probe", lineno=1, snakefile="Snakefile")
+    job = dict.fromkeys(["conda_env", "container_img", "env_modules"])
+    job |= {"log": ["job.log"], "threads": 3, "resources": resources, "code": code}
+    exit_code = 0
+    try:
+        run_job(
+            rule, job | {"bench_record": record or BenchmarkRecord()}, {"PIPELINE_DEVICE": device}
+        )
+    except RuleException as error:
+        exit_code = int(str(error).split()[-1])
+    return exit_code, Path("job.log").read_text().strip().rpartition("\n")[2]
 
 
-def server_processes():
-    """The server first, then for each job the process that waits for it and the job."""
+def is_forked(**options):
+    exit_code, line = run("print(imported.pid != os.getpid())", **options)
+    assert exit_code == 0
+    return line == "True"
+
+
+def processes(module):
     children = psutil.Process().children(recursive=True)
     alive = [child for child in children if child.status() != psutil.STATUS_ZOMBIE]
-    return [child for child in alive if "pipelines.io.shared_imports" in child.cmdline()]
+    return [child for child in alive if f"pipelines.{module}" in child.cmdline()]
 
 
 def wait_until(condition):
@@ -49,57 +82,115 @@ def wait_until(condition):
 
 @pytest.fixture
 def waiting_job():
-    """A job that waits for its settings: the process that was started, and the server's fork."""
-    os.mkfifo("settings")
-    with serving({}), subprocess.Popen([*JOB, "settings"], stderr=subprocess.PIPE) as started:
-        with Path("settings").open("w"):
-            yield started, server_processes()[2]
-        started.kill()
+    os.mkfifo("input")
+    with serving({}), ThreadPoolExecutor() as pool:
+        outcome = pool.submit(run, "open('input').read()")
+        with Path("input").open("w"):
+            server, waiter, fork = processes("io.shared_imports")
+            [client] = processes("probe")
+            yield SimpleNamespace(
+                outcome=outcome, client=client, fork=fork, all=[server, waiter, client, fork]
+            )
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("argument", ["--help", "--no-such-option", "no such file.json"])
-def test_a_job_prints_and_ends_as_it_does_alone(argument):
-    alone = outcome(argument)
+def test_a_job_prints_and_ends_as_it_does_alone(tmp_path):
+    programs = [
+        "print(os.environ['PIPELINE_NUM_WORKERS'], tempfile.gettempdir(), sys.argv[1:])",
+        "sys.exit(3)",
+        "sys.exit('a message')",
+        "1 / 0",
+        "atexit.register(print, 'last')",
+        "threading.Timer(0.1, print, ['late']).start()",
+        "imported.file = open('job.log', 'a'); imported.file.write('not closed')",
+    ]
+    alone = [run(code, tmpdir=str(tmp_path)) for code in programs]
     with serving({}):
-        assert outcome(argument) == alone
+        assert [run(code, tmpdir=str(tmp_path)) for code in programs] == alone
     assert not SOCKET.exists()
-    assert not server_processes()
+    assert not processes("io.shared_imports")
+
+
+def test_only_single_processes_on_the_cpu_are_forked(monkeypatch):
+    with serving({}):
+        monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "")
+        assert is_forked(gpu=1)
+        assert not is_forked(launcher="-m cProfile -o profile")  # In place of torchrun.
+        monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "0")
+        assert not is_forked(gpu=1)
+        assert is_forked(gpu=1, device="cpu")
+        assert is_forked()
+
+
+@pytest.mark.slow
+def test_the_benchmark_has_the_cpu_time_and_memory_of_the_fork():
+    record = BenchmarkRecord()
+    with serving({}):
+        run("data = b'x' * 2**27\nwhile time.process_time() < 2: pass", record)
+    assert 1.9 < record.cpu_time < 2.5
+    assert record.max_uss > 128
+
+
+def test_jobs_after_an_edit_run_the_edited_code():
+    with serving({}):
+        assert run("print(imported.version)") == (0, "1")
+        Path("pipelines/imported.py").write_text(IMPORTED.format(22))
+        assert run("print(imported.version)") == (0, "22")
+        assert not is_forked()
 
 
 def test_a_killed_job_fails_and_later_ones_run(waiting_job):
-    started, fork = waiting_job
-    fork.kill()
-    assert started.wait() == 128 + signal.SIGKILL
-    assert outcome("--help")[0] == 0
+    waiting_job.fork.kill()
+    assert waiting_job.outcome.result()[0] == 128 + signal.SIGKILL
+    assert is_forked()
 
 
 def test_a_job_ends_with_the_process_that_was_started(waiting_job):
-    started, fork = waiting_job
-    started.kill()
-    wait_until(lambda: not fork.is_running())
-    assert len(server_processes()) <= 2
+    waiting_job.client.kill()
+    assert waiting_job.outcome.result()[0] == -signal.SIGKILL
+    wait_until(lambda: not waiting_job.fork.is_running())
 
 
-@pytest.mark.slow
 def test_ctrl_c_interrupts_the_job_and_later_ones_run_alone(waiting_job):
-    started, _ = waiting_job
-    for process in (started, *server_processes()):
+    for process in waiting_job.all:
         process.send_signal(signal.SIGINT)
-    assert b"KeyboardInterrupt" in started.stderr.read()
-    assert started.wait() == 128 + signal.SIGINT
-    assert outcome("--help")[0] == 0
+    assert waiting_job.outcome.result() == (128 + signal.SIGINT, "KeyboardInterrupt")
+    assert not is_forked()
 
 
-def test_there_is_no_server_unless_one_is_wanted(monkeypatch):
+def test_the_server_can_be_turned_off(monkeypatch):
     monkeypatch.setenv(WANTED, "0")
     with serving({}):
-        assert ADDRESS not in os.environ
+        assert not is_forked()
 
 
-@pytest.mark.slow
 def test_a_folder_that_takes_no_socket_has_no_server():
     SOCKET.parent.rmdir()
     with serving({}):
-        assert outcome("--help")[0] == 0
-        assert not server_processes()
+        assert not is_forked()
+
+
+@pytest.mark.slow
+def test_importing_the_jobs_starts_neither_cuda_nor_openmp():
+    """Neither works in a fork of a process that has used it: OpenMP would hang."""
+    modules = [
+        f"pipelines.{path.parent.name}.{path.stem}"
+        for path in sorted(ROOT.glob("pipelines/*/*.py"))
+        if re.search(r"^    run\(", path.read_text(), re.MULTILINE)
+    ]
+    program = f"""
+import gc, os, signal
+gc.disable()
+import torch
+torch._C._cuda_getDeviceCount = lambda: os._exit(2)
+import torch._dynamo, {", ".join(modules)}
+if not os.fork():
+    signal.alarm(60)
+    torch.ones(2**22).exp().sum()
+    os._exit(0)
+os._exit(os.waitstatus_to_exitcode(os.wait()[1]))
+"""
+    environment = os.environ | {"OMP_NUM_THREADS": "2", "MKL_NUM_THREADS": "2", "PYTHONPATH": ""}
+
+    assert "pipelines.training.finetune" in modules
+    subprocess.run([sys.executable, "-c", program], cwd=ROOT, env=environment, check=True)

@@ -10,7 +10,6 @@ import pytest
 from snakemake.benchmark import BenchmarkRecord
 from snakemake.exceptions import RuleException
 
-from pipelines.io import shared_imports
 from pipelines.io.command import Arguments, Files, read_arguments
 from pipelines.runner.jobs import measured, run_job, within_limit
 
@@ -81,16 +80,6 @@ def benchmark_of_a_job():
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has the times of a zombie")
 def test_cpu_time_includes_the_end_of_a_job():
     assert 0.28 <= benchmark_of_a_job()["cpu_time"] < 0.45
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has the import server")
-def test_jobs_in_the_import_server_have_only_a_duration(monkeypatch):
-    monkeypatch.setenv(shared_imports.ADDRESS, "unused")
-
-    row = benchmark_of_a_job()
-
-    assert row["s"] >= 0.25
-    assert (row["cpu_time"], row["max_rss"]) == ("NA", "NA")
 
 
 @pytest.mark.parametrize(

@@ -3,8 +3,6 @@
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-import numpy as np
-
 from pipelines.features.appearance import ImageEncoder, read_encoder
 from pipelines.features.step_features import StepFeatures, read_step_features
 from pipelines.features.step_source import StepSource
@@ -15,7 +13,6 @@ from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.io.progress import Progress
 from pipelines.models.dinov2 import Dinov2
 from pipelines.tracks.crops import TrackCrop, by_subject, read_crops
-from pipelines.tracks.keypoints import has_only_stray_points
 
 # The only version of the per-step features: training, `motion find` and `motion ask` all use it.
 RESULTS_VERSION = 1
@@ -109,10 +106,9 @@ def crops_of(source: StepSource) -> list[TrackCrop]:
     if not source.tracks:
         return []
     paths, steps = (Path(source.tracks), Path(source.video)), source.steps
-    crops = read_crops(*paths, source.crop_mode, None, steps.keypoints, steps.landmarks)
-    if steps.drops_stray_points and (poses := crops[0].poses):  # All crops share the poses.
-        poses.points[has_only_stray_points(poses.points)] = np.nan
-    return crops
+    return read_crops(
+        *paths, source.crop_mode, None, steps.keypoints, steps.landmarks, steps.drops_stray_points
+    )
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 Shapes: P keypoints of the model.
 """
 
+import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -45,7 +46,7 @@ class TrainingTracks(NamedTuple):
     is_in_pixels: FloatArray  # (recordings,), 1 or 0
     # (recordings, P, 3), see `Survey.sides`. None in 2D; legacy (0.9): not stored.
     sides: FloatArray | None = None
-    # (recordings, 2, lags), see `estimate_jitter`. Legacy (0.10): not stored.
+    # (animals of all recordings, 2, lags), see `estimate_jitter`. Legacy (0.10): not stored.
     jitter: FloatArray | None = None
     added_jitter: FloatArray | None = None  # (1,) the most that augmentation added, if any
 
@@ -59,6 +60,9 @@ def training_tracks(
     choice = choose_keypoints(root, recordings)
     visibility = [[one.get(name, 1.0) for name in names] for one in choice.visibility.values()]
     proportions = [survey.proportions(names) for survey in choice.surveys.values()]
+    jitters = [
+        jitter for survey in choice.surveys.values() for jitter in _jitter(survey, steps).values()
+    ]
     sides = None
     if steps.keypoints.num_axes == 3:
         sides = np.stack([survey.sides(names) for survey in choice.surveys.values()])
@@ -68,12 +72,12 @@ def training_tracks(
         np.fmax.reduce(proportions),
         np.array([not one.header.alignment.unit for one in choice.surveys.values()], np.float32),
         sides,
-        np.stack([_jitter(survey, steps) for survey in choice.surveys.values()]),
+        np.stack(jitters),
         np.array([added_jitter], np.float32) if added_jitter else None,
     )
 
 
-def _jitter(survey: Survey, steps: StepSettings) -> FloatArray:
+def _jitter(survey: Survey, steps: StepSettings) -> dict[str, FloatArray]:
     from pipelines.tracks.aligned_tracks import UNKNOWN_SIZE, body_length  # slow to load
 
     return survey.jitter(steps.keypoints, body_length(survey.header.boxes, np.array(UNKNOWN_SIZE)))
@@ -209,18 +213,20 @@ def review_tracks(
 def _on_noise(survey: Survey, steps: StepSettings, training: TrainingTracks) -> Iterator[str]:
     if training.jitter is None:
         return
-    jitter = _jitter(survey, steps)
     added = 0.0 if training.added_jitter is None else float(training.added_jitter[0])
-    if is_far_noisier(jitter, training.jitter, added):
-        difference = "noisier"
-    elif is_far_smoother(jitter, training.jitter):
-        difference = "smoother"
-    else:
-        return
-    yield (
-        f"the tracks are far {difference} than those in training, which can change the totals. "
-        "Track and filter all recordings alike, or annotate one of these and train again"
-    )
+    by_animal, differences = _jitter(survey, steps), {}
+    for subject, jitter in by_animal.items():
+        if is_far_noisier(jitter, training.jitter, added):
+            differences[subject] = "noisier"
+        elif is_far_smoother(jitter, training.jitter):
+            differences[subject] = "smoother"
+    for difference, subjects in by_reason(differences.items()).items():
+        whose = f" of {listed(subjects)}" if len(subjects) < len(by_animal) else ""
+        yield (
+            f"the tracks{whose} are far {difference} than those in training, which can change the "
+            "totals. Track and filter all recordings alike, or annotate one of these and train "
+            "again"
+        )
 
 
 def _false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[str]:
@@ -229,10 +235,11 @@ def _false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[s
     if not names or not {*names} <= {*survey.header.skeleton.names}:
         return
     is_stray, is_constant = has_only_stray_points(survey.of(names)), survey.is_constant(names)
+    is_empty = np.isnan(survey.of(names)[..., 0]).all(axis=2)
     effect = "counts as missing" if steps.drops_stray_points else "may get false events"
     for index, subject in enumerate(survey.header.subjects):
         animal = subject or "the animal"
-        if time := _describe_long_runs(is_stray[index], survey, video):
+        if time := _describe_long_runs(is_stray[index], survey, video, is_empty[index]):
             yield f"{animal} has too few keypoints for a pose {time}, and {effect} there"
         if time := _describe_long_runs(is_constant[index], survey, video):
             yield (
@@ -241,21 +248,29 @@ def _false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[s
             )
 
 
-def _describe_long_runs(is_flagged: BoolArray, survey: Survey, video: Path) -> str:
-    """Return the duration and start of the long runs of sampled frames; "" if there are none."""
-    firsts, ends = np.flatnonzero(np.diff(is_flagged, prepend=False, append=False)).reshape(-1, 2).T
-    has_samples = ends - firsts >= MIN_FAULT_SAMPLES
-    if not has_samples.any():
+def _describe_long_runs(
+    is_flagged: BoolArray, survey: Survey, video: Path, is_empty: BoolArray | None = None
+) -> str:
+    """Return the duration and start of the long runs of sampled frames; "" if there are none.
+
+    Empty frames continue a run for as long as gaps are interpolated.
+    """
+    if is_flagged.sum() < MIN_FAULT_SAMPLES:
         return ""
-    from pipelines.tracks.recording_times import recording_length  # slow to load
+    from pipelines.tracks.aligned_tracks import MAX_GAP_SECONDS, is_in_short_gap  # slow to load
+    from pipelines.tracks.recording_times import recording_length
 
     try:
         _, fps = recording_length(video, is_header_only=True)
     except RECORDING_ERRORS:
         return ""  # The extraction reports it.
     sample_seconds = survey.header.point_stride * (survey.header.alignment.stride or 1) / fps
+    if is_empty is not None:
+        max_gap = math.ceil(MAX_GAP_SECONDS / sample_seconds)
+        is_flagged = is_flagged | (is_empty & is_in_short_gap(is_flagged, max_gap))
+    firsts, ends = np.flatnonzero(np.diff(is_flagged, prepend=False, append=False)).reshape(-1, 2).T
     durations = (ends - firsts) * sample_seconds
-    is_long = has_samples & (durations >= MIN_FAULT_SECONDS)
+    is_long = (ends - firsts >= MIN_FAULT_SAMPLES) & (durations >= MIN_FAULT_SECONDS)
     if not is_long.any():
         return ""
     start = firsts[is_long][0] * sample_seconds

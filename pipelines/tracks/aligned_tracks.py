@@ -9,9 +9,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.io.arrays import FloatArray, IntArray
+from pipelines.io.arrays import BoolArray, FloatArray, IntArray
 from pipelines.io.errors import DatasetError, listed
-from pipelines.tracks.keypoints import NO_KEYPOINTS, Poses, Skeleton, allowing_all_nan
+from pipelines.tracks.keypoints import (
+    NO_KEYPOINTS,
+    Poses,
+    Skeleton,
+    allowing_all_nan,
+    has_only_stray_points,
+)
 from pipelines.tracks.recording_times import recording_times
 from pipelines.tracks.settings_review import review_settings
 from pipelines.tracks.track_alignment import settings_hint
@@ -58,7 +64,11 @@ class AlignedTracks(NamedTuple):
 
 
 def read_aligned_tracks(
-    path: Path, video: Path, keypoints: Skeleton = NO_KEYPOINTS, landmarks: Collection[str] = ()
+    path: Path,
+    video: Path,
+    keypoints: Skeleton = NO_KEYPOINTS,
+    landmarks: Collection[str] = (),
+    drops_stray_points: bool = False,
 ) -> AlignedTracks:
     """Read tracks; raise a DatasetError if they can't belong to this video, warn if in doubt."""
     tracks, times = read_tracks(path, video, None, keypoints, landmarks), recording_times(video)
@@ -71,7 +81,8 @@ def read_aligned_tracks(
         )
     stride = tracks.alignment.stride
     if is_track_file(video):
-        poses = _poses(tracks, frames, stride or 1, times, body_length(tracks.boxes, size))
+        body = body_length(tracks.boxes, size)
+        poses = _poses(tracks, frames, stride or 1, times, body, drops_stray_points)
         boxes = np.tile(np.array([0, 0, *size], np.float32), (len(tracks.subjects), 1, 1))
         return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks, poses)
     if tracks.alignment.unit and not tracks.is_fixed:
@@ -86,7 +97,7 @@ def read_aligned_tracks(
             if 1 - share > MAX_LOST
         )
         boxes = np.tile(np.array([0, 0, *size], np.float32), (len(tracks.subjects), 1, 1))
-        poses = _poses(tracks, frames, stride or 1, times, 1.0)
+        poses = _poses(tracks, frames, stride or 1, times, 1.0, drops_stray_points)
         return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks, poses)
     scale, offset = _to_pixels(tracks, size, path, video)
     boxes = tracks.boxes[:, frames] * np.tile(scale, 2)
@@ -121,7 +132,7 @@ def read_aligned_tracks(
             "tracks of another video, or of a trimmed copy. For a cropped, resized or subsampled "
             f"copy, {settings_hint(video, offset_x='X', offset_y='Y', scale='S', stride='N')}"
         )
-    if poses := _poses(tracks, frames, stride or 1, times, body):
+    if poses := _poses(tracks, frames, stride or 1, times, body, drops_stray_points):
         poses.points[:] *= scale
         poses.points[:] += offset
     return AlignedTracks(tracks.subjects, boxes, False, size, times, remarks, poses)
@@ -143,7 +154,12 @@ def body_length(boxes: FloatArray, frame_size: IntArray) -> float:
 
 
 def _poses(
-    tracks: Tracks, frames: slice, stride: int, times: FrameTimes, body: float
+    tracks: Tracks,
+    frames: slice,
+    stride: int,
+    times: FrameTimes,
+    body: float,
+    drops_stray_points: bool,
 ) -> Poses | None:
     """Return the keypoints of a range of tracked frames, interpolating short gaps in place."""
     if tracks.points is None:
@@ -156,9 +172,24 @@ def _poses(
     rows = slice(*np.searchsorted(numbers, [0, min((end - first) * stride, times.num_frames)]))
     points = tracks.points[:, rows]
     max_gap = round(MAX_GAP_SECONDS * times.fps / (stride * tracks.point_stride))
-    for animal, keypoint in np.ndindex(len(points), points.shape[2]):
-        points[animal, :, keypoint] = _without_gaps(points[animal, :, keypoint], max_gap)
+    for track in points:
+        if drops_stray_points:
+            # Interpolation would make a pose of a stray point whose body part varies.
+            track[_is_absent(track, max_gap)] = np.nan
+        for keypoint in range(track.shape[1]):
+            track[:, keypoint] = _without_gaps(track[:, keypoint], max_gap)
+        if drops_stray_points:
+            track[has_only_stray_points(track)] = np.nan
     return Poses(points, times.starts[numbers[rows]], body)
+
+
+def _is_absent(track: FloatArray, max_frames: int) -> BoolArray:
+    """Flag the long gaps between the poses of a track (F, keypoints, axes).
+
+    In a short gap, a single point is probably a part of the occluded animal.
+    """
+    is_pose = np.isfinite(track[..., 0]).any(axis=1) & ~has_only_stray_points(track)
+    return ~is_pose & ~is_in_short_gap(is_pose, max_frames)
 
 
 def _to_pixels(
@@ -251,14 +282,21 @@ def _check_in_frame(boxes: FloatArray, size: IntArray, path: Path, video: Path) 
         )
 
 
+def is_in_short_gap(is_seen: BoolArray, max_frames: int) -> BoolArray:
+    """Flag the runs of at most `max_frames` frames that are not seen."""
+    borders = np.concatenate([[-1], np.flatnonzero(is_seen), [len(is_seen)]])
+    lengths = np.diff(borders) - 1
+    is_short = ~is_seen
+    is_short[~is_seen] = np.repeat(lengths <= max_frames, lengths)
+    return is_short
+
+
 def _without_gaps(track: FloatArray, max_frames: int) -> FloatArray:
     """Interpolate the short gaps of a track (F, coordinates)."""
-    is_lost = np.isnan(track[:, 0])
-    seen, lost = np.flatnonzero(~is_lost), np.flatnonzero(is_lost)
-    if not len(seen):
+    is_seen = ~np.isnan(track[:, 0])
+    if not is_seen.any():
         return track
-    borders = np.concatenate([[-1], seen, [len(track)]])
-    short = lost[np.diff(borders)[np.searchsorted(seen, lost)] <= max_frames + 1]
+    seen, short = np.flatnonzero(is_seen), np.flatnonzero(is_in_short_gap(is_seen, max_frames))
     filled = track.copy()
     filled[short] = np.stack([np.interp(short, seen, side) for side in track[seen].T], axis=1)
     return filled

@@ -111,9 +111,10 @@ def read_crops(
     subjects: Sequence[str] | None = None,
     keypoints: Skeleton = NO_KEYPOINTS,
     landmarks: Collection[str] = (),
+    drops_stray_points: bool = False,
 ) -> list[TrackCrop]:
     """Return one crop per animal (or only for `subjects`), or a single crop around all animals."""
-    tracks = read_aligned_tracks(tracks_path, video, keypoints, landmarks)
+    tracks = read_aligned_tracks(tracks_path, video, keypoints, landmarks, drops_stray_points)
     for remark in tracks.remarks:
         log.warning("%s", remark)
     names, boxes, frame_size = tracks.subjects, tracks.boxes, tracks.frame_size

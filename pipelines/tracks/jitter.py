@@ -1,7 +1,7 @@
 """Estimate a tracker's noise, apart from the animals' movement.
 
 Shapes: A animals, B bursts of F consecutive frames, P keypoints, D axes, L lags,
-R training recordings.
+R animals in training.
 """
 
 import numpy as np
@@ -59,7 +59,7 @@ def _noise_by_lag(series: FloatArray) -> FloatArray:
 
 
 def is_far_noisier(jitter: FloatArray, training: FloatArray, added: float = 0.0) -> bool:
-    """Compare a recording's jitter with that of training (R, 2, L), whose copies got `added` noise.
+    """Compare an animal's jitter with that of training (R, 2, L), whose copies got `added` noise.
 
     An animal that never rests has a higher floor, so that must also exceed the training's medians.
     """
@@ -69,7 +69,7 @@ def is_far_noisier(jitter: FloatArray, training: FloatArray, added: float = 0.0)
 
 
 def is_far_smoother(jitter: FloatArray, training: FloatArray) -> bool:
-    """Compare a recording's jitter with that of training (R, 2, L)."""
+    """Compare an animal's jitter with that of training (R, 2, L)."""
     if np.isnan(jitter).any():
         return False
     lowest = np.fmin.reduce(training)

@@ -32,6 +32,7 @@ MAX_STATIC_RANGE = 0.1
 # Tracks with fewer frames than this share of the longest are too short to be judged.
 MIN_TRACK_SHARE = 0.1
 MIN_FRAMES, MAX_SHAPE_FRAMES = 10, 500
+MIN_ANIMAL_BURSTS = 25  # for an estimate of a single animal's noise
 
 
 class Survey(NamedTuple):
@@ -108,19 +109,30 @@ class Survey(NamedTuple):
             offsets = points - np.nanmean(points, axis=2, keepdims=True)
             return np.asarray(np.nanmean(np.sign(offsets), axis=(0, 1)), np.float32)
 
-    def jitter(self, skeleton: Skeleton, fallback_length: float) -> FloatArray:
-        """Return `estimate_jitter` of some keypoints, in body lengths."""
+    def jitter(self, skeleton: Skeleton, fallback_length: float) -> dict[str, FloatArray]:
+        """Return `estimate_jitter` of some keypoints by animal, in body lengths.
+
+        Short tracks are omitted. If all are short, as in a large group, they are pooled as "".
+        """
         if self.header.bursts is None:
-            return UNKNOWN_JITTER
+            return {"": UNKNOWN_JITTER}
         # A keypoint that is stuck far from the animal would inflate the body length.
         is_static = self.static_keypoints()
         names = [name for name in skeleton.names if not is_static.get(name)]
         if len(names) < min(2, len(skeleton.names)):
-            return UNKNOWN_JITTER
+            return {"": UNKNOWN_JITTER}
         indices = [*map(self.header.skeleton.names.index, names)]
         axes = slice(skeleton.num_axes)
         length = pose_length(self.points[..., indices, axes], fallback_length)
-        return estimate_jitter(self.header.bursts[..., indices, axes] / length)
+        bursts = self.header.bursts[..., indices, axes] / length
+        num_bursts = np.isfinite(bursts).any(axis=(3, 4)).mean(axis=2).sum(axis=1)
+        min_bursts = max(MIN_ANIMAL_BURSTS, MIN_TRACK_SHARE * num_bursts.max())
+        by_animal = {
+            subject: estimate_jitter(bursts[[index]])
+            for index, subject in enumerate(self.header.subjects)
+            if num_bursts[index] >= min_bursts
+        }
+        return by_animal or {"": estimate_jitter(bursts)}
 
     def is_constant(self, names: Sequence[str]) -> BoolArray:
         """Return whether each pose is exactly that of the next sampled frame, (A, N - 1)."""

@@ -90,6 +90,27 @@ def test_a_stuck_keypoint_does_not_change_the_noise(tmp_path, model, noise_px):
     assert ("noisier" in remarks) == (noise_px == 2)
 
 
+@pytest.mark.parametrize(
+    ("noises_px", "num_frames", "expected"),
+    [
+        ((0.3, 0.3), (480, 480), []),
+        ((0.3, 2), (480, 480), ["of rat1 are far noisier"]),
+        ((0.03, 0.3), (480, 480), ["of rat0 are far smoother"]),
+        ((2, 2), (480, 480), ["noisier"]),
+        ((0.3, 2), (480, 200), []),  # a fragment
+        ((2, 2), (120, 120), ["noisier"]),  # only enough frames together
+    ],
+)
+def test_each_animal_has_its_noise(tmp_path, model, noises_px, num_frames, expected):
+    path, tables = tmp_path / "pair.csv", []
+    for index, noise_px in enumerate(noises_px):
+        write(path, poses(index + 3, noise_px)[: num_frames[index]])
+        tables.append(pd.read_csv(path).assign(subject=f"rat{index}"))
+    pd.concat(tables).sort_values("frame").to_csv(path, index=False)
+    remarks = review_tracks(path, path, *model, True).remarks
+    assert all(words in remark for words, remark in zip(expected, remarks, strict=True))
+
+
 def test_a_single_point_is_checked_too(tmp_path):
     model = summarise(tmp_path, [3])
     assert not remarks_on(poses(active_seconds=12)[:, 3:], tmp_path, *model)
@@ -134,16 +155,25 @@ def test_how_many_keypoints_make_a_pose(num_keypoints, stray):
 
 
 @pytest.mark.parametrize("is_older_model", [False, True])
-def test_a_stray_keypoint_is_no_animal(tmp_path, model, is_older_model):
+@pytest.mark.parametrize("parts", [[3], [0, 1, 2], [0, -1, -1, 2, -1, 3]])  # by frame; -1 is none
+def test_a_stray_keypoint_is_no_animal(tmp_path, model, is_older_model, parts):
     (steps, training), points, path = model, poses(), tmp_path / "new.csv"
     if is_older_model:
         steps = msgspec.structs.replace(steps, drops_stray_points=False)
-    points[:120, :3] = points[200:205, :3] = np.nan  # The short gap is interpolated.
+    points[:120][np.resize(parts, (120, 1)) != np.arange(4)] = np.nan
+    points[200:205, :3] = np.nan  # The short gap is interpolated.
 
     assert "12 s" in remarks_on(points, tmp_path, steps, training)
     crops = crops_of(StepSource.of(path, path, "each", steps))
     ((features,),) = read_step_features(path, steps, crops)
     assert absent_steps(features).sum() * steps.step_seconds == (0 if is_older_model else 12)
+    assert np.allclose(crops[0].poses.points[0, 200:205, 3], points[200:205, 3])
+
+
+def test_an_animal_that_enters_a_shelter_leaves_no_stray_points(tmp_path, model):
+    points = poses()
+    points[100:105, :3] = points[105:200] = points[200:205, 1:] = np.nan
+    assert not remarks_on(points, tmp_path, *model)
 
 
 @pytest.mark.parametrize("seconds", [2, 20])

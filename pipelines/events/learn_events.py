@@ -29,7 +29,7 @@ from pipelines.events.fit_with_video_network import (
     combined,
     with_out_of_fold,
 )
-from pipelines.events.noise_augmentation import MAX_JITTER, with_noisy_copies
+from pipelines.events.noise_augmentation import TOLERATED_JITTER, with_noisy_copies
 from pipelines.events.novelty import flicker, sampled_frame_rates
 from pipelines.events.search_cost import minutes_per_hour
 from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
@@ -310,7 +310,7 @@ def main(args: LearnEvents) -> None:
         *(score_text(measured.value, 1) for measured in agreement(tallies_of(tested))),
     )
     detector.tracks = training_tracks(
-        args.root, recordings, steps, MAX_JITTER if is_augmented else 0.0
+        args.root, recordings, steps, TOLERATED_JITTER if is_augmented else 0.0
     )
     if steps.uses_video:
         detector.min_side_px = min(short_side_px(args.root / one.path) for one, _ in read)

@@ -25,8 +25,8 @@ from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 MIN_BOUTS, MIN_KAPPA = 10, 0.2
 # Any other class keeps this threshold.
 UNMATCHED_THRESHOLD = 0.5
-# Unless such classes are only confused with others: they have this share of the annotated time,
-# and are told from the background with this Youden's J (recall minus false positive rate).
+# No class is matched if those are only confused with others: they have this share of the annotated
+# time, and are told from the background with this Youden's J (recall minus false positive rate).
 MIN_CONFUSED_SHARE, MIN_YOUDEN = 0.2, 0.2
 THRESHOLD_RANGE, COST_RANGE = (0.1, 0.9), (0.01, 30.0)
 NUM_ITERATIONS, INITIAL_RATE = 50, 2.0

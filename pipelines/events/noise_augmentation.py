@@ -37,7 +37,8 @@ class Jitter(NamedTuple):
 
 
 JITTERS = Jitter(0.008), Jitter(0.025), Jitter(0.02, 1.0)
-MAX_JITTER = max(jitter.size for jitter in JITTERS)
+# Both the white and the correlated copies cover this size. Noisier tracks get a warning.
+TOLERATED_JITTER = 0.02
 
 
 def features_of(crop: TrackCrop, poses: Poses, steps: StepSettings) -> StepFeatures:

@@ -48,7 +48,7 @@ class TrainingTracks(NamedTuple):
     sides: FloatArray | None = None
     # (animals of all recordings, 2, lags), see `estimate_jitter`. Legacy (0.10): not stored.
     jitter: FloatArray | None = None
-    added_jitter: FloatArray | None = None  # (1,) the most that augmentation added, if any
+    added_jitter: FloatArray | None = None  # (1,) what noise augmentation covers, if any
 
 
 def training_tracks(
@@ -235,7 +235,7 @@ def _false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[s
     if not names or not {*names} <= {*survey.header.skeleton.names}:
         return
     is_stray, is_constant = has_only_stray_points(survey.of(names)), survey.is_constant(names)
-    is_empty = np.isnan(survey.of(names)[..., 0]).all(axis=2)
+    is_empty = np.asarray(np.isnan(survey.of(names)[..., 0]).all(axis=2))
     effect = "counts as missing" if steps.drops_stray_points else "may get false events"
     for index, subject in enumerate(survey.header.subjects):
         animal = subject or "the animal"

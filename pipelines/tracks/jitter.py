@@ -16,7 +16,7 @@ FLOOR_QUANTILE = 0.1
 MIN_BURSTS = 10
 # Tracks are far noisier than others at this multiple of their jitter.
 JITTER_FACTOR = 2.0
-FLOOR_OF_NOISE = 0.6  # The floor of white noise, as a share of its standard deviation.
+FLOOR_OF_NOISE = 0.63  # The floor of white noise, as a share of its standard deviation.
 NEGLIGIBLE_JITTER = 0.0005  # in body lengths
 UNKNOWN_JITTER = np.full((2, len(LAGS)), np.nan, np.float32)
 

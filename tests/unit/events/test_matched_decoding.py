@@ -210,6 +210,12 @@ def test_no_total_is_reliable_if_the_features_are_noise(monkeypatch):
     monkeypatch.setattr(fit_temporal_network, "MAX_KEYPOINT_UPDATES", 25)
     monkeypatch.setattr(learn_events, "MAX_FOLDS", 3)
     animals = [animal(seed, signal=(0, 0), num_runs=50 + 30 * seed) for seed in range(9)]
+    rng = np.random.default_rng(0)
+    for index, recording in enumerate(animals):
+        copies = [rng.normal(scores_of(recording), size) for size in (0.02, 0.05)]
+        animals[index] = recording._replace(
+            noisy_copies=[step_features(keypoints=copy) for copy in copies]
+        )
 
     results = learn_events.learn_and_test(animals, lambda fold: {"": fit_detector.learn(fold)})
 

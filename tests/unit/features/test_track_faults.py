@@ -7,6 +7,7 @@ import pytest
 from scipy.ndimage import gaussian_filter1d
 
 from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.events.noise_augmentation import TOLERATED_JITTER
 from pipelines.features.extract_steps import crops_of
 from pipelines.features.step_features import absent_steps, read_step_features
 from pipelines.features.step_settings import choose_step_settings
@@ -119,9 +120,10 @@ def test_a_single_point_is_checked_too(tmp_path):
 
 def test_augmentation_widens_the_range_and_an_older_model_has_none(tmp_path, model):
     steps, training = model
-    augmented = training._replace(added_jitter=np.array([0.025]))
+    augmented = training._replace(added_jitter=np.array([TOLERATED_JITTER]))
     assert not remarks_on(poses(noise_px=2), tmp_path, steps, augmented)
-    assert remarks_on(poses(noise_px=3.5), tmp_path, steps, augmented)
+    assert remarks_on(poses(noise_px=3), tmp_path, steps, augmented)
+    assert remarks_on(poses(noise_px=3.5, correlation_frames=1), tmp_path, steps, augmented)
     assert not remarks_on(poses(noise_px=4), tmp_path, steps, training._replace(jitter=None))
 
 

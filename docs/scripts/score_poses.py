@@ -4,6 +4,7 @@
     python -m docs.scripts.score_poses mice             # after `motion train mice`: its scores
     python -m docs.scripts.score_poses mice --baseline  # gradient boosting in the same folds
     python -m docs.scripts.score_poses mice --folds 3   # trains again, in other folds
+    python -m docs.scripts.score_poses mice --folds 3 --ensemble  # the method of release 0.9
 
 The recordings must be fully annotated with exclusive states, of one animal or of all together.
 """
@@ -45,15 +46,19 @@ TRAINING_STRIDE = 4  # Neighbouring steps are nearly equal.
 SEED = 0  # that of `motion train`
 
 
-def read_sources(target: str) -> tuple[Sequence[Recording], list[StepSource]]:
+def read_sources(
+    target: str, keeps_stray_points: bool = False
+) -> tuple[Sequence[Recording], list[StepSource]]:
     settings = Stage.read(SETTINGS_FOLDER / "learn_events" / target / SETTINGS).settings
     recordings = read_list(Path(settings["recordings"]), Recording)
     steps = msgspec.convert(settings["steps"], StepSettings)
+    if keeps_stray_points:
+        steps = msgspec.structs.replace(steps, drops_stray_points=False)
     return recordings, sources_of(Path(settings["root"]), recordings, steps)
 
 
-def read_training_data(target: str) -> list[AnnotatedRecording]:
-    recordings, sources = read_sources(target)
+def read_training_data(target: str, keeps_stray_points: bool = False) -> list[AnnotatedRecording]:
+    recordings, sources = read_sources(target, keeps_stray_points)
     with StepSupply(sources, None, RESULTS, 1) as supply:
         read, _ = read_annotated_recordings(recordings, sources, map(supply.parts, sources))
     return [animal for _, by_subject in read for animal in by_subject.values()]
@@ -70,18 +75,21 @@ def read_augmented(target: str) -> tuple[list[AnnotatedRecording], list[TrackCro
 
 
 def fit_folds(
-    recordings: Sequence[AnnotatedRecording], num_folds: int
+    recordings: Sequence[AnnotatedRecording], num_folds: int, is_network_alone: bool = True
 ) -> Iterator[tuple[list[int], EventDetector]]:
     for held in held_out_folds(recordings, num_folds):
         training = [recording for index, recording in enumerate(recordings) if index not in held]
-        yield held, fit_detector.fit(training, SEED, is_network_alone=True).detector
+        yield held, fit_detector.fit(training, SEED, is_network_alone).detector
 
 
-def detect_in_folds(target: str, num_folds: int) -> dict[str, list[Event]]:
-    recordings, _ = read_augmented(target)
+def detect_in_folds(target: str, num_folds: int, is_network_alone: bool) -> dict[str, list[Event]]:
+    if is_network_alone:
+        recordings, _ = read_augmented(target)
+    else:
+        recordings = read_training_data(target, keeps_stray_points=True)
     return {
         recordings[index].path: [event.event for event in detector.find(recordings[index].features)]
-        for held, detector in fit_folds(recordings, num_folds)
+        for held, detector in fit_folds(recordings, num_folds, is_network_alone)
         for index in held
     }
 
@@ -188,7 +196,10 @@ def main() -> None:
     parser.add_argument("targets", nargs="*", help="trained targets of the project in this folder")
     parser.add_argument("--baseline", action="store_true")
     parser.add_argument("--folds", type=int)
+    parser.add_argument("--ensemble", action="store_true", help="with kernel regression")
     args = parser.parse_args()
+    if args.ensemble and not args.folds:
+        parser.error("--ensemble needs --folds")
     for target in args.targets:
         tested = read_tested(RESULTS / "events" / target / "tested.parquet")
         if args.baseline:
@@ -196,8 +207,9 @@ def main() -> None:
                 target, "gradient boosting", tested, detect_by_boosting(read_training_data(target))
             )
         elif args.folds:
-            detected = detect_in_folds(target, args.folds)
-            store(target, f"this tool, {args.folds} folds", tested, detected)
+            detected = detect_in_folds(target, args.folds, is_network_alone=not args.ensemble)
+            name = "ensemble" if args.ensemble else "this tool"
+            store(target, f"{name}, {args.folds} folds", tested, detected)
         else:
             detected = {
                 recording.path: [event.event for event in recording.found] for recording in tested

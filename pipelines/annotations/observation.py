@@ -116,7 +116,7 @@ class Observation(NamedTuple):
     origin: Origin = Origin.EVENTS
     counts_frames: bool = False  # whether all times are frame numbers
     num_frames: int = 0  # the video's length according to a format with labels by frame
-    is_complete: bool = False  # fully annotated, regardless of the settings
+    is_complete: bool = False  # all marked, regardless of the settings
     has_gaps: bool = False  # whether some of its events could not be read
     has_modifiers: bool = False  # whether labels may end with modifiers
     is_predicted: bool = False  # whether a model wrote it; it may have been corrected since
@@ -129,6 +129,7 @@ class Observation(NamedTuple):
     search: SearchRecord | None = None  # if `motion find` wrote it, after release 0.8
     is_unedited: bool = False  # whether the events are known to be exactly those of that search
     review: Review | None = None
+    has_guessed_subjects: bool = False  # whether `subjects` come from the option `zeros`
 
     @property
     def title(self) -> str:
@@ -280,6 +281,7 @@ class Annotations(NamedTuple):
     details: object = None  # as in `Observation`
     search: SearchRecord | None = None
     uses_frame_rate: bool = False  # whether its times depend on the option of that name
+    emptied: Sequence[str] = ()  # searched videos whose rows were all deleted
 
     @property
     def videos(self) -> set[str]:

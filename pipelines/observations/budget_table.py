@@ -42,7 +42,11 @@ class StudyBudget(NamedTuple):
         groups = self.variables.get(find_variable(self.variables, "group") or "", {})
         return find_units(
             [
-                (recording.video, subject, groups.get((recording.video, subject), ""))
+                (
+                    recording.video,
+                    recording.name_if_stated(subject),
+                    groups.get((recording.video, subject), ""),
+                )
                 for recording in self.recordings
                 for subject in recording.observed.subjects
             ]

@@ -319,7 +319,7 @@ def _score_sides(
 
 def _list_animals(recordings: Sequence[_ScoredSides], side_index: int) -> list[Animal]:
     return [
-        (name, subject, read_group(sides[side_index], subject))
+        (name, sides[side_index].name_if_stated(subject), read_group(sides[side_index], subject))
         for name, sides, _ in recordings
         for subject in sides[side_index].observed.subjects or [""]
     ]

@@ -4,14 +4,18 @@ They are decided once, from all its recordings. A behaviour or a treatment then 
 its own recordings.
 """
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
 from pipelines.io.errors import listed
 
-# A video, with one of its subjects and one of its groups; either may be "".
-Animal = tuple[str, str, str]
+# A video, with one of its subjects and one of its groups; either may be "". The subject is None if
+# it has no events there and is not listed.
+Animal = tuple[str, str | None, str]
+# Subjects that identify no animal. The last two are the defaults of SLEAP and DeepLabCut.
+ROLE = re.compile(r"male|female|resident|intruder|track_\d+|individual\d+", re.IGNORECASE)
 
 
 class Units(NamedTuple):
@@ -26,26 +30,27 @@ def find_units(*sides: Sequence[Animal]) -> Units:
     >>> find_units([("day1", "m1", ""), ("day2", "m1", ""), ("day3", "m2", "")])[:2]
     ('animal', {'day1': 'day1', 'day2': 'day1', 'day3': 'day3'})
 
-    If a side's subjects would join all recordings that have any, they are roles, and join none:
+    A role joins none: a subject that all recordings have, or a name in `ROLE`. No name becomes a
+    role because of another, so a further subject, group or side can only join units.
 
-    >>> find_units([("nest1", "male", ""), ("nest2", "male", "")])[:2]
+    >>> find_units([("nest1", "hen", ""), ("nest2", "hen", "")])[:2]
     ('recording', {'nest1': 'nest1', 'nest2': 'nest2'})
     """
     videos = sorted({video for video, _, _ in chain(*sides)})
     groups = _list_videos((video, group) for video, _, group in chain(*sides))
-    links, roles, subjects, is_one_animal = list[set[str]](), set[str](), set[str](), False
+    links, roles, subjects = list[set[str]](), set[str](), set[str]()
     for side in sides:
         by_subject = _list_videos((video, subject) for video, subject, _ in side)
-        num_units = _count(_join(by_subject.values()))
-        if num_units == 1:
-            roles |= _list_recurring(by_subject)
-        elif recurring := _list_recurring(by_subject):
-            links += by_subject.values()
-            subjects |= recurring
-            is_one_animal |= num_units == len(by_subject)
+        with_animals = {video for video, subject, _ in side if subject is not None}
+        for subject in _list_recurring(by_subject):
+            if by_subject[subject] == with_animals or ROLE.fullmatch(subject):
+                roles.add(subject)
+            else:
+                subjects.add(subject)
+                links.append(by_subject[subject])
     by_group, units = _join(groups.values(), videos), _join([*groups.values(), *links], videos)
     notes = []
-    # In training, a recording without a group has its own name for one.
+    # In training, a recording's group defaults to its name.
     identified = {video for video, _, group in chain(*sides) if group not in ("", video)}
     with_roles = {video for video, subject, _ in chain(*sides) if subject in roles}
     if with_roles.difference(identified, *links):
@@ -60,16 +65,20 @@ def find_units(*sides: Sequence[Animal]) -> Units:
             "rename it."
         )
     if units != by_group:
+        despite_groups = ", even if their `group` differs" if identified else ""
         notes.append(
             f"The recordings of a subject ({listed(sorted(subjects), 3)}) count as one independent "
-            "unit. If they show different animals, give these different names."
+            f"unit{despite_groups}. If they show different animals, give these different names, "
+            "such as cage1_left and cage2_left."
         )
-    if _count(units) == len(videos):
+    if len({*units.values()}) == len(videos):
         return Units("recording", units, notes)
+    animals = {(video, subject) for video, subject, _ in chain(*sides) if subject in subjects}
+    is_one_animal = len(animals) == len({video for video, _ in animals})
     return Units("animal" if is_one_animal and not shared_groups else "group", units, notes)
 
 
-def _list_videos(names: Iterable[tuple[str, str]]) -> dict[str, set[str]]:
+def _list_videos(names: Iterable[tuple[str, str | None]]) -> dict[str, set[str]]:
     """Return the videos of each subject or group."""
     videos: dict[str, set[str]] = {}
     for video, name in names:
@@ -82,20 +91,15 @@ def _list_recurring(videos_by_name: Mapping[str, set[str]]) -> set[str]:
     return {name for name, videos in videos_by_name.items() if len(videos) > 1}
 
 
-def _join(links: Iterable[set[str]], videos: Iterable[str] = ()) -> dict[str, str]:
-    """Map these videos, and those in `links`, to the first of their connected component."""
+def _join(links: Iterable[set[str]], videos: Iterable[str]) -> dict[str, str]:
+    """Map videos to the first of their connected component."""
     from scipy.cluster.hierarchy import DisjointSet  # slow to load
 
     components = DisjointSet(videos)
     for first, *linked in links:
-        for video in (first, *linked):
-            components.add(video)
+        for video in linked:
             components.merge(first, video)
     return {video: unit[0] for unit in map(sorted, components.subsets()) for video in unit}
-
-
-def _count(units: Mapping[str, str]) -> int:
-    return len({*units.values()})
 
 
 def count_units(number: int, kind: str) -> str:

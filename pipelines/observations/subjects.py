@@ -123,7 +123,9 @@ def add_subjects(
             "all": project_subjects or by_file[observation.file] | usual,
             "none": coded or {""},
         }[zeros]
-        observation = observation._replace(subjects=tuple(sorted(watched)))
+        observation = observation._replace(
+            subjects=tuple(sorted(watched)), has_guessed_subjects=True
+        )
         if zeros == "companions":
             assumptions.extend(_report_guesses(observation, coded, usual))
         if not coded and not any(watched) and any(by_file[observation.file]):

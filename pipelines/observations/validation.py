@@ -25,7 +25,7 @@ class Validation(msgspec.Struct, frozen=True):
             [
                 (pair.video, subject, pair.group)
                 for pair in self.pairs
-                for subject in {pair.subject, *(event.subject for event in pair.first)}
+                for subject in {pair.subject or None, *(event.subject for event in pair.first)}
             ]
         )
 

@@ -15,7 +15,7 @@ from pipelines.observations.independence import find_units
 from pipelines.observations.validation import Validation
 from tests.unit.labelling.conftest import write_clip
 
-NAMES = st.sampled_from(["", *"abcde"])
+NAMES = st.sampled_from(["", "male", *"abcd"])
 SIDES = st.lists(st.tuples(st.sampled_from("12345678"), NAMES, NAMES), min_size=1, max_size=12)
 
 
@@ -47,6 +47,52 @@ def test_saying_which_recordings_belong_together_splits_no_unit(first, second, o
         for video, first_video in find_units(*sides).by_video.items():
             assert units.by_video[video] == units.by_video[first_video]
     assert units == find_units(second[::-1], first[::-1])
+
+
+@given(SIDES, st.data())
+def test_a_further_subject_splits_no_unit(side, data):
+    """It may be in any recordings: one mouse, or an intruder in all."""
+    videos = data.draw(st.sets(st.sampled_from([video for video, _, _ in side])))
+
+    units = find_units([*side, *((video, "new", "") for video in videos)]).by_video
+
+    assert all(units[video] == units[first] for video, first in find_units(side).by_video.items())
+
+
+def test_a_common_partner_or_unnamed_mice_leave_a_mouse_one_unit(mice):
+    with_partner = pd.concat([mice, mice.assign(subject="partner")])
+    one_named = mice.replace({"subject": {"b": "", "c": ""}})
+
+    time_budget(with_partner.assign(dose="low"), "plot.svg", by="dose")
+
+    assert re.search(r"n = \d+ \(3\)", Path("plot.svg").read_text("utf-8"))
+    assert count_units(with_partner, with_partner)["groom", "total"] == 3
+    assert agreement(one_named, one_named).attrs["totals"][0]["n_independent"] == 5
+
+
+@pytest.mark.parametrize(
+    ("role", "last_rows", "number"),
+    [
+        ("hen", [{"subject": "cock"}], 2),
+        ("Female", [{"subject": "cock"}], 10),
+        ("hen", [{"subject": "", "label": "nothing"}], 10),
+        ("hen", [{}, {"subject": "hen", "label": "nothing", "start": None, "end": None}], 10),
+    ],
+)
+def test_a_role_without_events_in_one_recording(mice, role, last_rows, number):
+    table = pd.concat(
+        [mice[:9].assign(subject=role), *(mice[9:10].assign(**row) for row in last_rows)]
+    )
+
+    assert agreement(table, table).attrs["totals"][0]["n_independent"] == number
+
+
+def test_namesakes_in_different_groups_are_joined_and_named():
+    units = find_units([("1", "m1", "cage1"), ("2", "m1", "cage2"), ("3", "m2", "cage3")])
+
+    (note,) = units.notes
+    assert units.by_video == {"1": "1", "2": "1", "3": "3"}
+    assert all(word in note for word in ("m1", "`group`"))
 
 
 @pytest.mark.parametrize("track", ["", "track_0"])

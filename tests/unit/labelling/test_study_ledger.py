@@ -430,7 +430,10 @@ class Study(RuleBasedStateMachine):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", os.environ.get("LEDGER_SEEDS", "0").split())
-def test_a_study_agrees_with_its_ledger(number):
+def test_a_study_agrees_with_its_ledger(number, monkeypatch):
+    # Each command would check the packages, and search all rows of the tracks for a header.
+    monkeypatch.setattr("pipelines.runner.launch.check_packages", lambda: None)
+    monkeypatch.setattr("pipelines.io.csv_rows.MAX_ABOVE", 3)
     # Shrinking would take many minutes.
     limits = settings(
         max_examples=8, stateful_step_count=16, phases=[Phase.generate], report_multiple_bugs=False

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.io.errors import listed, option
+from pipelines.io.errors import listed
 
 
 class Names(NamedTuple):
@@ -38,13 +38,12 @@ def without_names(names: Iterable[str], others: Iterable[str]) -> list[str]:
     return [name for name in names if class_key(name) not in keys]
 
 
-def on_removed(names: Collection[str]) -> list[str]:
+def on_removed(animals: Collection[str]) -> list[str]:
     remark = (
-        f"all events of {listed([*names], 5)} were removed, which counts as observed with no "
-        f"events. To exclude a recording, name the others in {option('recordings')}. To exclude an "
-        "animal, give each other one a row with label nothing and no times"
+        f"all events of {listed([*animals], 5)} were removed, which counts as observed with no "
+        "events. To exclude an animal, give each other one a row with label nothing and no times"
     )
-    return [remark] if names else []
+    return [remark] if animals else []
 
 
 def current_classes(names: Names) -> tuple[list[str], list[str]]:

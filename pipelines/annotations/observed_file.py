@@ -15,7 +15,7 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.annotations.edited_names import Names, current_classes, current_subjects, on_removed
+from pipelines.annotations.edited_names import Names, current_classes, current_subjects
 from pipelines.annotations.intervals import Span, without
 from pipelines.annotations.observation import Annotations, CodingScheme, Observation
 from pipelines.annotations.search_record import SearchRecord
@@ -241,7 +241,9 @@ def _reconciled(path: Path, annotations: Annotations, content: Sidecar) -> Annot
             subjects=tuple(subjects[video]),
             seconds=recording.seconds,
         )
-    removed = sorted({*content.with_events.get("video", ())} - annotations.videos)
-    remarks = [f"{path}: {text}" for text in (*on_removed(removed), *on_classes, *on_subjects)]
+    emptied = sorted({*content.with_events.get("video", ())} - annotations.videos)
+    remarks = [f"{path}: {text}" for text in (*on_classes, *on_subjects)]
     remarks = [*annotations.remarks, *remarks]
-    return Annotations([*by_video.values()], remarks, annotations.skipped, search=content.search)
+    return Annotations(
+        [*by_video.values()], remarks, annotations.skipped, search=content.search, emptied=emptied
+    )

@@ -85,9 +85,9 @@ def time_budget(
         A row per recording, subject, class and time bin; bin 0 is the whole recording. Recordings
         that were not observed have no rows, and `attrs["skipped"]` maps each to the reason.
         `attrs["assumptions"]` lists what was assumed about the files, each as a dict of `topic`,
-        `text` and `where`. For detections, `attrs["notes"]` says how much was reviewed and which
+        `text` and `where`. For detections, `attrs["notes"]` says how much was marked and which
         totals can be trusted, and `attrs["validation"]` has a dict for each behaviour and measure.
-        For a review, `attrs["methods"]` is a paragraph on how much was reviewed and changed.
+        For a review, `attrs["methods"]` is a paragraph on how much was marked and changed.
 
     Raises:
         PipelineError: If the events can't be read, or `out` would overwrite other work.
@@ -103,9 +103,10 @@ def time_budget(
         selection=Selection(list_names(observations), list_names(tiers), modifiers),
         videos=list_moved_videos(videos),
     )
-    study = read_observations(source, zeros)
+    names = list_names(recordings)
+    study = read_observations(source, zeros, lambda videos: _select_recordings(videos, names, out))
     warn_of_skipped(study.skipped)
-    budget = _assemble(study, list_names(recordings), criterion, make_variable_file(variables), out)
+    budget = _assemble(study, criterion, make_variable_file(variables))
     by = find_variable(budget.variables, by) or by
     if by and by not in budget.variables:
         raise ConfigError(
@@ -148,19 +149,12 @@ def time_budget(
 
 
 def _assemble(
-    study: BudgetInput,
-    names: Sequence[str],
-    criterion: BoutCriterion,
-    variables: EventFile | None,
-    out: Path | None,
+    study: BudgetInput, criterion: BoutCriterion, variables: EventFile | None
 ) -> StudyBudget:
     by_video = {recording.video: recording for recording in study.recordings}
     observations = chain(*(recording.observations for recording in study.recordings))
     criterion = choose_criterion(criterion, observations)
-    recordings = [
-        apply_criterion(by_video[video], criterion)
-        for video in _select_recordings([*by_video], names, out)
-    ]
+    recordings = [apply_criterion(by_video[video], criterion) for video in study.selected]
     table = VariableTable(variables, [*by_video]) if variables else None
     return StudyBudget(
         recordings,

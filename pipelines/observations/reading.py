@@ -1,7 +1,7 @@
 """Turn a study into the recordings and classes of a time budget."""
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
@@ -43,10 +43,16 @@ class BudgetInput(NamedTuple):
     skipped: Skipped
     assumptions: Sequence[Assumption]
     classes: Sequence[str]
+    selected: Sequence[str]  # the videos that get rows
 
 
-def read_observations(source: StudySource, zeros: str = "companions") -> BudgetInput:
-    """Read the recordings whose length is known, and warn of what was assumed."""
+def read_observations(
+    source: StudySource, zeros: str = "companions", select: Callable[[list[str]], list[str]] = list
+) -> BudgetInput:
+    """Read the recordings whose length is known, and warn of what was assumed.
+
+    There are no warnings about the videos that `select` leaves out.
+    """
     study = read_study(source)
     with reporting_assumptions(study.assumptions) as assumptions:
         if not study.recordings:
@@ -64,7 +70,10 @@ def read_observations(source: StudySource, zeros: str = "companions") -> BudgetI
         assumptions += _report_unnamed(study, source)
         classes = _list_classes([*chain(*recordings)])
         scored = _score(recordings, classes, zeros, assumptions)
-    return BudgetInput(scored, {**study.skipped, **unusable}, assumptions, classes)
+        selected = select([recording.video for recording in scored])
+        excluded = durations.keys() - selected
+        assumptions[:] = [note for note in assumptions if note.where not in excluded]
+    return BudgetInput(scored, {**study.skipped, **unusable}, assumptions, classes, selected)
 
 
 def _score(

@@ -57,14 +57,15 @@ def _relate(
     review: SearchTable, search: SearchTable, moved_videos: Sequence[str]
 ) -> Iterator[tuple[str, ReviewedRecording, str]]:
     """Yield the recordings in common, each with the reason, if any, why it is no earlier round."""
-    pairs = pair_recordings(review, search, moved_videos)
     classes = review.classes
     if (original := review.read_search()) and original.identity == review.identity:
         classes |= original.classes  # They may have been renamed there.
-    is_related = bool({*map(class_key, classes)} & {*map(class_key, search.classes)})
+    if {*map(class_key, classes)}.isdisjoint(map(class_key, search.classes)):
+        return
+    pairs = pair_recordings(review, search, moved_videos)
     for old_name, name in pairs.items():
         is_same_length = review.recordings[old_name].seconds == search.recordings[name].seconds
-        doubt = "" if is_related else "has no class in common with this model"
+        doubt = ""
         if review.identity == search.identity and is_same_length:
             doubt = "is another review of this model's events"  # This may be a second person's.
         yield name, ReviewedRecording(review, old_name), doubt
@@ -72,7 +73,7 @@ def _relate(
     missing = review.recordings.keys() - pairs.keys() - _locate_videos(review, ()).keys()
     by_stem = {Path(name).stem: name for name in missing}
     for name in search.recordings.keys() - pairs.values():
-        if is_related and (namesake := by_stem.get(Path(name).stem)):
+        if namesake := by_stem.get(Path(name).stem):
             doubt = "has a missing recording of that name; if it has moved, add --videos"
             yield name, ReviewedRecording(review, namesake), doubt
 

@@ -250,12 +250,14 @@ def add_decisions(readings: Readings) -> Readings:
 def _add_decisions(
     review: SearchTable, reading: Annotations, continued: Mapping[Path, bool]
 ) -> Annotations:
-    search, observations = review.read_search(), []
+    search, observations, emptied = review.read_search(), [], []
     review.recover_proposed(search)
     for observation in reading.observations:
         recording = review.recordings.get(observation.video)
         if observation.review and recording and recording.proposed is not None:
             corrections = review.read_corrections(observation.video)
+            if corrections.proposed and not corrections.events and not corrections.review.marks:
+                emptied.append(observation.video)
             corrections = corrections.follow_renaming(
                 "label", review.classes, observation.model_behaviours
             )
@@ -270,19 +272,17 @@ def _add_decisions(
             )
         observations.append(observation)
     remarks = [*reading.remarks, *review.report_outdated(search), *report_edits(review)]
-    return reading._replace(observations=observations, remarks=remarks)
+    return reading._replace(observations=observations, remarks=remarks, emptied=emptied)
 
 
 def report_edits(review: SearchTable) -> Iterator[str]:
-    """Name the edits whose intent is unknown: deleting all of something, or renaming a class."""
+    """Name the edits whose intent is unknown: deleting an animal or class, or renaming a class."""
     removed, used, marks = list[str](), set[str](), list[Mark]()
     for name in review.recordings:
         proposed, events, progress = review.read_corrections(name)
         used.update(event.label for event in events)
         marks += progress.marks
-        if proposed and not events and not progress.marks:
-            removed.append(name)
-        elif not any(row.lists_subject for row in review.rows[name]):
+        if (events or progress.marks) and not any(row.lists_subject for row in review.rows[name]):
             animals = sorted({event.subject for event in proposed} - {""})
             gone = without_names(animals, (event.subject for event in events))
             removed += (f"{animal} in {name}" for animal in gone)

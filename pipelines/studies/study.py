@@ -23,7 +23,7 @@ from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import Skipped
 from pipelines.annotations.study_steps import Observations, Selection
 from pipelines.annotations.table_names import recording_name
-from pipelines.io.errors import ConfigError, did_you_mean, listed, warn_of_unused
+from pipelines.io.errors import ConfigError, did_you_mean, listed, option, warn_of_unused
 from pipelines.io.system import command_line
 from pipelines.studies.annotation_files import StudyFiles, read_files
 from pipelines.studies.precedence import drop_searches_with_review, keep_reviewed
@@ -114,7 +114,7 @@ def _assemble(
     if source.dataset:
         unread |= {file: UNNAMED for file in missing if missing[file] == {recording_name(file)}}
     assumptions += [*_report_files(readings, unread), *matches.assumptions]
-    assumptions += report_changed_recordings(matches.paths)
+    assumptions += [*report_changed_recordings(matches.paths), *_report_emptied(readings, matches)]
 
     observations: Observations = _place_in_recordings(readings, matches, not source.dataset)
     observations = drop_searches_with_review(observations)
@@ -233,6 +233,18 @@ def _report_files(readings: Readings, unread: Mapping[Path, Unread]) -> Iterator
         for remark in reading.remarks:
             text = remark.removeprefix(f"{file}: ")
             yield Assumption("file", text, "" if text == remark else str(file))
+
+
+def _report_emptied(readings: Readings, matches: Matches) -> Iterator[Assumption]:
+    for file, reading in readings.items():
+        text = (
+            f"all its events were removed from {file}, which counts as observed with no events. To "
+            f"exclude it from a budget, name the other recordings in {option('recordings')}"
+        )
+        for video in reading.emptied:
+            yield Assumption(
+                "video", text, matches.paths.get((file, video), Path(video)).as_posix()
+            )
 
 
 def _list_skipped(readings: Readings, recordings: Mapping[str, StudyRecording]) -> Skipped:

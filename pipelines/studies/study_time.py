@@ -126,7 +126,7 @@ def _limit_to_search(
 
 
 def _report_partly_annotated(observation: Observation, duration: Duration) -> Iterator[Assumption]:
-    """Report a recording whose events are all in a fully annotated part, such as its first minute.
+    """Report a recording whose events are all in a marked part, such as its first minute.
 
     >>> begun = Observation("a.mp4", [Event(0, 60, "nothing"), Event(5, 8, "rear")])
     >>> [len([*_report_partly_annotated(begun, Duration("a", None, end))]) for end in (61, 600)]

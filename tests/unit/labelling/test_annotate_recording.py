@@ -282,7 +282,9 @@ def test_a_restart_during_playback_keeps_the_place_and_the_watched_time(editor):
 
 @pytest.mark.parametrize("folder", [".", "cam1"])
 def test_a_named_table_is_in_the_working_folder_unless_the_recordings_have_it(folder, monkeypatch):
-    def serve(playlist, *_):
+    def serve(playlist, title, opening, closing, is_blind):
+        # Training reads only the recordings' folder, so the advice must name a table outside it.
+        assert ("anna.csv" in closing) == (folder == ".")
         playlist.items[0].table.edit(VIDEO, [], [Entry(len(served), 9, "sit")])
         served.append(playlist.items[0].table.read(VIDEO))
         raise SystemExit

@@ -439,13 +439,14 @@ def count_events(path):
     return [*time_budget(path)[["label", "events"]].itertuples(index=False, name=None)]
 
 
-def test_models_of_different_behaviours_stay_apart():
+def test_models_of_different_behaviours_stay_apart(caplog):
     attacks = searched(VIDEO, (1, 4, "attack", 0.9), (6, 7, "attack", 0.9))
     write_search("social.csv", attacks, classes=["attack"], model="social")
     correct()
     assert count_events(".")[:3] == [("attack", 2), ("groom", 1), ("rear", 3)]
 
     edit("social.csv", [(6, 7, "attack")], [(0, 20, "nothing", "reviewed")])
+    assert "--table" not in caplog.text
     for name in "events", "social":
         motion(f"label {name}.csv --into train")
 
@@ -515,6 +516,17 @@ def test_what_is_deleted_from_a_review_is_named(name):
     REVIEW.write_text(re.sub(f".*{name}.*\n", "", REVIEW.read_text()))
 
     assert name in str(time_budget(REVIEW).attrs["assumptions"])
+
+
+@pytest.mark.parametrize("table", [EVENTS, REVIEW])
+def test_a_deleted_recording_is_named_until_it_is_excluded(table, caplog):
+    open_review(write_search(EVENTS, *(searched(f"new/{v}.avi", *DETECTED) for v in "ab")))
+    table.write_text(re.sub(".*b.avi.*\n", "", table.read_text()))
+
+    time_budget(table, recordings=["a"])
+    assert "b.avi" not in caplog.text
+    time_budget(table)
+    assert "b.avi" in caplog.text
 
 
 def test_an_animal_can_be_excluded_from_a_review():

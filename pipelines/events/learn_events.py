@@ -62,10 +62,10 @@ class Tested(NamedTuple):
     seconds: float  # duration
     group: str  # recordings of one group are in the same fold
     true: Sequence[Event]  # the annotations
-    annotated: Sequence[Span]  # fully annotated intervals
+    annotated: Sequence[Span]  # marked intervals
     found: Sequence[DetectedEvent]  # detections of a model that was not trained on this recording
     subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
-    # Intervals in which a subject was not labelled for a class, or for any if the label is "".
+    # Intervals in which a subject was not observed for a class, or for any if the label is "".
     unobserved: Sequence[Event] = ()
 
     def by_subject(self) -> Iterator[tuple[str, list[Event], list[DetectedEvent]]]:
@@ -74,7 +74,7 @@ class Tested(NamedTuple):
             yield subject, true, [event for event in self.found if event.subject == subject]
 
     def judged(self, subject: str, label: str = "") -> list[Span]:
-        """Return the evaluated intervals: the fully annotated ones, or else all observed time."""
+        """Return the evaluated intervals: the marked ones, or else all observed time."""
         gaps = (e for e in self.unobserved if e.subject == subject and e.label in ("", label))
         return without(self.annotated or [(0.0, self.seconds)], merged(gaps))
 
@@ -140,8 +140,8 @@ class _Row(NamedTuple):
 
     path: str  # The recording, relative to the dataset's root or absolute.
     group: str  # Recordings of one group are in the same fold.
-    # `recording` (its duration), `marked` (a fully annotated interval), `true` (an annotation),
-    # `found` (a detection), `unobserved` (not labelled for this class, or for any) or `skipped`
+    # `recording` (its duration), `marked` (a marked interval), `true` (an annotation),
+    # `found` (a detection), `unobserved` (not observed for this class, or for any) or `skipped`
     # (the only row of a recording that can't be used).
     kind: str
     start: float  # Start in seconds from the first frame.
@@ -157,7 +157,7 @@ def write_tested(
     stamp: Mapping[str, str],
     skipped: Skipped = NONE_SKIPPED,
 ) -> None:
-    """Write a row per subject, fully annotated interval, annotated event and detection."""
+    """Write a row per subject, marked interval, annotated event and detection."""
     rows = []
     for one in recordings:
         who = one.path, one.group

@@ -21,7 +21,7 @@ class AnnotatedRecording(NamedTuple):
     features: StepFeatures
     group: str  # recordings of one group stay in the same fold
     events: Sequence[Event]
-    annotated: Sequence[intervals.Span]  # fully annotated intervals
+    annotated: Sequence[intervals.Span]  # marked intervals
     volume_of: detector.VolumeReader | None = None  # computes the motion volume of an interval
     volumes: Callable[[], Sequence[FloatArray | None]] = tuple  # returns those of the events
     denied: Sequence[Event] = ()  # negative examples: intervals answered "no" in `motion ask`
@@ -64,7 +64,7 @@ def with_points(recordings: Sequence[AnnotatedRecording]) -> list[AnnotatedRecor
 
 
 def with_annotated_intervals(recordings: Sequence[AnnotatedRecording]) -> list[AnnotatedRecording]:
-    """Drop unannotated recordings; without fully annotated intervals, use all observed time.
+    """Drop unannotated recordings; without marked intervals, use all observed time.
 
     Some events may then be mislabelled as background, but true background dominates. Excluding
     high-scoring background steps did not help in a test with 40 % of the annotations missing.

@@ -1,7 +1,7 @@
 """Detection metrics: F1 by time and by event.
 
 F1 by event is the segmental F1@50 of MS-TCN. F1 by time is the frame-wise F1 of DeepEthogram,
-computed on exact times. Only fully annotated intervals are evaluated.
+computed on exact times. Only marked intervals are evaluated.
 """
 
 from bisect import bisect_left, bisect_right
@@ -29,7 +29,7 @@ class Tally(NamedTuple):
     true_events: DoubleArray
     detected_events: DoubleArray
     right_events: DoubleArray
-    background_seconds: float  # fully annotated time without any annotated event
+    background_seconds: float  # marked time without any annotated event
     false_positive_seconds: float  # background time covered by a detection
 
 
@@ -55,7 +55,7 @@ def tally(
     classes: Sequence[str],
     annotated: Sequence[Span],
 ) -> Tally:
-    """Count agreement within the fully annotated intervals of a recording."""
+    """Count agreement within the marked intervals of a recording."""
     true, detected = (within(events, annotated, is_closed=True) for events in (true, detected))
     lasting = with_length(true), with_length(detected)
     true_spans, detected_spans = (

@@ -108,8 +108,8 @@ class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):
     # folder names repeat inside several numbered or day folders (mouse1/groom/1.mp4,
     # monday/groom/1.mp4), which are then treated as recordings.
     class_folder: Annotated[Annotated[int, Meta(ge=1, le=5)] | None, Former(None)] = None
-    # Set this if your annotated recordings are fully annotated, so that all remaining time is
-    # background. Otherwise only intervals labelled `nothing` count as background.
+    # Treat each annotated recording as marked from start to end: all time without an event is
+    # background. Otherwise only intervals labelled `nothing` are marked.
     fully_marked: Annotated[bool, Former(False)] = False
     # The `frameRate` of the Label Studio project, whose exports use frame numbers.
     frame_rate: Annotated[float, Meta(gt=0), Former(24.0)] = 24.0

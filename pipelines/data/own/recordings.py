@@ -70,7 +70,7 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
     path: str  # video file, or else track file; relative to the dataset's root or absolute
     group: str  # cross-validation group: an animal, or the recording itself
     events: tuple[Event, ...]
-    # Fully annotated intervals as (start, end); None is the end of the recording.
+    # Marked intervals as (start, end); None is the end of the recording.
     marked: tuple[tuple[float, float | None], ...]
     counts_frames: bool = False  # times are frame numbers instead of seconds
     answers: tuple[Answer, ...] = ()  # yes/no answers from `motion ask`; times are in seconds

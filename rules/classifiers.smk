@@ -98,6 +98,7 @@ rule encode_videos:
     input:
         settings=settings_of(classifiers.encode_videos),
         videos=PROBED,
+        download=download_for(classifiers.encode_videos),
     output:
         out="results/encoders/{encoder}/{dataset}/shard-{shard}.h5",
         skipped="results/encoders/{encoder}/{dataset}/skipped/shard-{shard}.parquet",

@@ -40,6 +40,7 @@ from pipelines.costs.hardware import count_workers
 from pipelines.io.provenance import project_folder, results_version
 from pipelines.plan import classifiers, data, evaluation, events, figures, flow, inference
 from pipelines.plan import (
+    downloads,
     links,
     monitor,
     pretraining,
@@ -79,7 +80,7 @@ with stopping():
     session = SnakemakeRun(workflow, plan, planned, configuration)
 
 settings_of, command_of, files = planned.settings_of, planned.command_of, planned.files
-computed, uncompared = planned.computed, planned.uncompared
+computed, uncompared, download_for = planned.computed, planned.uncompared, planned.download_for
 # Moving a dataset's videos re-runs nothing.
 root = uncompared(Plan.root)
 

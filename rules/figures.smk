@@ -3,6 +3,7 @@ rule draw_motion:
         settings=settings_of(figures.draw_motion),
         videos=files(PROBED, figures.draw_motion),
         weights_or_boxes=files("{people_file}", figures.draw_motion),
+        download=download_for(figures.draw_motion),
     output:
         **figure(
             "motion/{preset}/{dataset}/{video}",

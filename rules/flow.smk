@@ -3,6 +3,7 @@ rule extract_flow:
     input:
         frames=files("results/frames/{frames}/{dataset}/shard-{shard}.h5"),
         videos=files("results/data/{dataset}/{probed}/shard-{shard}.parquet"),
+        download=download_for(flow.extract_flow),
     output:
         out="results/motion/flow/{stage}/{dataset}/shard-{shard}.h5",
     log:
@@ -47,6 +48,7 @@ rule extract_edges:
     input:
         frames=files(FRAMES),
         videos=files("results/data/{dataset}/{probed}/shard-{shard}.parquet"),
+        download=download_for(flow.extract_edges),
     output:
         out="results/motion/edges/{stage}/{dataset}/shard-{shard}.h5",
         skipped="results/motion/edges/{stage}/{dataset}/skipped/shard-{shard}.parquet",

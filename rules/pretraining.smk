@@ -34,12 +34,14 @@ rule pretrain:
         settings=settings_of(pretraining.pretrain),
         command=command_of(pretraining.pretrain),
         torchrun=torchrun,
+        monitor=uncompared(monitor.monitor_files),
     shell:
         "python {params.torchrun} -m pipelines.pretraining.{params.command} {params.settings}"
         " --index {input.index} --frames {input.frames} --flow {input.flow} --edges {input.edges}"
         " --source {input.source} --init-from {input.init_from} --assignments {input.assignments}"
-        " --vectors {input.vectors} --watched-manifest {input.watched_manifest}"
-        " --watched-index {input.watched_index} --watched-frames {input.watched_frames}"
+        " --vectors {input.vectors} --watched-manifest {params.monitor[watched_manifest]}"
+        " --watched-index {params.monitor[watched_index]}"
+        " --watched-frames {params.monitor[watched_frames]}"
         " --image-network {input.image_network} --image-features {input.image_features}"
         " --out {output.out} --history {output.history}"
 
@@ -87,7 +89,28 @@ rule encode_frames:
         " --skipped {output.skipped}"
 
 
+rule fetch_weights:
+    """Download RAFT or a published encoder, so that compute nodes need no internet."""
+    output:
+        out=temp(downloads.FLAG),
+    log:
+        "logs/pretraining/fetch_weights/{published}-{consumer}.log",
+    benchmark:
+        "benchmarks/pretraining/fetch_weights/{published}-{consumer}.tsv"
+    priority: 200
+    localrule: True
+    conda:
+        ENVIRONMENT
+    params:
+        version=results_version("fetch_weights"),
+    shell:
+        "python -m pipelines.pretraining.fetch_weights --name {wildcards.published}"
+        " --out {output.out}"
+
+
 rule import_weights:
+    input:
+        download=download_for(pretraining.import_weights),
     output:
         out="results/pretraining/weights/{stage}/{weights}.pt",
     log:

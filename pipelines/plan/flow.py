@@ -71,16 +71,6 @@ def gpus_for_edges(plan: Plan, stage: str) -> int:
     return int(flow_of_edges(plan.stages[stage].settings["edges"]) in FLOW_NETWORKS)
 
 
-def published_raft(settings: Section) -> set[str]:
-    """Return the variant of RAFT whose published weights a stage loads, if there is one."""
-    methods = {settings.get("flow", {}).get("source"), *settings.get("motion", {}).get("rows", ())}
-    if "edges" in settings:
-        methods.add(flow_of_edges(settings["edges"]))
-    if "raft" in methods and not settings["raft"]["weights"]:
-        return {settings["raft"]["variant"]}
-    return set()
-
-
 def weights_digest(plan: Plan, preset: str, *methods: str) -> str:
     """Return the digest of user-supplied flow weights, or "" if there are none."""
     keys = [FLOW_METHODS[method].weights for method in methods if method in FLOW_NETWORKS]

@@ -1,15 +1,12 @@
 """The inputs of a pretraining's k-NN monitor, which is no part of its content hash.
 
-Snakemake repeats a job whose list of inputs has changed. So each job's monitor is recorded beside
-its outputs, and follows the configuration only until the job has finished.
+Its files are inputs of the job only until that has finished, so they never repeat a training.
 """
 
 import copy
 import json
 from functools import cache
 from pathlib import Path
-
-from snakemake.io import ancient
 
 from pipelines.io.errors import check_one_of
 from pipelines.plan.plan import Plan
@@ -36,28 +33,37 @@ def configured_monitor(plan: Plan, preset: str, recipe: str) -> Section:
     }
 
 
-@cache
 def monitor_inputs(plan: Plan, stage: str, recipe: str, source: str, seed: int) -> Inputs:
-    """Return a job's `watched_manifest`, `watched_index` and `watched_frames`."""
-    folder, made_from = (
-        FOLDER / stage / recipe / source / f"seed{seed}",
-        plan.stages[stage].made_from,
-    )
+    """Return the monitor's files that must be up to date before a job starts."""
+    files = monitor_files(plan, stage, recipe, source, seed)
+    is_finished = _is_finished(FOLDER / stage / recipe / source / f"seed{seed}")
+    return files if plan.datasets.is_main_process and not is_finished else {}
+
+
+@cache
+def monitor_files(plan: Plan, stage: str, recipe: str, source: str, seed: int) -> Inputs:
+    """Return a job's `watched_manifest`, `watched_index` and `watched_frames`.
+
+    They are recorded beside its outputs, since a cluster job knows its hash but not its preset.
+    """
+    folder = FOLDER / stage / recipe / source / f"seed{seed}"
     record, presets = folder / MONITOR_RECORD, sorted(plan.stages.names[stage])
-    inputs = json.loads(record.read_bytes()) if record.exists() else _paths(plan, made_from)
-    is_finished = (folder / "model.pt").exists() or (folder / "history.parquet").exists()
-    is_fixed = is_finished or "watched_dataset" in made_from
-    if presets and plan.datasets.is_main_process and not is_fixed:
-        monitors = (configured_monitor(plan, preset, recipe) for preset in presets)
-        recorded, inputs = inputs, _paths(plan, next(filter(None, monitors), {}))
-        if inputs != recorded and not plan.is_dry:
-            write_if_changed(record, json.dumps(inputs))
-    # A newer file repeats the training only if it is also trained on.
-    trained = tuple(f"results/frames/{made_from['index']}/{name}/" for name in made_from["dataset"])
-    return {
-        name: [path if path.startswith(trained) else ancient(path) for path in paths]
-        for name, paths in inputs.items()
-    }
+    recorded = json.loads(record.read_bytes()) if record.exists() else _paths(plan, {})
+    hashed_monitor = _monitor_of(plan.stages[stage])
+    if not plan.datasets.is_main_process or not (presets or hashed_monitor):
+        return recorded
+    monitors = (configured_monitor(plan, preset, recipe) for preset in presets)
+    monitor: Section = next(filter(None, monitors), {})
+    if hashed_monitor and hashed_monitor != monitor:  # Legacy (0.10): it resumes with no other.
+        monitor = {} if _is_finished(folder) else hashed_monitor
+    files = _paths(plan, monitor)
+    if files != recorded and not plan.is_dry:
+        write_if_changed(record, json.dumps(files))
+    return files
+
+
+def _is_finished(folder: Path) -> bool:
+    return (folder / "model.pt").exists() or (folder / "history.parquet").exists()
 
 
 def _paths(plan: Plan, monitor: Section) -> Inputs:
@@ -93,11 +99,11 @@ def with_legacy_monitor(plan: Plan, stage: Stage, configured: Section, job_folde
 @cache
 def _hashed_monitors(plan: Plan) -> list[Section]:
     stages = map(Stage.read, sorted(FOLDER.glob(f"*/{SETTINGS}")))
-    return [
-        {key: value for key, value in stage.made_from.items() if key.startswith("watched_")}
-        for stage in stages
-        if "watched_dataset" in stage.made_from
-    ]
+    return [*filter(None, map(_monitor_of, stages))]
+
+
+def _monitor_of(stage: Stage) -> Section:
+    return {key: value for key, value in stage.made_from.items() if key.startswith("watched_")}
 
 
 def _with_monitor(stage: Stage, monitor: Section) -> Stage:

@@ -16,6 +16,7 @@ from snakemake.logging import logger
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.system import slashed
+from pipelines.plan.downloads import download_flags
 from pipelines.plan.job import Job, PlanFunction, Snakemake, Wildcards
 from pipelines.plan.own_tables import PAGES, name_pattern
 from pipelines.plan.plan import Plan
@@ -62,6 +63,7 @@ def wildcard_patterns(
             endings.append(start)
     tables += [name_pattern(name, [*tables, *own_tables], targets) for name in own_tables]
     return {
+        "consumer": "[0-9a-f]{12}",
         "stage": "[0-9a-f]{12}",
         "folder": "|".join(folder.removeprefix("results/") for folder in sorted(FOLDERS)),
         "preset": f"(?!weights/|[0-9a-f]{{12}}/){NAME}{TRIAL}",
@@ -165,6 +167,17 @@ class Rules:
             return [pattern.format_map(row) for row in rows]
 
         return paths
+
+    def download_for(self, function: PlanFunction) -> Callable[[Wildcards], list[str]]:
+        """Return an input function that makes a job wait for the published weights it loads."""
+
+        def flags(wildcards: Wildcards) -> list[str]:
+            if not self._workflow.is_main_process:
+                return []
+            rule = self._workflow.get_rule(self.renamed(function.__name__))
+            return download_flags(self.job(rule, frozenset(wildcards.items())))
+
+        return flags
 
     def stage(self, function: PlanFunction | None, wildcards: Wildcards) -> Stage:
         """Return a job's stage. Cluster jobs read the one that the main process has stored."""

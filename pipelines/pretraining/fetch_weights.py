@@ -3,23 +3,24 @@
 from pathlib import Path
 
 from pipelines.flow.raft import published_checkpoint
-from pipelines.io.command import Arguments, run
+from pipelines.io.atomic import write_text
+from pipelines.io.command import Arguments, Output, run
 from pipelines.models.encoder_files import folder_or_name, read_processor
 from pipelines.models.published_encoder import load_encoder
 
 
 class FetchWeights(Arguments):
-    raft_variants: tuple[str, ...] = ()
-    encoders: tuple[str, ...] = ()  # Names on huggingface.co.
+    name: str  # An encoder's OWNER/NAME on huggingface.co, or raft-VARIANT.
+    out: Output  # Empty flag file.
 
 
 def main(args: FetchWeights) -> None:
-    for encoder in args.encoders:
-        if not Path(folder_or_name(encoder)).is_dir():
-            read_processor(encoder)
-            load_encoder(encoder)  # Only transformers knows which files have the weights.
-    for variant in args.raft_variants:
-        published_checkpoint(variant)
+    if "/" not in args.name:
+        published_checkpoint(args.name.removeprefix("raft-"))
+    elif not Path(folder_or_name(args.name)).is_dir():
+        read_processor(args.name)
+        load_encoder(args.name)  # Only transformers knows which files have the weights.
+    write_text(args.out, "")
 
 
 if __name__ == "__main__":

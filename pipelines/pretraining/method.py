@@ -56,11 +56,12 @@ def knn_monitor(args: "PretrainArguments") -> Mapping[str, Measure]:
     Each video is represented by the mean feature of `VALIDATION_CLIPS` evenly spaced clips.
     """
     config, manifest = args.recipe.neighbour_score, args.watched_manifest
-    if config and manifest is None:
-        raise ConfigError(
-            "neighbour_score needs --watched-manifest, --watched-index and --watched-frames"
-        )
-    if manifest is None:
+    if manifest is None or not args.has_monitor_files():
+        if config or manifest:  # The workflow does not make them for a training that it repeats.
+            log.warning(
+                "training without the k-NN monitor, whose files (--watched-*) are missing; to make "
+                "them, stop the run and start it again"
+            )
         return {}
     split = config.split if config else manifest.stem
     source = clip_sources.open_clip_source(args.watched_index, args.watched_frames)
@@ -133,10 +134,14 @@ class PretrainArguments(TrainingArguments, kw_only=True):
 
     is_pretraining = True
 
+    def has_monitor_files(self) -> bool:
+        paths = self.watched_manifest, *self.watched_index, *self.watched_frames
+        return all(path and path.exists() for path in paths)
+
     def inputs(self) -> list[Path]:
         """Leave out the monitor's files, so that a training resumes with another monitor."""
         # Legacy (0.10): a monitor in the recipe is part of the training's identity.
-        if self.recipe.neighbour_score or not self.watched_manifest:
+        if not self.watched_manifest or (self.recipe.neighbour_score and self.has_monitor_files()):
             return super().inputs()
         return replace(self, watched_manifest=None, watched_index=(), watched_frames=()).inputs()
 

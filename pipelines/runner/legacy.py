@@ -184,6 +184,7 @@ class Adoption:
 
     def _has_same_arguments(self, job: Job, record: Section, names: dict[str, str]) -> bool:
         given = set(re.findall(r"{input\.(\w+)", job.rule.shellcmd)) - {"settings"}
+        given |= set(re.findall(r"watched_\w+", job.rule.shellcmd))
         arguments = {name: files for name, files in job.inputs.items() if files and name in given}
         arguments |= job.stage.settings | dict(job.outputs.items())
         if "{params.root" in job.rule.shellcmd and "stored_tracks" not in arguments:

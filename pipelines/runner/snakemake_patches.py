@@ -46,18 +46,21 @@ def replace_shell(rule: Snakemake, run: Callable[[Snakemake, dict[str, Any]], No
     rule.run_func = lambda *args, **kwargs: run(rule, signature.bind(*args, **kwargs).arguments)
 
 
-def ignore_changed_commands(rules: Collection[Snakemake]) -> None:
-    """Turn off the trigger `code` for some rules, so that an upgrade repeats no job.
+def turn_off_trigger(trigger: str, rules: Collection[Snakemake]) -> None:
+    """Turn off the rerun trigger `code` or `input` for some rules.
 
-    Our profiles do the same, but those of an importing workflow and of versions 0.1 and 0.2 don't.
+    Snakemake's --rerun-triggers applies to all rules, and an importing workflow has its own.
     """
     from snakemake import persistence
 
-    _signature(getattr(persistence, "PersistenceBase", None), "code_changed", "job")
-    has_changed = persistence.PersistenceBase.code_changed
-    persistence.PersistenceBase.code_changed = lambda self, job, *args, **kwargs: (
-        () if job.rule in rules else has_changed(self, job, *args, **kwargs)
-    )
+    name = f"{trigger}_changed"
+    _signature(getattr(persistence, "PersistenceBase", None), name, "job")
+    original = getattr(persistence.PersistenceBase, name)
+
+    def changed_outputs(self: Snakemake, job: Snakemake, *args: object, **kwargs: object) -> object:
+        return () if job.rule in rules else original(self, job, *args, **kwargs)
+
+    setattr(persistence.PersistenceBase, name, changed_outputs)
 
 
 def replace_log_handler(

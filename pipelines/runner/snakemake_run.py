@@ -53,7 +53,7 @@ from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
 from pipelines.runner.terminal import Terminal
 from pipelines.runner.time_limits import TimeLimits
-from pipelines.runner.trials import choose_device, fetch_weights, try_stages
+from pipelines.runner.trials import choose_device, try_stages
 
 # The time estimate is printed only for runs of at least this many seconds.
 MIN_FORECAST_SECONDS = 10
@@ -133,7 +133,13 @@ class SnakemakeRun:
         rules = [r for r in self._workflow.rules if r.output and r not in self.earlier_rules]
         for rule in rules:
             patches.replace_shell(rule, partial(run_job, environment=self._environment))
-        patches.ignore_changed_commands({*rules})
+        patches.turn_off_trigger("code", {*rules})
+        # A download or a monitor's file may join or leave the inputs without changing the result.
+        # The hash or the settings file of these jobs covers the list of their other inputs.
+        with_optional_inputs = {
+            rule for rule in rules if rule.input.get("download") or rule.params.get("monitor")
+        }
+        patches.turn_off_trigger("input", with_optional_inputs)
 
     @stopping()
     def execute(
@@ -288,8 +294,6 @@ class SnakemakeRun:
             device_memory.check_fit(device_memory.memory_needs(plan, jobs), budget_gb)
         if is_local and (warning := shared_memory_warning(plan, jobs)):
             logger.warning(warning)
-        if not is_local:
-            fetch_weights(jobs, self._environment)
         self._try_code(jobs, budget_gb)
 
     def _try_code(self, jobs: dict[Job, Demand], budget_gb: float | None) -> None:

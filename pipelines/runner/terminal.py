@@ -47,6 +47,7 @@ _PHRASES = {
     "learn_classifiers": "train and test classifiers",
     "compare_methods": "select the best method",
     "export_model": "export the model",
+    "fetch_weights": "fetch published weights",
     "fetch_image_network": "fetch the image network",
     "extract_student_inputs": "extract the student's inputs",
     "label_with_teacher": "train the student's teacher",

@@ -1,4 +1,4 @@
-"""Before the first job: try the GPU and the user's code and checkpoints, and fetch weights.
+"""Before the first job: try the GPU and the user's code and checkpoints.
 
 These are no rules, since other jobs would go on after a failure. Each has a process of its own,
 which gets a job's environment and can't affect Snakemake.
@@ -10,12 +10,10 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterable, Mapping
-from pathlib import Path
 
 from pipelines.costs.schedule import Demand
 from pipelines.io import gpu_slots
 from pipelines.io.errors import ConfigError
-from pipelines.plan.flow import published_raft
 from pipelines.plan.job import Job
 from pipelines.plan.stage import ADDRESS, Stage, Stages, scratch_file
 from pipelines.runner.installation import check_commands
@@ -106,31 +104,6 @@ def choose_device(
         raise ConfigError(f"{reason}\nNo job has started.")
     log.warning("This run uses the CPU: %s", reason)
     return "cpu"
-
-
-def fetch_weights(jobs: Iterable[Job], environment: Mapping[str, str]) -> None:
-    """Download the weights that jobs take from a library's cache, for nodes without internet.
-
-    A rule would give those jobs a new input, for which Snakemake repeats the finished ones.
-    """
-    raft_variants, encoders = set(), set()
-    for job in jobs:
-        if job.name in ("extract_flow", "extract_edges", "draw_motion"):
-            raft_variants |= published_raft(job.stage.settings)
-        elif job.name in ("encode_videos", "import_weights"):
-            encoder = job.stage.settings.get("encoder")
-            if encoder and not Path(encoder).is_dir():
-                encoders.add(encoder)
-    if not raft_variants and not encoders:
-        return
-    arguments = {"raft_variants": sorted(raft_variants), "encoders": sorted(encoders)}
-    log.info("Fetching the published weights that the jobs need.")
-    try:
-        exit_code, output = _run("pipelines.pretraining.fetch_weights", arguments, environment)
-    except ConfigError as error:  # Only the jobs' conda environment may have PyTorch.
-        exit_code, output = 1, str(error)
-    if exit_code:
-        log.warning("Could not download weights here, so the jobs will try it: %s", output)
 
 
 def _run(command: str, arguments: Section, environment: Mapping[str, str]) -> tuple[int, str]:

@@ -219,7 +219,8 @@ def files_of_rules() -> Iterator[File]:
     # In an empty folder no config.yaml is read. Snakemake's API has no public list of outputs.
     with tempfile.TemporaryDirectory() as folder, chdir(folder), SnakemakeApi() as api:
         workflow = api.workflow(ResourceSettings(cores=1), snakefile=ROOT / "workflow/Snakefile")
-        rules = [rule for rule in workflow._workflow.rules if rule.name != "link_result"]
+        without_artifact = "link_result", "fetch_weights"
+        rules = [rule for rule in workflow._workflow.rules if rule.name not in without_artifact]
     for rule in rules:
         names = {output: f"{rule.name}.{name}" for name, output in rule.output.items()}
         for output in rule.output:

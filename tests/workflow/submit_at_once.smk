@@ -8,7 +8,6 @@ from pathlib import Path
 from snakemake.scheduling.job_scheduler import JobScheduler
 
 from pipelines.io.provenance import project_folder
-from pipelines.runner import trials
 
 os.cpu_count = lambda: int(os.environ["LOGIN_CORES"])
 os.sched_getaffinity = lambda pid: range(os.cpu_count())
@@ -27,13 +26,7 @@ def submit(scheduler):
     os._exit(0)
 
 
-def record_command(command, arguments, environment):
-    Path(f"{command}.json").write_text(json.dumps(arguments))
-    return 0, ""
-
-
 JobScheduler.schedule = submit
-trials._run = record_command
 
 
 include: project_folder() / "workflow/Snakefile"

@@ -42,12 +42,16 @@ def probe(work, checkpoint):
     return pd.read_csv(work.folder / "results/smoke_epochs.csv")["status"].tolist()
 
 
-def test_watching_a_training_changes_nothing(smoke, tmp_path, monkeypatch, capsys):
+def test_watching_a_training_changes_nothing(smoke, tmp_path, make_video, monkeypatch, capsys):
     base = recipe(schedule={"length": 40, "validate_every": 15})
     plain = replace(smoke.copy(tmp_path / "plain"), base=base)
     keeping = base | {"compute": {"kept_checkpoints": 7, "checkpoint_seconds": 0.001}}
     work = replace(smoke.copy(tmp_path / "work"), base=keeping)
-    monitor = recipe(neighbour_score={"dataset": "demo_smoke", "split": "split1"})
+    for seed in range(8):
+        make_video(work.folder / f"clips/class{seed % 2}/{seed}.avi", num_frames=8, seed=seed)
+    monitor = recipe(neighbour_score={"dataset": "mine", "split": "split1"})
+    monitor["datasets"] = {"mine": {"root": "clips"}}
+    shutil.copytree(work.folder / "clips", plain.folder / "clips")
 
     def checkpoints():
         return [*work.folder.glob("results/pretraining/*/*/*/*/checkpoints/step5.pt")]
@@ -69,6 +73,11 @@ def test_watching_a_training_changes_nothing(smoke, tmp_path, monkeypatch, capsy
     assert RESUMED in next(work.folder.glob("logs/*/pretrain/*rgb_contrast*.log")).read_text()
     assert "neighbour_top1" in (work.folder / FOLDER / "history.csv").read_text()
     assert work.plan(MODEL) == plain.plan(MODEL, overlay=merged(keeping, monitor)) == []
+    for frames in [*work.folder.glob("results/frames/*/mine")]:
+        shutil.rmtree(frames)
+    resharded = merged(monitor, {"datasets": {"mine": {"num_shards": 2}}})
+    jobs = work.counts(MODEL, "results/frames/smoke/mine/index.parquet", overlay=resharded)
+    assert (jobs["decode_frames"], "pretrain" in jobs) == (2, False)
 
     monkeypatch.chdir(work.folder)
     clean(remove=True)

@@ -173,7 +173,7 @@ def check_golden(name, rows):
     assert rows == table[name]
 
 
-def test_what_sbatch_receives_for_each_kind_of_job(submit, tmp_path):
+def test_what_sbatch_receives_for_each_kind_of_job(submit):
     tables = ["table5", "modist_table2", "mosi_table1", "idt_table1"]
     files = [f"results/ucf101_{table}.csv" for table in tables]
     files += [EVENTS, "results/demo.html", "results/predictions/smoke/demo_smoke.csv"]
@@ -181,8 +181,6 @@ def test_what_sbatch_receives_for_each_kind_of_job(submit, tmp_path):
     files += ["results/evaluation/ucf101/stc/split1/seed0/retrieval.parquet"]
 
     check_golden("each kind of job", submit(files, {})[0])
-    downloads = json.loads((tmp_path / "work/pipelines.pretraining.fetch_weights.json").read_text())
-    assert downloads == {"raft_variants": ["things"], "encoders": []}
 
 
 @pytest.mark.parametrize(

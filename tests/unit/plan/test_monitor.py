@@ -34,7 +34,7 @@ def test_a_training_with_a_monitor_in_its_hash_keeps_its_folder_and_inputs(plann
     for monitor in MONITOR, None:
         plan, legacy_address = planned(monitor)
         assert legacy_address == stage.address() != address
-        assert all(monitor_inputs(plan, legacy_address, *JOB).values())
+        assert monitor_inputs(plan, legacy_address, *JOB)["watched_frames"]
 
     # Turning the monitor on had restarted the training, and left the first attempt behind.
     abandoned = Path(folder.as_posix().replace(legacy_address, address))
@@ -42,6 +42,7 @@ def test_a_training_with_a_monitor_in_its_hash_keeps_its_folder_and_inputs(plann
     (abandoned / "steps.csv").touch()
     (folder / "model.pt").touch()
     assert planned(None)[1] == planned(MONITOR)[1] == legacy_address
+    assert not monitor_inputs(planned(MONITOR)[0], legacy_address, *JOB)
 
 
 def test_a_monitor_repeats_nothing_beside_results_of_release_0_2(planned):

@@ -91,6 +91,7 @@ def test_training_videos_alone_vote_and_ask_by_the_means_of_their_clips(tiny_dat
         watched_manifest=tiny_dataset.manifest,
         watched_index=tiny_dataset.index,
         watched_frames=tiny_dataset.frames,
+        has_monitor_files=lambda: True,
     )
     score = knn_monitor(arguments)["neighbour_top1"]
 
@@ -107,6 +108,15 @@ def test_it_stands_in_the_history_and_changes_no_weight(train):
     assert history["neighbour_top1"].between(0, 1).all()
     first, second = (load_stored_model(path, "pretrain").state for path in (plain, watched))
     assert all(torch.equal(first[key], second[key]) for key in first)
+
+
+def test_a_repeated_training_does_without_the_monitors_deleted_files(pretrain, tmp_path, caplog):
+    extra = {"watched_manifest": tmp_path / "deleted.parquet"}
+
+    model = pretrain(pretrain_clip_order, {"gap": 1}, "a", extra=extra, neighbour_score=WATCHED)
+
+    assert "neighbour_top1" not in read_history(model.with_name("history.parquet"))
+    assert "k-NN" in caplog.text
 
 
 def literal_top1(features, labels, queries, truth, count, temperature):

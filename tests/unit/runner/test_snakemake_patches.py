@@ -18,7 +18,7 @@ WITHOUT_PLUGINS = SimpleNamespace(output_settings=SimpleNamespace(log_handler_se
         lambda: patches.wrap_execute(SimpleNamespace(), print),
         lambda: patches.wrap_execute(SimpleNamespace(execute=lambda plugin: None), print),
         lambda: patches.replace_shell(SimpleNamespace(run_func=lambda job: None), print),
-        lambda: patches.ignore_changed_commands(()),
+        lambda: patches.turn_off_trigger("code", ()),
         lambda: patches.replace_log_handler(WITHOUT_PLUGINS, lambda _: logging.NullHandler()),
     ],
 )

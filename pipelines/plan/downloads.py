@@ -1,0 +1,40 @@
+"""Which jobs wait for the rule `fetch_weights`, which fills a library's cache.
+
+Its output is a temporary flag file. Snakemake repeats every job whose input is made again, so a
+flag belongs to one job, or to the unfinished shards of one dataset.
+"""
+
+import re
+from pathlib import Path
+
+from snakemake.io import ancient
+
+from pipelines.io.atomic import digest_of
+from pipelines.models.hub import NAME_PATTERN
+from pipelines.plan.flow import flow_of_edges
+from pipelines.plan.job import Job
+from pipelines.settings.sections import Section, canonical
+
+FLAG = "scratch/downloads/{published}/{consumer}.done"
+
+
+def download_flags(job: Job) -> list[str]:
+    """Return the flag that a job waits for, if any."""
+    published = _published_weights(job.stage.settings)
+    if not published or ("shard" in job.wildcards and Path(job.outputs[0]).exists()):
+        return []
+    consumer = digest_of(canonical({**job.wildcards, "shard": ""}).encode())[:12]
+    return [ancient(FLAG.format(published=published, consumer=consumer))]
+
+
+def _published_weights(settings: Section) -> str:
+    """Return an encoder's name on huggingface.co, `raft-VARIANT`, or "" if a job needs neither."""
+    if encoder := settings.get("encoder"):
+        is_on_hub = re.fullmatch(NAME_PATTERN, encoder) and not Path(encoder).is_dir()
+        return str(encoder) if is_on_hub else ""
+    methods = {settings.get("flow", {}).get("source"), *settings.get("motion", {}).get("rows", ())}
+    if "edges" in settings:
+        methods.add(flow_of_edges(settings["edges"]))
+    if "raft" in methods and not settings["raft"]["weights"]:
+        return f"raft-{settings['raft']['variant']}"
+    return ""

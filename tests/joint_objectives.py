@@ -39,6 +39,7 @@ from pipelines.training.engine import CheckpointFolder, Run, train
 from pipelines.training.optimizer import build_optimizer, in_steps
 from pipelines.training.tasks import Batch
 from pipelines.training.trainer import Training
+from tests.commands import run_command
 from tests.tiny_dataset import CLIPS, RECIPE, TEST, TRAIN, image_teacher_files
 
 CPU = torch.device("cpu")
@@ -178,10 +179,37 @@ def _context(recipe: AnyRecipe, folder: Path, device: torch.device) -> Context:
     )
 
 
+def pretrain_with_and_without_watching(folder: Path) -> None:
+    """Run MoDist's command with batch norm, to the subfolders `plain` and `watched`."""
+    stores = {"index": [folder / "index.parquet"], "frames": [folder / "frames.h5"]}
+    monitor = {f"watched_{name}": paths for name, paths in stores.items()}
+    for name, num_kept, options in [
+        ("plain", "0", {}),
+        ("watched", "3", {**monitor, "watched_manifest": folder / "manifest.parquet"}),
+    ]:
+        with (
+            patch.dict("os.environ", PIPELINE_KEPT_CHECKPOINTS=num_kept),
+            patch("pipelines.training.distributed.leave"),
+        ):
+            run_command(
+                pretrain_modist,
+                **stores,
+                **options,
+                source=folder / "source.parquet",
+                backbone="r2plus1d-tiny",
+                recipe=_recipe("modist", CONTRAST, {"batch_size": 4}),
+                seed=0,
+                state=folder / name / "state",
+                out=folder / name / "model.pt",
+                history=folder / name / "history.parquet",
+            )
+
+
 def everything(folder: Path) -> None:
     """All objectives, one after the other, by one start."""
     join()
     results = {name: found_by(name, folder) for name in OBJECTIVES}
+    pretrain_with_and_without_watching(folder)
     own = folder / f"rank{rank()}.pt"
     leave()
     names = [task.read_text() for task in Path("/proc/self/task").glob("*/comm")]

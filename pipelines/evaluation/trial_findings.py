@@ -30,8 +30,8 @@ CLASSIFIER_NAMES = ("fc", "head", "classifier")
 _BY_NAME = re.compile(r"backbone\.(named_(?:parameters|modules|children)|load_state_dict)\(")
 
 
-def warn_of_normalisation(checkpoint: Path, clips: ClipConfig) -> None:
-    """Warn if a job's `clips` are normalised unlike those that a `model.pt` was trained on."""
+def warn_of_other_clips(checkpoint: Path, clips: ClipConfig) -> None:
+    """Warn if a job's `clips` differ from those that a `model.pt` was trained on."""
     try:
         trained = load_stored_model(checkpoint, "pretrain").training_clips()
     except (ContractError, msgspec.ValidationError):  # Such as a plain state dict.
@@ -41,6 +41,16 @@ def warn_of_normalisation(checkpoint: Path, clips: ClipConfig) -> None:
             f"{checkpoint} was trained with clips.rgb_mean {[*trained.rgb_mean]} and clips.rgb_std "
             f"{[*trained.rgb_std]}, but gets {[*clips.rgb_mean]} and {[*clips.rgb_std]} here, "
             "which can lower its scores. Set these keys to the training's values"
+        )
+    differences = [
+        f"{key} {getattr(clips, key)} instead of {getattr(trained, key)}"
+        for key in ("num_frames", "stride", "sampling", "crop_px")
+        if trained and getattr(trained, key) != getattr(clips, key)
+    ]
+    if differences:
+        log.warning(
+            f"{checkpoint} gets other clips than in its training: {', '.join(differences)}. "
+            "Unless your protocol or recipe intends that, use the training's preset or `clips`"
         )
 
 

@@ -67,7 +67,7 @@ def main(args: TryStages) -> None:
     for trial in args.trials:
         if trial.checkpoint:
             clips = msgspec.convert(trial.settings["clips"], ClipConfig)
-            findings.warn_of_normalisation(Path(trial.checkpoint), clips)
+            findings.warn_of_other_clips(Path(trial.checkpoint), clips)
             continue
         files = {file for code in trial.code.values() for file in code.files}
         with code_loading.allowing(trial.code):

@@ -51,6 +51,7 @@ class ModelMeta(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     classes: tuple[str, ...] = ()  # Class name of each output; empty if the outputs are clusters.
     # Free-form strings. Training records step, num_videos, best_validation_score and, if it split
     # its batches, num_micro_batches; imported weights have layout, file_sha256 and skipped (keys).
+    # A kept checkpoint also has checkpoint, such as epoch100.
     notes: dict[str, str] = {}
 
 

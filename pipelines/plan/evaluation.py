@@ -82,7 +82,7 @@ def finetune(plan: Plan, target: str, method: str, split: str, seed: int) -> Sta
     settings |= plan.sections(preset, "evaluation.labels") | {"split": split, "seed": seed}
     made_from |= label_version(plan.labels(preset), settings["validation"]["fraction"])
     stage = Stage(settings, init_from=initial_model(plan, target, method, split, seed), **made_from)
-    return network_stage(plan, preset, stage)
+    return network_stage(plan, preset, stage, CLIPS)
 
 
 @addressed(FOLDER)
@@ -98,7 +98,7 @@ def test_model(plan: Plan, target: str, method: str, split: str, seed: int, role
         model=tested_model(plan, target, method, split, seed),
         **_stores(plan, target, "flow" if method == "motion_teacher" else "rgb", clips=clips),
     )
-    return network_stage(plan, plan.preset(target), stage)
+    return network_stage(plan, plan.preset(target), stage, clips)
 
 
 def _from_initial(plan: Plan, target: str, method: str, split: str, seed: int, *more: str) -> Stage:
@@ -107,7 +107,7 @@ def _from_initial(plan: Plan, target: str, method: str, split: str, seed: int, *
     settings["backbone"] = plan.setting(plan.preset(target), "backbones.appearance")
     init_from = initial_model(plan, target, method, split, seed)
     stage = Stage(settings, init_from=init_from, **_stores(plan, target, "rgb"))
-    return network_stage(plan, plan.preset(target), stage)
+    return network_stage(plan, plan.preset(target), stage, CLIPS)
 
 
 @addressed(FOLDER)
@@ -143,4 +143,4 @@ def detect_actions(plan: Plan, target: str, method: str, split: str, seed: int) 
     del settings["recipe"]
     boxes = "" if settings["boxes"] == "annotated" else settings["boxes"]
     stage = Stage(settings, detector=detector, detected_boxes=boxes, **_stores(plan, target, "rgb"))
-    return network_stage(plan, preset, stage)
+    return network_stage(plan, preset, stage, CLIPS)

@@ -8,12 +8,14 @@ from pipelines.plan.datasets import blaming
 from pipelines.plan.evaluation import CLIPS, retrieve
 from pipelines.plan.finished_tables import frozen_initial_model, with_finished
 from pipelines.plan.flow import clip_stores, flow_of_edges, weights_digest
+from pipelines.plan.kept_checkpoints import inherited_normalisation
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained, recipe_of
 from pipelines.plan.runs import check_target, declared, runs, unavailable
 from pipelines.plan.stage import Stage
 from pipelines.plan.table_rows import definition, find_row, row_config, row_target
 from pipelines.settings.methods import ROWS_WITHOUT_NETWORK
+from pipelines.settings.sections import Section, as_given
 
 
 def draw_motion(plan: Plan, preset: str, dataset: str, video: str) -> Stage:
@@ -48,10 +50,12 @@ def draw_clusters(
 ) -> Stage:
     frozen = frozen_initial_model(plan, preset, recipe, source, seed)
     preset, method = _recipe(plan, preset, recipe)
-    settings = {"num_clusters": int(num_clusters), "seed": seed}
+    model = frozen or pretrained(plan, preset, method, source, seed)
+    clips = _clips_for(plan, preset, CLIPS, model)
+    settings = {"clips": as_given(clips), "num_clusters": int(num_clusters), "seed": seed}
     return Stage(
-        plan.sections(preset, CLIPS) | settings | {"title": f"{recipe}, pretrained on {source}"},
-        model=frozen or pretrained(plan, preset, method, source, seed),
+        settings | {"title": f"{recipe}, pretrained on {source}"},
+        model=model,
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb"], CLIPS),
     )
 
@@ -87,18 +91,23 @@ def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str)
         shown.append(with_finished(plan, run, (f"{target}_{protocol}", name)))
         presets.append(plan.preset(variant))
     preset = presets[0]
-    if plan.setting(preset, CLIPS) != plan.setting(presets[1], CLIPS):
+    clips = _clips_for(plan, preset, CLIPS, shown[0].model)
+    if clips != _clips_for(plan, presets[1], CLIPS, shown[1].model):
         raise ConfigError(
             f"{protocol}: expected rows with the same {CLIPS}, but those of {row} and {other} "
             "differ; choose other rows"
         )
     title = f"{target}, {protocol}: where networks see what they predict"
     return Stage(
-        plan.sections(preset, CLIPS) | {"names": [row, other], "title": title},
+        {"clips": as_given(clips), "names": [row, other], "title": title},
         models=[run.model for run in shown],
         predictions=[run.predictions for run in shown],
         **clip_stores(plan, preset, plan.dataset(target), ["rgb"], CLIPS),
     )
+
+
+def _clips_for(plan: Plan, preset: str, path: str, model: str) -> Section:
+    return {**plan.setting(preset, path), **inherited_normalisation(plan, preset, path, model)}
 
 
 def _check_classifies(plan: Plan, result: str, name: str) -> None:
@@ -118,10 +127,12 @@ def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -
     if method not in of_mosi:
         raise ConfigError(f"{recipe} is not a MoSI recipe; choices: {', '.join(of_mosi)}")
     motion = f"pretraining.{method}.options.motion"
+    model = frozen or pretrained(plan, preset, method, source, seed)
     return Stage(
-        plan.sections(preset, "clips", f"{motion}.granularity", f"{motion}.axes")
+        plan.sections(preset, f"{motion}.granularity", f"{motion}.axes")
+        | {"clips": as_given(_clips_for(plan, preset, "clips", model))}
         | {"title": f"{recipe}, pretrained on {source}, not fine-tuned"},
-        model=frozen or pretrained(plan, preset, method, source, seed),
+        model=model,
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb", "flow"], "clips"),
     )
 

@@ -1,11 +1,12 @@
-"""Where a job that runs a network departs from its preset: its stride, and unread settings."""
+"""Where a job that runs a network departs from its preset: its weights, and unread settings."""
 
 import functools
 from pathlib import Path
 
 from pipelines.io.provenance import project_folder
+from pipelines.plan.kept_checkpoints import NORMALISATION, inherited_normalisation, stage_of
 from pipelines.plan.plan import Plan
-from pipelines.plan.stage import ADDRESS, FORMER_NAMES, Stage
+from pipelines.plan.stage import FORMER_NAMES, Stage
 from pipelines.settings.checks import as_plain, converted
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.config_file import read_config_file
@@ -18,17 +19,25 @@ R50_BY_LAYOUT = {"slowfast": "slow-r50", "modist": "modist-r50"}
 
 
 def backbone_from(plan: Plan, backbone: str, initial_model: str) -> str:
-    """Return a preset's backbone with the stride of the weights that it starts from, if any."""
-    if initial_model and backbone in R50_BY_LAYOUT.values():
-        return str(plan.stages[ADDRESS.findall(initial_model)[0]].settings["backbone"])
+    """Return a preset's backbone, unless the weights that it starts from decide it."""
+    initial = stage_of(plan, initial_model)
+    if backbone in R50_BY_LAYOUT.values() or NORMALISATION in initial.made_from:
+        return str(initial.settings.get("backbone", backbone))
     return backbone
 
 
-def network_stage(plan: Plan, preset: str, stage: Stage) -> Stage:
-    """Complete the stage of a job that trains or applies a network."""
-    settings = stage.settings
-    if initial_model := stage.made_from.get("init_from"):
+def network_stage(plan: Plan, preset: str, stage: Stage, clips: str = "clips") -> Stage:
+    """Complete the stage of a job that trains or applies a network; `clips` is a dotted path."""
+    settings, made_from = stage.settings, stage.made_from
+    if initial_model := made_from.get("init_from"):
         settings["backbone"] = backbone_from(plan, settings["backbone"], initial_model)
+    # In a training, `network` is the teacher.
+    keys = ["init_from"] if "backbone" in settings else ["model", "detector", "network"]
+    model = next(filter(None, map(made_from.get, keys)), "")
+    if normalisation := inherited_normalisation(plan, preset, clips, model):
+        made_from[NORMALISATION] = normalisation
+        section = settings if "clips" in settings else settings["recipe"]
+        section["clips"] = section["clips"] | normalisation
     if not _has_unhashed_results(plan):
         stage.unread = {
             path: value

@@ -8,6 +8,7 @@ from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.models.encoder_files import check_name, local_digests
 from pipelines.plan.flow import clip_stores
+from pipelines.plan.kept_checkpoints import adopt_checkpoint
 from pipelines.plan.monitor import configured_monitor, with_legacy_monitor
 from pipelines.plan.networks import R50_BY_LAYOUT, network_stage
 from pipelines.plan.plan import Plan, file_digest
@@ -41,7 +42,7 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
         settings["recipe"]["options"] = values["options"]
         made_from["content"] = digest_of(canonical(values["options"]).encode())
     command = "pretrain_own" if "code" in values else f"pretrain_{values['objective']}"
-    stage = network_stage(plan, preset, Stage(settings, command, **made_from))
+    stage = network_stage(plan, preset, Stage(settings, command, **made_from), f"{place}.clips")
     return with_legacy_monitor(plan, stage, monitor, f"{recipe}/{source}/seed{seed}")
 
 
@@ -106,7 +107,10 @@ def import_weights(plan: Plan, preset: str, weights: str) -> Stage:
         raise ConfigError(
             f"{place}.{weights}.path: {path}: no such file; put the published file there"
         )
-    return Stage(settings | {"weights": path}, content=file_digest(path))
+    stage = Stage(settings | {"weights": path}, content=file_digest(path))
+    if layout == "ours":
+        adopt_checkpoint(plan, preset, stage)
+    return stage
 
 
 def pretrained(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> str:

@@ -73,7 +73,7 @@ def self_train(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
         # The clip order loss is off, so its settings must not be hashed.
         del settings["recipe"]["class_weight"], settings["recipe"]["clip_gap"]
     stage = Stage(settings | {"seed": seed}, **made_from)
-    return network_stage(plan, preset, stage)
+    return network_stage(plan, preset, stage, f"{recipe}.clips")
 
 
 @addressed("results/training/distillation")

@@ -128,6 +128,7 @@ class OptimizerConfig(Config):
 EPOCHS_OF_DROPS = (40, 60, 80)
 # The default of compute.kept_checkpoints, and their folder beside model.pt.
 NUM_KEPT_CHECKPOINTS, KEPT_FOLDER = 5, "checkpoints"
+KEPT_NOTE = "checkpoint"  # The key in a model's notes that marks such a file.
 
 
 class ScheduleConfig(Config):

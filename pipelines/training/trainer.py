@@ -30,7 +30,7 @@ from pipelines.models.memory import budget_gb
 from pipelines.models.recomputation import recompute_activations
 from pipelines.models.weights import ModelMeta, save_model
 from pipelines.settings.clips import ClipConfig
-from pipelines.settings.training import KEPT_FOLDER, RecipeConfig, ValidationConfig
+from pipelines.settings.training import KEPT_FOLDER, KEPT_NOTE, RecipeConfig, ValidationConfig
 from pipelines.training import clip_sources, distributed
 from pipelines.training.batch_figure import draw_next_batch
 from pipelines.training.engine import (
@@ -130,7 +130,8 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
     def report_step(curves: LiveCurves, step: int, values: Mapping[str, float]) -> None:
         curves.add_step(step, values)
         if path := kept_paths.get(step):
-            _save(path, task.model.state_dict(), step, args, training, identity, _split_note(run))
+            notes = {KEPT_NOTE: path.stem} | _split_note(run)
+            _save(path, task.model.state_dict(), step, args, training, identity, notes)
             log.info("kept the network as %s", path)
 
     with LiveCurves(args.history.parent, has_tensorboard) if is_first else nullcontext() as curves:

@@ -73,3 +73,12 @@ def test_the_compared_buffers_change_in_training(joint, objective, name):
 def test_nothing_of_the_group_is_left_when_python_ends(joint):
     # A thread of gloo that wants to free a tensor then aborts the process.
     assert [result["threads"] for result in joint] == [[], []]
+
+
+@pytest.mark.distributed
+def test_checkpoints_and_a_monitor_change_no_byte_of_the_model(joint, tiny_dataset):
+    plain, watched = tiny_dataset.folder / "plain", tiny_dataset.folder / "watched"
+
+    assert (watched / "model.pt").read_bytes() == (plain / "model.pt").read_bytes()
+    assert len([*watched.glob("checkpoints/*.pt")]) == 3
+    assert "neighbour_top1" in (watched / "history.csv").read_text()

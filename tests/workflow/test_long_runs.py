@@ -15,6 +15,7 @@ import yaml
 
 from pipelines.inference.export_backbone import export_backbone
 from pipelines.io.progress import RESUMED
+from pipelines.plan.kept_checkpoints import NORMALISATION
 from pipelines.runner.clean import clean
 from pipelines.settings.sections import merged
 from tests.workflow.test_interruption import wait_until
@@ -39,6 +40,8 @@ def probe(work, checkpoint):
     (work.folder / "tables/epochs.yaml").write_text(table)
     (work.folder / "checkpoints/epoch100.pt").symlink_to(checkpoint)
     work.make("results/smoke_epochs.csv")
+    (imported,) = work.folder.glob("results/pretraining/weights/*/settings.json")
+    assert NORMALISATION in json.loads(imported.read_bytes())["made_from"]
     return pd.read_csv(work.folder / "results/smoke_epochs.csv")["status"].tolist()
 
 

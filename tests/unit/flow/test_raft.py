@@ -9,7 +9,9 @@ from torch import nn
 
 from pipelines.flow.raft import RaftFlow, RaftNetwork, build_raft, load_weights
 from pipelines.io.errors import ConfigError
+from pipelines.pretraining import fetch_weights
 from pipelines.settings.motion import RaftParameters
+from tests.commands import run_command
 
 CPU = torch.device("cpu")
 
@@ -226,6 +228,8 @@ def test_a_download_is_kept_and_used_again(tmp_path, monkeypatch, small, saved):
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path))
     monkeypatch.setattr(torch.hub, "download_url_to_file", download)
 
+    run_command(fetch_weights, name="raft-small", out=tmp_path / "flag")
+    assert downloads
     records = [load_weights(small, "small", None) for _ in range(2)]
 
     assert len(downloads) == 1

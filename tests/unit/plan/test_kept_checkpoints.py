@@ -6,11 +6,14 @@ from types import SimpleNamespace
 import pytest
 
 from pipelines.evaluation import try_stages
+from pipelines.io.errors import ConfigError
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import ModelMeta, save_model
+from pipelines.plan import evaluation
 from pipelines.plan.links import link_all
 from pipelines.plan.pretraining import pretrain
 from pipelines.runner import trials
+from pipelines.settings.training import KEPT_NOTE
 from tests.commands import run_command
 
 JOB = "mosi", "demo_smoke.split1", 0
@@ -30,9 +33,10 @@ def test_no_folder_mixes_the_checkpoints_of_two_trainings(make_plan):
 
 
 @pytest.mark.parametrize(
-    ("edit", "num_warnings"), [({"stride": 3}, 0), ({"rgb_std": [2, 2, 2]}, 1), (None, 0)]
+    ("edit", "num_warnings"),
+    [({"flow_scale_px": 3}, 0), ({"stride": 3}, 1), ({"rgb_std": [2, 2, 2]}, 1), (None, 0)],
 )
-def test_a_checkpoint_with_another_normalisation_gets_a_warning(
+def test_a_checkpoint_with_other_clips_gets_a_warning(
     make_plan, monkeypatch, caplog, edit, num_warnings
 ):
     """`edit` is that of the checkpoint's clips; with None, it records no clips."""
@@ -40,7 +44,11 @@ def test_a_checkpoint_with_another_normalisation_gets_a_warning(
     preset = {"weights": weights, "pretraining": {"mosi": {"init_from": "kept"}}}
     plan = make_plan(presets={"smoke": preset})
     backbone = plan.setting("smoke", "backbones.appearance")
-    config = {"recipe": {"clips": plan.setting("smoke", "clips") | edit}} if edit else {}
+    config = (
+        {"recipe": {"clips": plan.setting("smoke", "pretraining.mosi.clips") | edit}}
+        if edit
+        else {}
+    )
     state = build_classifier(backbone, 3, 0, 0.0, seed=0).state_dict()
     stamp = {"config": json.dumps(config)}
     save_model(Path("epoch1.pt"), ModelMeta(backbone, "rgb", 0), state, stamp)
@@ -54,4 +62,44 @@ def test_a_checkpoint_with_another_normalisation_gets_a_warning(
     trials.try_stages(plan.stages, [job], plan.settings.compute, {}, False, False)
 
     warnings = [text for _, level, text in caplog.record_tuples if level == logging.WARNING]
-    assert sum("rgb_std" in text for text in warnings) == num_warnings
+    assert sum("epoch1.pt" in text for text in warnings) == num_warnings
+
+
+@pytest.fixture
+def networks(make_plan):
+    """Return the backbones and the values of `rgb_std` of the jobs behind a method's test."""
+
+    def planned(method, backbone, note=KEPT_NOTE, **edits):
+        config = {"backbone": backbone, "clips": {"rgb_mean": [0, 0, 0], "rgb_std": [7, 7, 7]}}
+        meta = ModelMeta(backbone, "rgb", 0, notes={note: "epoch1"})
+        save_model(Path("epoch1.pt"), meta, {}, {"config": json.dumps(config)})
+        edits["weights"] = {"kept": {"path": "epoch1.pt", "layout": "ours"}}
+        edits["pretraining"] = {"mosi": {"init_from": "kept"}}
+        plan = make_plan(presets={"smoke": edits})
+        evaluation.test_model(plan, "smoke", method, "split1", 0, "test")
+        jobs = [stage.settings.get("recipe", {}) | stage.settings for stage in plan.stages.values()]
+        backbones = {job["backbone"] for job in jobs if "backbone" in job}
+        return backbones, {job["clips"]["rgb_std"][0] for job in jobs if "clips" in job}
+
+    return planned
+
+
+@pytest.mark.parametrize("method", ["kept", "mosi"])
+def test_a_kept_checkpoint_brings_its_backbone_and_normalisation(networks, method):
+    assert networks(method, "r3d-18") == ({"r3d-18"}, {7})
+    assert networks(method, "r3d-18", clips={"rgb_std": [2, 2, 2]}) == ({"r3d-18"}, {2})
+
+
+def test_other_files_and_rows_keep_the_presets_settings(networks):
+    backbones, deviations = networks("random", "r3d-18")
+
+    assert not {"r3d-18", 7} & (backbones | deviations)
+    assert networks("kept", "r3d-18", note="step") == (backbones, deviations)
+
+
+@pytest.mark.parametrize(
+    ("backbone", "edits"), [("net.py:build", {}), ("s3d", {"backbones": {"appearance": "r3d-18"}})]
+)
+def test_a_checkpoint_neither_chooses_code_nor_overrides_the_user(networks, backbone, edits):
+    with pytest.raises(ConfigError, match=backbone):
+        networks("kept", backbone, **edits)

@@ -12,7 +12,8 @@ from pipelines.models.heads import build_classifier
 from pipelines.models.weights import load_stored_model
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
-from pipelines.training import trainer
+from pipelines.training import engine, trainer
+from pipelines.training.diagnostics import Diagnostics
 from pipelines.training.history_store import read_history
 from pipelines.training.monitors import NonFiniteError
 from pipelines.training.tasks import Classification, Task
@@ -135,7 +136,9 @@ def test_the_live_curves_equal_the_history(publish, tmp_path):
     assert pd.read_csv(tmp_path / "out/steps.csv")["loss"].tolist() == [5, 4.5, 4, 3.5, 3, 2.5]
 
 
-def test_diagnostics_are_live_but_not_in_the_history(publish, tmp_path, caplog):
+def test_diagnostics_are_live_but_not_in_the_history(publish, tmp_path, caplog, monkeypatch):
+    monkeypatch.setattr(engine, "Diagnostics", lambda device: Diagnostics(torch.device("cuda")))
+    monkeypatch.setattr(torch.cuda, "max_memory_allocated", lambda device: 2.5e9)
     caplog.set_level("INFO")
     publish(factor=-3.0, recipe=msgspec.structs.replace(RECIPE, clip_grad_norm=1.0))
 
@@ -145,7 +148,9 @@ def test_diagnostics_are_live_but_not_in_the_history(publish, tmp_path, caplog):
     )
     assert steps["grad_norm"].tolist() == [3] * 6
     assert steps["data_wait"].between(0, 1).all()
+    assert steps["gpu_peak_gb"].tolist() == [2.5] * 6
     assert "grad_norm 3" in caplog.text
+    assert "gpu_peak_gb 2.5" in caplog.text
     assert {*steps} & {*history} == {"step", "loss", "learning_rate"}
 
 

@@ -1,0 +1,83 @@
+"""A kept checkpoint in `weights` gives its backbone and normalisation to the jobs that use it.
+
+Other files don't, not even a `model.pt`: release 0.10 ran them with the preset's values.
+"""
+
+import json
+import pickletools
+import zipfile
+from contextlib import suppress
+from itertools import pairwise
+
+from pipelines.io.code_files import is_reference
+from pipelines.io.errors import ConfigError
+from pipelines.plan.plan import Plan
+from pipelines.plan.stage import ADDRESS, Stage
+from pipelines.settings.row_settings import RowSettings
+from pipelines.settings.sections import Section
+from pipelines.settings.training import KEPT_NOTE
+from pipelines.settings.values import ENCODER_PREFIX
+
+# Entry of `made_from` in each stage whose network derives from a kept checkpoint.
+NORMALISATION = "normalisation"
+
+
+def adopt_checkpoint(plan: Plan, preset: str, stage: Stage) -> None:
+    """Complete the stage of `import_weights`, if its file is a kept checkpoint."""
+    path, configured = stage.settings["weights"], stage.settings["backbone"]
+    if not (training := _training_settings(path)):
+        return
+    backbone = training["backbone"]
+    # A user's code may have moved, so the trial before the first job compares its weights.
+    if backbone != configured and not (is_reference(backbone) and is_reference(configured)):
+        # A file must not choose code to run or a model to download.
+        is_built_in = not is_reference(backbone) and not backbone.startswith(ENCODER_PREFIX)
+        if not is_built_in or _is_explicit(plan, preset, "backbones.appearance"):
+            raise ConfigError(
+                f"{path}: expected a {configured}, found a {backbone}; set backbones.appearance "
+                f"to {backbone}"
+            )
+        stage.settings["backbone"] = backbone
+    clips = training.get("clips") or training["recipe"]["clips"]
+    stage.made_from[NORMALISATION] = {key: tuple(clips[key]) for key in ("rgb_mean", "rgb_std")}
+
+
+def inherited_normalisation(plan: Plan, preset: str, clips: str, model: str) -> Section:
+    """Return `rgb_mean` and `rgb_std` for a model that derives from a kept checkpoint, or {}.
+
+    `clips` is the dotted path of the job's clips, and `model` a path or a content hash.
+    """
+    normalisation = dict(stage_of(plan, model).made_from.get(NORMALISATION, {}))
+    for key in normalisation:
+        if _is_explicit(plan, preset, f"{clips}.{key}"):
+            normalisation[key] = plan.setting(preset, f"{clips}.{key}")
+    return normalisation
+
+
+def stage_of(plan: Plan, model: str) -> Stage:
+    """Return the stage that makes a model; an empty one if there is none."""
+    for address in ADDRESS.findall(model):
+        with suppress(ConfigError):  # A frozen table may name a deleted folder.
+            return plan.stages[address]
+    return Stage({})
+
+
+def _is_explicit(plan: Plan, preset: str, path: str) -> bool:
+    """Return whether the user or a table's row has set a value."""
+    presets = plan.settings.presets
+    origin = RowSettings(presets, presets.variant_of(preset), "", "").origin(path)
+    return origin.is_edit or origin.kind == "row"
+
+
+def _training_settings(path: str) -> Section:
+    """Return the settings that a kept checkpoint records; {} for any other file.
+
+    Planning must not import torch, so this lists the strings of a `ModelFile` without loading it.
+    """
+    with suppress(zipfile.BadZipFile, KeyError, TypeError, ValueError):
+        with zipfile.ZipFile(path) as archive:
+            operations = pickletools.genops(archive.read("archive/data.pkl"))
+        fields = dict(pairwise(text for _, text, _ in operations if isinstance(text, str)))
+        if KEPT_NOTE in json.loads(fields["meta"])["notes"]:
+            return dict(json.loads(json.loads(fields["stamp"])["config"]))
+    return {}

@@ -1,25 +1,23 @@
 """RAFT's download is a local job that repeats no finished one."""
 
-from dataclasses import replace
-
 import pytest
 
 pytestmark = pytest.mark.slow
 
 
-def test_only_unfinished_shards_wait_for_a_download(smoke, tmp_path):
-    raft = {"presets": {"smoke": {"motion": {"flow": {"source": "raft"}}}}}
-    work = replace(smoke.copy(tmp_path / "work"), base=smoke.base | raft)
-    frames = sorted(work.folder.glob("results/frames/smoke/demo_smoke/shard-*.h5"))
-    shard = f"results/motion/flow/smoke/demo_smoke/{frames[0].name}"
+def test_only_unfinished_shards_wait_for_a_download(workspace):
+    work = workspace(
+        presets={"smoke": {"motion": {"flow": {"source": "raft"}}}},
+        datasets={"demo": {"num_shards": 1}},
+    )
+    shard = "results/motion/flow/smoke/demo_smoke/shard-0000-of-0002.h5"
     other_dataset = "results/motion/flow/smoke/demo/shard-0000-of-0001.h5"
 
-    plan = work.snakemake(shard, "-n").stdout
-    assert plan.index("localrule fetch_weights") < plan.index("rule extract_flow")
+    commands = dict(work.arguments_of_jobs(shard))
+    assert commands["pipelines.pretraining.fetch_weights"]["name"] == ["raft-things"]
 
-    (flow,) = dict(work.arguments_of_jobs(shard))["pipelines.flow.extract_flow"]["out"]
+    (flow,) = commands["pipelines.flow.extract_flow"]["out"]
     (work.folder / flow).parent.mkdir(parents=True)
     (work.folder / flow).touch()
-    overlay = {"datasets": {"demo": {"num_shards": 1}}}
-    jobs = work.counts(shard, other_dataset, overlay=overlay)
+    jobs = work.counts(shard, other_dataset)
     assert (jobs["fetch_weights"], jobs["extract_flow"]) == (1, 1)

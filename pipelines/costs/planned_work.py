@@ -55,7 +55,7 @@ def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
     """Group the jobs that do the same work. A job can be in one group per kind of work."""
     groups: dict[tuple[str, Work | None, tuple[Videos, ...], bool], list[Job]] = {}
     for job in jobs:
-        if job.name not in MANIFEST_RULES:
+        if job.name not in (*MANIFEST_RULES, "fetch_weights"):
             work = _work(plan, job.name, job.stage) if job.name in WORK else None
             videos = _videos(plan, job.name, job.wildcards) if work else ()
             groups.setdefault((job.name, work, videos, True), []).append(job)

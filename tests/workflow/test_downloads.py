@@ -1,15 +1,20 @@
 """RAFT's download is a local job that repeats no finished one."""
 
+from dataclasses import replace
+
 import pytest
+
+from pipelines.settings.sections import merged
 
 pytestmark = pytest.mark.slow
 
 
-def test_only_unfinished_shards_wait_for_a_download(workspace):
-    work = workspace(
-        presets={"smoke": {"motion": {"flow": {"source": "raft"}}}},
-        datasets={"demo": {"num_shards": 1}},
-    )
+def test_only_unfinished_shards_wait_for_a_download(smoke, tmp_path):
+    config = {
+        "presets": {"smoke": {"motion": {"flow": {"source": "raft"}}}},
+        "datasets": {"demo": {"num_shards": 1}},
+    }
+    work = replace(smoke.copy(tmp_path / "work"), base=merged(smoke.base, config))
     shard = "results/motion/flow/smoke/demo_smoke/shard-0000-of-0002.h5"
     other_dataset = "results/motion/flow/smoke/demo/shard-0000-of-0001.h5"
 
@@ -19,5 +24,5 @@ def test_only_unfinished_shards_wait_for_a_download(workspace):
     (flow,) = commands["pipelines.flow.extract_flow"]["out"]
     (work.folder / flow).parent.mkdir(parents=True)
     (work.folder / flow).touch()
-    jobs = work.counts(shard, other_dataset)
-    assert (jobs["fetch_weights"], jobs["extract_flow"]) == (1, 1)
+    jobs = work.counts(shard, shard.replace("0000-of", "0001-of"), other_dataset)
+    assert (jobs["fetch_weights"], jobs["extract_flow"]) == (2, 2)

@@ -78,6 +78,7 @@ def test_watching_a_training_changes_nothing(smoke, tmp_path, make_video, monkey
     assert work.plan(MODEL) == plain.plan(MODEL, overlay=merged(keeping, monitor)) == []
     for frames in [*work.folder.glob("results/frames/*/mine")]:
         shutil.rmtree(frames)
+    shutil.rmtree(work.folder / "results/data/mine/probed")
     resharded = merged(monitor, {"datasets": {"mine": {"num_shards": 2}}})
     jobs = work.counts(MODEL, "results/frames/smoke/mine/index.parquet", overlay=resharded)
     assert (jobs["decode_frames"], "pretrain" in jobs) == (2, False)

@@ -185,7 +185,7 @@ def pretrain_with_and_without_watching(folder: Path) -> None:
     monitor = {f"watched_{name}": paths for name, paths in stores.items()}
     for name, num_kept, options in [
         ("plain", "0", {}),
-        ("watched", "3", {**monitor, "watched_manifest": folder / "manifest.parquet"}),
+        ("watched", "3", {**monitor, "watched_manifest": folder / "split1.parquet"}),
     ]:
         with (
             patch.dict("os.environ", PIPELINE_KEPT_CHECKPOINTS=num_kept),

@@ -1,6 +1,7 @@
 """Every objective learns the same on two processes as on one."""
 
 import operator
+import shutil
 
 import pytest
 import torch
@@ -24,6 +25,7 @@ KEPT = {
 def joint(tiny_dataset):
     """What each of two processes found."""
     folder = tiny_dataset.folder
+    shutil.copy(tiny_dataset.manifest, folder / "split1.parquet")  # The monitor reads the name.
     answer = launch(folder, module="tests.joint_objectives")
     assert answer.returncode == 0, answer.stderr
     ranks = range(NUM_PROCESSES)

@@ -162,6 +162,7 @@ def _assemble(
         criterion,
         collect_variables(recordings, table),
         table.warn_of_unobserved(study.recordings) if table else (),
+        table.subject_variable if table else "",
     )
 
 

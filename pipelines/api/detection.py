@@ -208,12 +208,13 @@ def _write(
     table, budget = budget_beside(out), detections.to_budget()
     variables = collect_variables(budget.recordings, variable_table)
     warnings = variable_table.warn_of_unobserved(budget.recordings) if variable_table else []
+    subject_variable = variable_table.subject_variable if variable_table else ""
     for sentence in [*warnings, *budget.list_caveats().validation]:
         log.warning("%s", sentence)
     files = event_files(out, detections, paths) | {
         table: budget_bytes(*budget._replace(variables=variables).tabulate(bin_seconds)),
         table.with_suffix(".html"): detections_report(
-            table.stem, detections, variables, out, warnings
+            table.stem, detections, variables, out, warnings, subject_variable
         ).encode(),
     }
     # A file may have been corrected during the search, and a skipped recording may be in it.

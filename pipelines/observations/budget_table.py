@@ -29,6 +29,7 @@ class StudyBudget(NamedTuple):
     criterion: BoutCriterion = NO_CRITERION
     variables: ByVariable = MappingProxyType({})
     warnings: Sequence[str] = ()  # about the variables
+    subject_variable: str = ""  # as in `VariableTable`
 
     @property
     def colours(self) -> dict[str, str]:
@@ -40,11 +41,12 @@ class StudyBudget(NamedTuple):
 
     def find_units(self) -> Units:
         groups = self.variables.get(find_variable(self.variables, "group") or "", {})
+        names = self.variables.get(self.subject_variable, {})
         return find_units(
             [
                 (
                     recording.video,
-                    recording.name_if_stated(subject),
+                    names.get((recording.video, subject)) or recording.name_if_stated(subject),
                     groups.get((recording.video, subject), ""),
                 )
                 for recording in self.recordings

@@ -38,25 +38,26 @@ def find_units(*sides: Sequence[Animal]) -> Units:
     """
     videos = sorted({video for video, _, _ in chain(*sides)})
     groups = _list_videos((video, group) for video, _, group in chain(*sides))
-    links, roles, subjects = list[set[str]](), set[str](), set[str]()
+    roles, animals = set[str](), set[tuple[str, str]]()
     for side in sides:
-        by_subject = _list_videos((video, subject) for video, subject, _ in side)
         with_animals = {video for video, subject, _ in side if subject is not None}
-        for subject in _list_recurring(by_subject):
-            if by_subject[subject] == with_animals or ROLE.fullmatch(subject):
+        for subject, of_subject in _list_videos(animal[:2] for animal in side).items():
+            if of_subject != with_animals and not ROLE.fullmatch(subject):
+                animals.update((video, subject) for video in of_subject)
+            elif len(of_subject) > 1:
                 roles.add(subject)
-            else:
-                subjects.add(subject)
-                links.append(by_subject[subject])
+    by_subject = _list_videos(animals)
+    subjects, links = _list_recurring(by_subject), by_subject.values()
     by_group, units = _join(groups.values(), videos), _join([*groups.values(), *links], videos)
     notes = []
     # In training, a recording's group defaults to its name.
     identified = {video for video, _, group in chain(*sides) if group not in ("", video)}
     with_roles = {video for video, subject, _ in chain(*sides) if subject in roles}
-    if with_roles.difference(identified, *links):
+    if with_roles - identified:
         notes.append(
-            f"The recordings of {listed(sorted(roles), 3)} count as independent. If they show the "
-            "same animals, the intervals are too narrow: name the animals in a column `group`."
+            f"A role ({listed(sorted(roles), 3)}) joins no recordings into an independent unit. If "
+            "it is the same animal in several, the intervals may be too narrow: name the animals "
+            "in a column `group`."
         )
     if shared_groups := _list_recurring(groups):
         notes.append(
@@ -73,7 +74,7 @@ def find_units(*sides: Sequence[Animal]) -> Units:
         )
     if len({*units.values()}) == len(videos):
         return Units("recording", units, notes)
-    animals = {(video, subject) for video, subject, _ in chain(*sides) if subject in subjects}
+    animals = {(video, subject) for video, subject in animals if subject in subjects}
     is_one_animal = len(animals) == len({video for video, _ in animals})
     return Units("animal" if is_one_animal and not shared_groups else "group", units, notes)
 

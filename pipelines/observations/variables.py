@@ -61,6 +61,11 @@ class VariableTable:
             if name or row.values.get("subject"):
                 self._rows[matches.get(name) if name else ""].append(row)
 
+    @property
+    def subject_variable(self) -> str:
+        """The variable that names the animal of a recording whose events have no subject."""
+        return self._table.form.titles.get("subject", "subject")
+
     def list_levels(self) -> dict[str, list[str]]:
         """Return each variable's distinct values, from the first row to the last."""
         levels = defaultdict[str, list[str]](list)

@@ -53,13 +53,16 @@ def detections_report(
     variables: ByVariable | None = None,
     out: Path | None = None,
     warnings: Sequence[str] = (),
+    subject_variable: str = "",
 ) -> str:
     """Return the report of a model's detections, which are in the file `out`."""
     searched = detections.recordings
     paths = SharedPaths([*(recording.video for recording in searched), *detections.skipped])
     events = [(one.video, event) for one in searched for event in one.events]
     least_confident = sorted(events, key=lambda pair: pair[1].probability)[:MAX_PREVIEWS]
-    budget = detections.to_budget()._replace(variables=variables or {}, warnings=warnings)
+    budget = detections.to_budget()._replace(
+        variables=variables or {}, warnings=warnings, subject_variable=subject_variable
+    )
     timelines = [
         _timeline(scored, recording.events, budget.classes)
         for scored, recording in zip(budget.recordings, searched, strict=True)

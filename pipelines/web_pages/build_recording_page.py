@@ -1,5 +1,6 @@
 """Command: write the HTML report of an event detector, comparing detections to annotations."""
 
+from collections import Counter
 from collections.abc import Sequence
 from heapq import nlargest
 from pathlib import Path
@@ -149,10 +150,11 @@ def notes(
             f"All annotated events belong to {groups.pop()}, so these metrics only apply to its "
             "recordings. To estimate them for other groups, annotate some of their recordings."
         )
-    elif len({one.group for one in tested}) == len(tested):
+    elif num_ungrouped := [*Counter(one.group for one in tested).values()].count(1):
         lines.append(
-            "Each recording is its own group. If some share a person, animal or camera, these "
-            "metrics are optimistic for new ones: give those recordings the same group in the "
+            f"Recordings that are their own group: {num_ungrouped} of {len(tested)}. If they share "
+            "a person, animal or camera with others, these metrics are optimistic for new ones, "
+            "and their intervals may be too narrow: give those recordings the same group in the "
             "event table."
         )
     units = units_of(tested)

@@ -13,6 +13,7 @@ from pipelines.annotations.timed_events import Event
 from pipelines.events import learn_events
 from pipelines.observations.independence import find_units
 from pipelines.observations.validation import Validation
+from pipelines.web_pages import build_recording_page
 from tests.unit.labelling.conftest import write_clip
 
 NAMES = st.sampled_from(["", "male", *"abcd"])
@@ -140,3 +141,34 @@ def test_roles_are_named_until_all_their_recordings_have_a_group(groups, is_warn
     side = [(video, "intruder", group.strip()) for video, group in zip("1234", groups, strict=True)]
 
     assert ("intruder" in str(find_units(side).notes)) == is_warned
+
+
+def test_a_role_is_named_although_its_partners_join_recordings():
+    partners = [(video, name, "") for video, name in zip("1234", "aabb", strict=True)]
+
+    assert "Rex" in str(find_units([*partners, *((video, "Rex", "") for video in "1234")]).notes)
+
+
+def test_each_side_may_name_an_animal_in_another_recording():
+    units = find_units([("1", "m1", ""), ("2", "", "")], [("1", "", ""), ("2", "m1", "")])
+
+    assert units.by_video == {"1": "1", "2": "1"}
+
+
+@pytest.mark.parametrize("column", ["subject", "Mouse"])
+def test_the_table_of_variables_may_name_the_animals(mice, column):
+    variables = mice[:10][["video", "subject"]].rename(columns={"subject": column}).assign(dose="1")
+
+    time_budget(mice[:10].drop(columns="subject"), "plot.svg", variables=variables, by="dose")
+
+    assert "n = 10 (3)" in Path("plot.svg").read_text("utf-8")
+
+
+@pytest.mark.parametrize(("groups", "is_warned"), [("1234", True), ("xx34", True), ("xxyy", False)])
+def test_the_training_report_warns_of_recordings_without_a_group(groups, is_warned):
+    tested = [
+        learn_events.Tested(video, 9, group, [Event(1, 2, "rear", "Rex")], [(0, 9)], [])
+        for video, group in zip("1234", groups, strict=True)
+    ]
+
+    assert ("group" in str(build_recording_page.notes(tested, ["rear"], Path()))) == is_warned

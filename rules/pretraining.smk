@@ -94,9 +94,9 @@ rule fetch_weights:
     output:
         out=temp(downloads.FLAG),
     log:
-        "logs/pretraining/fetch_weights/{published}-{consumer}.log",
+        "logs/pretraining/fetch_weights/{published}-{need}-{consumer}.log",
     benchmark:
-        "benchmarks/pretraining/fetch_weights/{published}-{consumer}.tsv"
+        "benchmarks/pretraining/fetch_weights/{published}-{need}-{consumer}.tsv"
     priority: 200
     localrule: True
     conda:
@@ -105,7 +105,7 @@ rule fetch_weights:
         version=results_version("fetch_weights"),
     shell:
         "python -m pipelines.pretraining.fetch_weights --name {wildcards.published}"
-        " --out {output.out}"
+        " --need {wildcards.need} --out {output.out}"
 
 
 rule import_weights:

@@ -15,7 +15,7 @@ from pipelines.plan.flow import flow_of_edges
 from pipelines.plan.job import Job
 from pipelines.settings.sections import Section, canonical
 
-FLAG = "scratch/downloads/{published}/{consumer}.done"
+FLAG = "scratch/downloads/{published}/{need}-{consumer}.done"
 
 
 def download_flags(job: Job) -> list[str]:
@@ -24,7 +24,9 @@ def download_flags(job: Job) -> list[str]:
     if not published or ("shard" in job.wildcards and Path(job.outputs[0]).exists()):
         return []
     consumer = digest_of(canonical({**job.wildcards, "shard": ""}).encode())[:12]
-    return [ancient(FLAG.format(published=published, consumer=consumer))]
+    # A motion sheet shows a message in place of the rows that lack RAFT.
+    need = "optional" if job.name == "draw_motion" else "required"
+    return [ancient(FLAG.format(published=published, need=need, consumer=consumer))]
 
 
 def _published_weights(settings: Section) -> str:

@@ -64,6 +64,7 @@ def wildcard_patterns(
     tables += [name_pattern(name, [*tables, *own_tables], targets) for name in own_tables]
     return {
         "consumer": "[0-9a-f]{12}",
+        "need": "required|optional",
         "stage": "[0-9a-f]{12}",
         "folder": "|".join(folder.removeprefix("results/") for folder in sorted(FOLDERS)),
         "preset": f"(?!weights/|[0-9a-f]{{12}}/){NAME}{TRIAL}",

@@ -1,10 +1,12 @@
 """Command: download RAFT's and published encoders' weights into their libraries' caches."""
 
 from pathlib import Path
+from typing import Literal
 
 from pipelines.flow.raft import published_checkpoint
 from pipelines.io.atomic import write_text
-from pipelines.io.command import Arguments, Output, run
+from pipelines.io.command import Arguments, Output, log, run
+from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import folder_or_name, read_processor
 from pipelines.models.published_encoder import load_encoder
 
@@ -12,15 +14,25 @@ from pipelines.models.published_encoder import load_encoder
 class FetchWeights(Arguments):
     name: str  # An encoder's OWNER/NAME on huggingface.co, or raft-VARIANT.
     out: Output  # Empty flag file.
+    need: Literal["required", "optional"] = "required"  # If optional, a failure is only a warning.
 
 
 def main(args: FetchWeights) -> None:
-    if "/" not in args.name:
-        published_checkpoint(args.name.removeprefix("raft-"))
-    elif not Path(folder_or_name(args.name)).is_dir():
-        read_processor(args.name)
-        load_encoder(args.name)  # Only transformers knows which files have the weights.
+    try:
+        _fetch(args.name)
+    except ConfigError as error:
+        if args.need == "required":
+            raise
+        log.warning("%s", error)
     write_text(args.out, "")
+
+
+def _fetch(name: str) -> None:
+    if "/" not in name:
+        published_checkpoint(name.removeprefix("raft-"))
+    elif not Path(folder_or_name(name)).is_dir():
+        read_processor(name)
+        load_encoder(name)  # Only transformers knows which files have the weights.
 
 
 if __name__ == "__main__":

@@ -18,10 +18,12 @@ def test_only_unfinished_shards_wait_for_a_download(smoke, tmp_path):
     shard = "results/motion/flow/smoke/demo_smoke/shard-0000-of-0002.h5"
     other_dataset = "results/motion/flow/smoke/demo/shard-0000-of-0001.h5"
 
-    commands = dict(work.arguments_of_jobs(shard))
-    assert commands["pipelines.pretraining.fetch_weights"]["name"] == ["raft-things"]
+    sheet = "results/figures/motion/smoke/demo_smoke/fall/fall_g01_c01.png"
+    commands = work.arguments_of_jobs(shard, sheet)
+    downloads = [(*job["name"], *job["need"]) for module, job in commands if "fetch" in module]
+    assert sorted(downloads) == [("raft-things", "optional"), ("raft-things", "required")]
 
-    (flow,) = commands["pipelines.flow.extract_flow"]["out"]
+    (flow,) = dict(commands)["pipelines.flow.extract_flow"]["out"]
     (work.folder / flow).parent.mkdir(parents=True)
     (work.folder / flow).touch()
     jobs = work.counts(shard, shard.replace("0000-of", "0001-of"), other_dataset)

@@ -1,5 +1,6 @@
 import hashlib
 import json
+import sys
 
 import cv2
 import numpy as np
@@ -216,6 +217,18 @@ def test_files_without_readable_weights_are_refused(small, tmp_path, content, ca
     with pytest.raises(ConfigError, match=r"bad\.pth"):
         load_weights(small, "small", str(path))
     assert "unpickled" not in capsys.readouterr().out
+
+
+def test_only_a_required_download_fails_without_ptlflow(tmp_path, monkeypatch):
+    monkeypatch.setitem(sys.modules, "ptlflow", None)
+    flag = tmp_path / "flag"
+
+    with pytest.raises(ConfigError, match="ptlflow"):
+        run_command(fetch_weights, name="raft-small", need="required", out=flag)
+    assert not flag.exists()
+
+    run_command(fetch_weights, name="raft-small", need="optional", out=flag)
+    assert flag.exists()
 
 
 def test_a_download_is_kept_and_used_again(tmp_path, monkeypatch, small, saved):

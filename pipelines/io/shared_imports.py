@@ -19,8 +19,10 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 # Environment variables: WANTED=0 turns the server off, and ADDRESS is its socket while it runs.
@@ -99,8 +101,6 @@ def serve(listener: socket.socket, prepare: Callable[[str], bool]) -> list[str]:
 
     `prepare` is called with a job's module before the fork. If it returns False, the server ends.
     """
-    import tempfile
-
     from pipelines.io.system import end_with
 
     # Ctrl-C ends the server at once, so that no job starts after it.
@@ -114,7 +114,8 @@ def serve(listener: socket.socket, prepare: Callable[[str], bool]) -> list[str]:
             request = lines.readline()
             if request.endswith(b"\n"):  # Otherwise the client was killed.
                 command, folder, environment, client_id = json.loads(request)
-                is_serving = prepare(command[0])
+                with _stderr_to(descriptors[2]):  # An import may print a warning.
+                    is_serving = prepare(command[0])
                 if is_serving:
                     is_job = _fork_job(listener, client, pid_socket=descriptors[-1])
         if is_job:
@@ -123,18 +124,38 @@ def serve(listener: socket.socket, prepare: Callable[[str], bool]) -> list[str]:
         for descriptor in descriptors:
             os.close(descriptor)
         if is_job:
-            gc.enable()
-            signal.signal(signal.SIGINT, signal.default_int_handler)
-            os.chdir(folder)
-            os.environ.clear()
-            os.environ.update(environment)
-            tempfile.tempdir = None  # The job has its own TMPDIR.
+            _reset_process(folder, environment)
             end_with(client_id)
             return list(command)
         _collect_forks(os.WNOHANG)
     listener.close()
     _collect_forks(0)
     os._exit(0)
+
+
+@contextmanager
+def _stderr_to(descriptor: int) -> Iterator[None]:
+    original = os.dup(2)
+    os.dup2(descriptor, 2)
+    yield
+    os.dup2(original, 2)
+    os.close(original)
+
+
+def _reset_process(folder: str, environment: Mapping[str, str]) -> None:
+    """Give a fork the state that a new process would have."""
+    import tempfile
+
+    gc.enable()
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    os.chdir(folder)
+    os.environ.clear()
+    os.environ.update(environment)
+    tempfile.tempdir = None
+    if numpy_random := sys.modules.get("numpy.random"):
+        numpy_random.seed()
+    if torch := sys.modules.get("torch"):
+        torch.default_generator.seed()
 
 
 def _fork_job(listener: socket.socket, client: socket.socket, pid_socket: int) -> bool:
@@ -167,26 +188,19 @@ def _collect_forks(options: int) -> None:
             pass
 
 
-class _Imports:
-    """The server's imports, which must not hide an edit of this project's code during a run."""
-
-    def __init__(self) -> None:
-        self._modification_times: dict[Path, int] = {}
-
-    def add(self, module_name: str) -> bool:
-        """Import a job's module, and return whether all imported code is still current."""
-        # The job imports the module again, and logs any error.
-        with suppress(Exception):
-            importlib.import_module(module_name)
-            if "torch" in sys.modules:
-                importlib.import_module("torch._dynamo")  # Each optimiser needs it.
-        for name, module in [*sys.modules.items()]:
-            if name.startswith("pipelines.") and (file := getattr(module, "__file__", None)):
-                path = Path(file)
-                modified = path.stat().st_mtime_ns if path.exists() else 0
-                if self._modification_times.setdefault(path, modified) != modified:
-                    return False
-        return True
+def _import_job(module_name: str, server_start: float) -> bool:
+    """Import a job's module. Return False if imported code of this project has been edited."""
+    # The job imports the module again, and logs any error.
+    with suppress(Exception):
+        importlib.import_module(module_name)
+        if "torch" in sys.modules:
+            importlib.import_module("torch._dynamo")  # Each optimiser needs it.
+    for name, module in [*sys.modules.items()]:
+        if name.partition(".")[0] == "pipelines" and (file := getattr(module, "__file__", None)):
+            path = Path(file)
+            if not path.exists() or path.stat().st_ctime > server_start:
+                return False
+    return True
 
 
 def run_as_main(command: list[str]) -> None:
@@ -220,4 +234,5 @@ def _exit_fork(exit_code: int) -> None:
 
 
 if __name__ == "__main__":
-    run_as_main(serve(socket.socket(fileno=int(sys.argv[1])), _Imports().add))
+    import_job = partial(_import_job, server_start=time.time())
+    run_as_main(serve(socket.socket(fileno=int(sys.argv[1])), import_job))

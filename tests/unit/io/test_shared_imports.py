@@ -139,6 +139,22 @@ def test_jobs_after_an_edit_run_the_edited_code():
         assert not is_forked()
 
 
+def test_an_edit_during_the_import_reaches_the_job():
+    edit = f"; import time; time.sleep(0.05); open(__file__, 'w').write({IMPORTED.format(22)!r})"
+    Path("pipelines/imported.py").write_text(IMPORTED.format(1) + edit)
+    with serving({}):
+        assert run("print(imported.version)") == (0, "22")
+
+
+def test_jobs_get_the_warnings_of_imports_and_their_own_random_numbers():
+    Path("pipelines/imported.py").write_text(
+        "import sys; from numpy.random import random; print('a warning', file=sys.stderr)"
+    )
+    with serving({}):
+        assert run("pass") == (0, "a warning")
+        assert run("print(imported.random())") != run("print(imported.random())")
+
+
 def test_a_killed_job_fails_and_later_ones_run(waiting_job):
     waiting_job.fork.kill()
     assert waiting_job.outcome.result()[0] == 128 + signal.SIGKILL

@@ -13,7 +13,10 @@ function findAdjacent(state, bout, side) {
     (event) => isBout(event) && isSameName(event.subject, bout.subject),
   );
   if (!bouts.includes(bout) || Math.abs(state.time - bout[side]) > NEAR_SECONDS) return undefined;
-  const adjacent = bouts.find((row) => roundTime(row[OPPOSITE[side]]) === roundTime(bout[side]));
+  const adjacent = bouts.find(
+    // The halves of a split bout have one class, and a key opens the gap between them.
+    (row) => row.label !== bout.label && roundTime(row[OPPOSITE[side]]) === roundTime(bout[side]),
+  );
   if (!adjacent) return undefined;
   const unmoved = bouts.filter((row) => row !== bout && row !== adjacent);
   const fits = (changed) =>

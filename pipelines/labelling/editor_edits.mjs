@@ -7,6 +7,7 @@ import {
   CLASSES,
   changeRecording,
   confidenceOf,
+  covers,
   indexTable,
   isBehaviour,
   isMiss,
@@ -164,13 +165,17 @@ function excludeCutDetections(state, mark, old) {
   const { table, media } = recordingOf(state);
   const otherMarks = table.marks.filter((row) => row !== old);
   const detections = table.events.filter((event) => state.isReview && !statusOf(event));
-  const isUnmarked = (start, end) => start < end && subtract({ start, end }, otherMarks).length > 0;
+  const isUnmarked = ({ label }, start, end) => {
+    const marksOfClass = otherMarks.filter((row) => covers(row, label));
+    return start < end && subtract({ start, end }, marksOfClass).length > 0;
+  };
   let { start, end } = mark;
   for (const event of detections.sort((first, second) => first.start - second.start)) {
-    if (start < event.end && isUnmarked(event.start, start)) start = event.end;
+    if (start < event.end && isUnmarked(event, event.start, start)) start = event.end;
   }
   for (const event of detections.sort((first, second) => second.end - first.end)) {
-    if (event.start < end && isUnmarked(end, Math.min(event.end, media.seconds))) end = event.start;
+    if (event.start < end && isUnmarked(event, end, Math.min(event.end, media.seconds)))
+      end = event.start;
   }
   return { ...mark, start, end };
 }
@@ -203,14 +208,15 @@ export function putMark(draft, mark, old) {
     ({ cells }) => (cells[CLASSES] ?? "") === (mark.cells[CLASSES] ?? ""),
   );
   const neighbours = listNeighbours(sameClasses, mark, old);
-  const merged = merge(mark, neighbours);
-  // A new mark holds for all classes, so it replaces those within it.
-  const replaced = old ? [old] : marks.filter((row) => joins(row, merged) && contains(merged, row));
+  const joined = merge(mark, neighbours);
+  // A new mark holds for all classes, so it absorbs those within it, and their status `observed`.
+  const absorbed = old ? [] : marks.filter((row) => joins(row, joined) && contains(joined, row));
+  const merged = merge(joined, absorbed);
   const { removed, added } = joinCorrections(
     draft,
     [...pending].filter((event) => contains(merged, event)),
   );
-  edit(draft, [...new Set([...replaced, ...neighbours]), ...removed], [merged, ...added]);
+  edit(draft, [...new Set([old, ...absorbed, ...neighbours]), ...removed], [merged, ...added]);
   if (old) draft.selected = merged;
   notify(draft, `Marked ${describeTimes(draft, mark)}.`);
 }

@@ -220,3 +220,26 @@ test("no recording is watched for a new class", () => {
   assert.match(perform(editor, "PageUp", "Shift-W").view.message, /\b20\.0 s/);
   assert.deepEqual(editor.edits, []);
 });
+
+test("a split and a later start leave a gap between two bouts", () => {
+  const editor = perform(review("2 18 groom"), " ", 8, "Shift-S", 9.5, "Shift-I");
+  assertRows(editor, "2 8 groom corrected", "9.5 18 groom corrected");
+});
+
+for (const reviewed_classes of ["", '["groom"]']) {
+  test(`a mark keeps the status observed of one that it replaces: ${reviewed_classes}`, () => {
+    const cells = { review_status: "observed", reviewed_classes };
+    const entries = [{ ...detection(0, 5, "nothing"), cells }];
+    const editor = new HeadlessEditor(false, [{ entries, media }], CLASSES);
+    assertRows(perform(editor, " ", 10, "Shift-M"), "0 10 nothing observed");
+    assert.equal(editor.view.entries[0].cells.reviewed_classes, '["groom","rear"]');
+  });
+}
+
+test("a mark cuts no detection of a class that an earlier round's mark omits", () => {
+  const cells = { review_status: "reviewed", reviewed_classes: '["groom"]' };
+  const entries = [{ ...detection(0, 20, "nothing"), cells }, detection(5, 9, "rear")];
+  const editor = new HeadlessEditor(true, [{ entries, media }], CLASSES);
+  perform(editor, " ", 7, "Shift-M");
+  assertRows(editor, "0 20 nothing reviewed", "0 5 nothing reviewed", "5 9 rear");
+});

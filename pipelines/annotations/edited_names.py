@@ -41,7 +41,8 @@ def without_names(names: Iterable[str], others: Iterable[str]) -> list[str]:
 def on_removed(animals: Collection[str]) -> list[str]:
     remark = (
         f"all events of {listed([*animals], 5)} were removed, which counts as observed with no "
-        "events. To exclude an animal, give each other one a row with label nothing and no times"
+        "events. To confirm that, give each animal of the recording a row with label nothing and "
+        "no times. To exclude an animal, give only the others such a row"
     )
     return [remark] if animals else []
 

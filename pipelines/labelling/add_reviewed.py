@@ -134,6 +134,12 @@ class _Overlaps:
                 f"{recording.video}. To use this review instead, remove them there, and "
                 "repeat this command"
             )
+        groups = sorted({part.group for part in rivals} - {""})
+        if to_add and groups and not recording.group:
+            self.lines.append(
+                f"This review lacks the group {listed(groups)}, which another gave to "
+                f"{recording.video}. To keep it, add the column `group`, and repeat this command"
+            )
         return recording.clipped(to_add, BY_PERSON)
 
     def _choose(self, marked: TimeByClass, copies: Sequence[Observation]) -> TimeByClass:

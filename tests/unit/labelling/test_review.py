@@ -275,3 +275,13 @@ def test_a_deleted_review_starts_without_watched_time():
     items[0].table.path.unlink()
 
     assert not load_progress(open_review(EVENTS).items, [])[0]
+
+
+def test_a_second_reviewer_is_told_of_the_group_that_the_first_gave():
+    mark(0, 5)
+    pd.read_csv(REVIEW).assign(group="cage7").to_csv(REVIEW, index=False)
+    add_reviewed(EVENTS, TRAINING)
+    open_review(EVENTS, table=Path("ben.csv"))
+    mark(0, 12, Path("ben.csv"))
+
+    assert "cage7" in str(add_reviewed(Path("ben.csv"), TRAINING))

@@ -94,13 +94,13 @@ def _list_recurring(videos_by_name: Mapping[str, set[str]]) -> set[str]:
 
 def _join(links: Iterable[set[str]], videos: Iterable[str]) -> dict[str, str]:
     """Map videos to the first of their connected component."""
-    from scipy.cluster.hierarchy import DisjointSet  # slow to load
-
-    components = DisjointSet(videos)
-    for first, *linked in links:
-        for video in linked:
-            components.merge(first, video)
-    return {video: unit[0] for unit in map(sorted, components.subsets()) for video in unit}
+    # SciPy's DisjointSet would add a second of imports to each search and budget.
+    components = {video: frozenset([video]) for video in videos}
+    for linked in links:
+        merged = frozenset(chain(*{components[video] for video in linked}))
+        components.update(dict.fromkeys(merged, merged))
+    units = sorted(map(sorted, {*components.values()}))
+    return {video: unit[0] for unit in units for video in unit}
 
 
 def count_units(number: int, kind: str) -> str:

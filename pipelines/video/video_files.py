@@ -225,7 +225,8 @@ def _is_preview(stem: str, beside: Collection[str]) -> bool:
 
 
 def _contains_video(path: Path, extension: str, num_non_videos: Counter[str]) -> bool:
-    if num_non_videos[extension] >= NUM_OPENED or not path.is_file():
+    # FFmpeg is slow to reject a large table, such as a tracker's.
+    if extension == ".csv" or num_non_videos[extension] >= NUM_OPENED or not path.is_file():
         return False
     from pipelines.video.media import has_video_stream  # slow to import, and rarely needed
 

@@ -102,9 +102,10 @@ def test_of_many_other_files_few_are_opened(tmp_path, monkeypatch):
     monkeypatch.setattr(media, "has_video_stream", lambda path: opened.append(path.suffix))
     for number in range(30):
         touch(tmp_path / f"{number}.json", "{}")
+    touch(tmp_path / "tracks.csv", "frame,x,y")
 
     assert not list(find_video_files(tmp_path))
-    assert len(opened) == video_files.NUM_OPENED
+    assert opened == [".json"] * video_files.NUM_OPENED
 
 
 def test_follows_links_to_folders_once(tmp_path):

@@ -33,7 +33,7 @@ MAX_DISTORTION = 0.5
 # Limits of `Survey.sides`. An axis differs if the keypoints that were on one side in 85 % of each
 # training recording are there in under 65 % of a new one. Along a horizontal axis, 50 % are.
 MIN_TRAINING_SIDE, MIN_NEW_SIDE = 0.7, 0.3
-# Stray points and constant poses are reported if they last this long, in this many sampled frames.
+# Stray points and filled gaps are reported if they last this long, in this many sampled frames.
 MIN_FAULT_SECONDS, MIN_FAULT_SAMPLES = 5.0, 3
 
 
@@ -234,18 +234,23 @@ def _false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[s
     names = steps.keypoints.names
     if not names or not {*names} <= {*survey.header.skeleton.names}:
         return
-    is_stray, is_constant = has_only_stray_points(survey.of(names)), survey.is_constant(names)
+    is_stray = has_only_stray_points(survey.of(names))
+    fillings = {
+        "is exactly constant": survey.is_constant(names),
+        "changes exactly linearly": survey.is_interpolated(names),
+    }
     is_empty = np.asarray(np.isnan(survey.of(names)[..., 0]).all(axis=2))
     effect = "counts as missing" if steps.drops_stray_points else "may get false events"
     for index, subject in enumerate(survey.header.subjects):
         animal = subject or "the animal"
         if time := _describe_long_runs(is_stray[index], survey, video, is_empty[index]):
             yield f"{animal} has too few keypoints for a pose {time}, and {effect} there"
-        if time := _describe_long_runs(is_constant[index], survey, video):
-            yield (
-                f"the pose of {animal} is exactly constant {time}. If the tracker filled gaps, "
-                "events there are wrong: export the tracks without filling long gaps"
-            )
+        for symptom, is_filled in fillings.items():
+            if time := _describe_long_runs(is_filled[index], survey, video):
+                yield (
+                    f"the pose of {animal} {symptom} {time}. If the tracker filled gaps, events "
+                    "there are wrong: export the tracks without filling long gaps"
+                )
 
 
 def _describe_long_runs(

@@ -33,6 +33,7 @@ MAX_STATIC_RANGE = 0.1
 MIN_TRACK_SHARE = 0.1
 MIN_FRAMES, MAX_SHAPE_FRAMES = 10, 500
 MIN_ANIMAL_BURSTS = 25  # for an estimate of a single animal's noise
+RELATIVE_PRECISION = 1e-6  # of differences between positions in float32
 
 
 class Survey(NamedTuple):
@@ -140,6 +141,17 @@ class Survey(NamedTuple):
         changes = abs(np.diff(points, axis=1)).max(axis=3)
         is_pose = (np.isfinite(changes).sum(axis=2) > 1) & ~has_only_stray_points(points[:, 1:])
         return np.asarray(is_pose & ~(changes > 0).any(axis=2))
+
+    def is_interpolated(self, names: Sequence[str]) -> BoolArray:
+        """Return whether each pose deforms linearly over the next two samples, (A, N - 2)."""
+        points = self.of(names)
+        if points.shape[1] < 3:
+            return np.zeros((len(points), 0), bool)
+        tolerance = RELATIVE_PRECISION * np.fmax.reduce(abs(points), axis=None)
+        is_linear = (abs(np.diff(points, 2, axis=1)) <= tolerance).all(axis=(2, 3))
+        # The pose two samples later has another shape, unlike a constant or a simulated rigid one.
+        deformation = np.ptp(points[:, 2:] - points[:, :-2], axis=2).max(axis=2)
+        return np.asarray(is_linear & (deformation > tolerance))
 
 
 def _range(points: FloatArray) -> FloatArray:

@@ -185,3 +185,11 @@ def test_a_pose_that_is_constant_for_long_is_reported(tmp_path, model, seconds):
     remarks = remarks_on(points, tmp_path, *model)
     assert "20 s" in remarks if seconds == 20 else not remarks
     assert "smoother" not in remarks
+
+
+@pytest.mark.parametrize("seconds", [2, 20])
+def test_a_long_interpolated_gap_is_reported(tmp_path, model, seconds):
+    points, end = 7 * poses(), 100 + seconds * FPS
+    points[100:end] = np.linspace(points[100], points[end], end - 100, endpoint=False)
+    remarks = remarks_on(points, tmp_path, *model)
+    assert remarks.count("20 s") == 1 if seconds == 20 else not remarks

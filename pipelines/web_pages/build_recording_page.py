@@ -150,7 +150,7 @@ def notes(
             f"All annotated events belong to {groups.pop()}, so these metrics only apply to its "
             "recordings. To estimate them for other groups, annotate some of their recordings."
         )
-    elif num_ungrouped := [*Counter(one.group for one in tested).values()].count(1):
+    elif num_ungrouped := [*Counter(recording.group for recording in tested).values()].count(1):
         lines.append(
             f"Recordings that are their own group: {num_ungrouped} of {len(tested)}. If they share "
             "a person, animal or camera with others, these metrics are optimistic for new ones, "

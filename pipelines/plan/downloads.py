@@ -1,4 +1,4 @@
-"""Which jobs wait for the rule `fetch_weights`, which fills a library's cache.
+"""Make jobs wait for the rule `fetch_weights`, which fills a library's cache.
 
 Its output is a temporary flag file. Snakemake repeats every job whose input is made again, so a
 flag belongs to one job, or to the unfinished shards of one dataset.

@@ -1,7 +1,7 @@
 """Command: train and test all feature classifiers of a small dataset in one process.
 
 Training one classifier takes less time than starting Python. Each writes the same files as a
-`classify_videos` job; a list of all prediction files is written last.
+`classify_videos` job; a list of their digests is written last.
 """
 
 from functools import cache
@@ -11,8 +11,8 @@ from typing import Any
 import msgspec
 
 from pipelines.classifiers import classify_videos, compare_motion
+from pipelines.classifiers.run_list import write_run_list
 from pipelines.data import report_overlap, select_source
-from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Files, Output, filled, run
 from pipelines.io.features_store import read_features
 from pipelines.io.progress import Progress
@@ -68,7 +68,7 @@ def main(args: LearnClassifiers) -> None:
             progress.advance()
     source.unlink(missing_ok=True)
     matches.unlink(missing_ok=True)
-    write_text(args.out, "".join(f"{planned.out}\n" for planned in args.runs))
+    write_run_list(args.out, [planned.out for planned in args.runs], [args.manifest])
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 # Suffix of the name of the unlabelled dataset.
 POOL = "_unlabelled"
+MODEL_FILES = ("config.json", "model.safetensors")
 HEADER = """\
 # Settings of `motion train`, which keeps your edits. For other results and options:
 # motion make results/{name}.html --configfile {name}.yaml
@@ -213,7 +214,18 @@ def write_settings(
         text = yaml.safe_dump(settings, allow_unicode=True, sort_keys=False)
         write_bytes(path, (HEADER.format(name=name) + text).encode())
     pages = [name, f"{name}_label_next"] if len(source) > 1 else [name]
-    return name, [*(f"results/{page}.html" for page in pages), "--configfile", str(path)]
+    files = [*(f"results/{page}.html" for page in pages), *_model_files(name, settings)]
+    return name, [*files, "--configfile", str(path)]
+
+
+def _model_files(name: str, settings: Section) -> list[str]:
+    """Return the files of the models, since Snakemake restores only files that are requested."""
+    target, folders = settings.get("targets", {}).get(name, {}), [f"results/{name}_model"]
+    if target.get("student"):
+        folders.append(f"results/{name}_student")
+    if target.get("network"):
+        folders.append(f"results/{name}_fast")
+    return [f"{folder}/{file}" for folder in folders for file in MODEL_FILES]
 
 
 def _check_options(

@@ -6,7 +6,6 @@ differ, the new checksum becomes part of the shard's list, which repeats its job
 that the list stays the same once the probe has the new checksum too.
 """
 
-import hashlib
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -15,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from pipelines.data.listing_cache import TIME_RESOLUTION_SECONDS, Digests, file_state
-from pipelines.io.atomic import write_text
+from pipelines.io.atomic import file_digest, write_text
 from pipelines.io.errors import ContractError, reading_artifact
 from pipelines.io.progress import reported
 from pipelines.video.probed_files import ListedFile, read_probed
@@ -59,7 +58,7 @@ def find_edits(
     try:
         for path, state, probed in reported(touched, f"Dataset {dataset}: checking for edits"):
             with suppress(OSError):  # The job that needs the file reports it.
-                if (checksum := checksums.get(root, path, state, _hash_file)) != probed:
+                if (checksum := checksums.get(root, path, state, file_digest)) != probed:
                     edits[path] = checksum
     finally:  # An interrupted check resumes.
         checksums.save()
@@ -82,8 +81,3 @@ def _list_touched(
         for row in read_probed(probe) if touched else ():
             if state := touched.get((row.path, row.size_bytes)):
                 yield row.path, state, row.checksum
-
-
-def _hash_file(path: Path) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()

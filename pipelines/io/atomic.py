@@ -211,6 +211,11 @@ def digest_of(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
+def file_digest(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
 def check_unedited(path: Path, digest: str) -> None:
     """Check just before writing that a file still has `digest`, which is "" for a missing file.
 

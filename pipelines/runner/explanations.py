@@ -35,7 +35,7 @@ HEAD_CHARACTERS = 2000
 
 def show_results(console: Console, files: Iterable[str]) -> None:
     """Print each report's summary or table, then the output paths and the next command."""
-    made = sorted(map(Path, files))
+    made = _without_models_of_reports(sorted(map(Path, files)))
     described = {path: text for path in made if (text := _description(path))}
     for text in described.values():
         console.print(Text(text, style="bold"), soft_wrap=True)
@@ -57,6 +57,13 @@ def show_results(console: Console, files: Iterable[str]) -> None:
         lines += _next_commands(stem, described.get(stem.with_suffix(".html"), ""))
     for line in lines:
         console.print(Text(line, style="bold"), soft_wrap=True)
+
+
+def _without_models_of_reports(paths: Sequence[Path]) -> list[Path]:
+    """Leave out the files of the models that `_next_commands` names."""
+    stems = [path.with_suffix("") for path in paths if path.suffix == ".html"]
+    folders = {Path(f"{stem}_{kind}") for stem in stems for kind in ("model", "student", "fast")}
+    return [path for path in paths if path.parent not in folders]
 
 
 def _other_formats(stem: Path, made: Sequence[Path]) -> Iterator[str]:

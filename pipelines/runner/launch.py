@@ -17,7 +17,7 @@ START = (sys.executable, "-m", "pipelines.runner.start")
 RETRAIN = (
     *("--forcerun", "probe_videos", "decode_frames", "describe_motion", "describe_looks"),
     *("encode_videos", "learn_classifiers", "classify_videos", "learn_events"),
-    "label_with_teacher",
+    *("label_with_teacher", "export_model"),
 )
 
 

@@ -99,7 +99,7 @@ ARTIFACTS = {
     "plan": ("build_plan.out", "costs.estimates:PlanRow"),
     # These have no section.
     "annotations, as in labelling.md": ("generate_demo.annotations", ""),
-    "list of its runs' files": ("learn_classifiers.out", ""),
+    "digests of its runs' files": ("learn_classifiers.out", ""),
     "detections, for join_events": ("search_recording.out", ""),
     "events and time budget, as from motion find": ("join_events.*", ""),
     "weights": ("*.safetensors *.onnx", ""),

@@ -18,10 +18,16 @@ REVISIONS = {
     "timm/resnet50.tv_in1k": "78f3ecfdb38e06d9b8397f662e7ab8fee96026fa",
 }
 NAME_PATTERN = r"\w[\w.-]*/[\w.-]+(@\w[\w./-]*)?"
+# The statuses after which the hub's client waits and tries again.
+BUSY_STATUSES = (408, 429, 500, 502, 503, 504)
 
 # The hub's HTTP library, whose name depends on its version, logs every request.
 for _library in ("httpx", "httpx2"):
     logging.getLogger(_library).setLevel(logging.WARNING)
+
+
+class BusyHubError(OSError):
+    """The hub can be reached, but is overloaded or limits the rate of requests."""
 
 
 def split_revision(model: str) -> tuple[str, str]:
@@ -48,25 +54,55 @@ def fetched(model: str, name: str, bar: type[Any] | None = None) -> Path:
 
 
 def size_to_fetch(model: str, name: str = "model.safetensors") -> int:
-    """Return the number of bytes to download; raise OSError if the file is unavailable."""
+    """Return the number of bytes to download.
+
+    This waits for a busy hub as its client does, but fails fast without a connection.
+
+    Raises:
+        BusyHubError: If the hub stays busy.
+        OSError: If the file is unavailable for another reason.
+    """
     if _local_file(model, name):
         return 0
-    from huggingface_hub import constants, get_hf_file_metadata, get_session, hf_hub_url
-    from huggingface_hub.utils import build_hf_headers  # type: ignore[attr-defined]
+    from huggingface_hub import hf_hub_url
+    from huggingface_hub.errors import HfHubHTTPError
 
     repository, revision = split_revision(model)
     url = hf_hub_url(repository, name, revision=revision)
+    for _ in range(2):  # One lost connection does not mean that the machine is offline.
+        try:
+            return _remote_size(url)
+        except HfHubHTTPError as error:
+            status = error.response.status_code
+            if status in BUSY_STATUSES:
+                raise BusyHubError(f"huggingface.co is busy (HTTP {status})") from error
+            raise OSError(f"{name} on huggingface.co: {error}") from error
+        except Exception as error:  # noqa: BLE001 - its type depends on the client's HTTP library
+            failure = error
+    raise OSError(f"{name} on huggingface.co: {failure}") from failure
+
+
+def _remote_size(url: str) -> int:
+    from huggingface_hub import constants, get_hf_file_metadata
+    from huggingface_hub.utils import (  # type: ignore[attr-defined]
+        build_hf_headers,
+        hf_raise_for_status,
+        http_stream_backoff,
+    )
+
     seconds = constants.HF_HUB_DOWNLOAD_TIMEOUT
-    try:
-        size = get_hf_file_metadata(url, timeout=seconds).size or 0
-        # Some proxies block large files only when their content is requested.
-        with get_session().stream("GET", url, headers=build_hf_headers(), timeout=seconds) as reply:
-            reply.raise_for_status()
-            next(reply.iter_raw())
-        return size
-    except Exception as error:
-        # The exception type depends on the hub client's HTTP library.
-        raise OSError(f"{name} on huggingface.co: {error}") from error
+    # Some proxies block large files only when their content is requested.
+    with http_stream_backoff(
+        "GET",
+        url,
+        headers=build_hf_headers(),
+        timeout=seconds,
+        retry_on_exceptions=(),
+        retry_on_status_codes=BUSY_STATUSES,
+    ) as reply:
+        hf_raise_for_status(reply)
+        next(reply.iter_raw())
+    return get_hf_file_metadata(url, timeout=seconds, retry_on_errors=True).size or 0
 
 
 def writable_cache() -> Path:

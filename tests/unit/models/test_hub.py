@@ -7,6 +7,8 @@ import pytest
 import yaml
 from huggingface_hub import constants
 
+from pipelines.cli.train import write_settings
+from pipelines.io.errors import PipelineError
 from pipelines.io.provenance import project_folder
 from pipelines.io.user_cache import FALLBACK
 from pipelines.models.encoder_files import check_name, pretrained_arguments
@@ -16,14 +18,31 @@ PINNED, CONTENT = "facebook/dinov2-small", b'{"model_type": "dinov2"}'
 
 
 @pytest.fixture
-def requests(tmp_path, monkeypatch):
+def statuses():
+    """The local hub's next answers, before it returns to 200; None drops the connection."""
+    return []
+
+
+@pytest.fixture
+def pauses(monkeypatch):
+    seconds = []
+    monkeypatch.setattr("time.sleep", seconds.append)
+    return seconds
+
+
+@pytest.fixture
+def requests(tmp_path, monkeypatch, statuses):
     """The paths requested from a local hub, which never sends the content of `stalled`."""
     paths, done = [], threading.Event()
 
     class Hub(BaseHTTPRequestHandler):
         def do_HEAD(self):
             paths.append(self.path)
-            self.send_response(200)
+            status = statuses.pop(0) if statuses else 200
+            if status is None:
+                return
+            self.send_response(status)
+            self.send_header("RateLimit", '"resolvers";r=0;t=30')
             self.send_header("X-Repo-Commit", self.path.split("/")[-2].ljust(40, "0"))
             self.send_header("ETag", "abc")
             self.send_header("Content-Length", str(len(CONTENT)))
@@ -87,3 +106,35 @@ def test_without_a_writable_home_the_working_folder_has_the_cache(requests):
 
     assert fetched(PINNED, "config.json").is_relative_to(FALLBACK.absolute())
     assert size_to_fetch(PINNED, "config.json") == 0
+
+
+def saved_settings():
+    Path("clips/wave").mkdir(parents=True)
+    write_settings(Path("clips"), None, None)
+    return yaml.safe_load(Path("clips.yaml").read_bytes())
+
+
+@pytest.mark.parametrize("answers", [[429], [200, 429], [503, 502], [None]])
+def test_a_passing_failure_is_waited_out(requests, statuses, pauses, answers):
+    statuses += answers
+
+    assert size_to_fetch(PINNED) == len(CONTENT)
+    assert (sum(pauses) >= 30) == (429 in answers)
+
+
+@pytest.mark.slow
+def test_a_hub_that_stays_busy_changes_no_setting(requests, statuses, pauses):
+    statuses += [429] * 20
+
+    with pytest.raises(PipelineError, match="429"):
+        saved_settings()
+    assert not Path("clips.yaml").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("answer", [403, None])
+def test_a_blocked_hub_turns_appearance_off_at_once(requests, statuses, pauses, answer):
+    statuses += [answer] * 20
+
+    assert saved_settings()["presets"] == {"cpu": {"looks": ""}}
+    assert not pauses

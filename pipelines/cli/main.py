@@ -49,6 +49,7 @@ from pipelines.io.errors import ConfigError, PipelineError, as_command, warn_of_
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import code_version
 from pipelines.io.system import command_line, print_any_text
+from pipelines.io.written_files import check_output
 from pipelines.runner import launch
 
 # Slow libraries are imported inside the commands, to keep `motion --help` fast.
@@ -153,7 +154,7 @@ def build_parser() -> argparse.ArgumentParser:
     search.add_argument(
         "-o",
         "--out",
-        type=Path,
+        type=output_file(),
         default=Path("search.html"),
         help="HTML report (default: %(default)s)",
     )
@@ -246,26 +247,29 @@ def _predict(args: argparse.Namespace) -> None:
         model = load_given_model(args, args.device)
         _results(model, args.videos, args.every, args.shown, is_printing=True)
         return
-    from pipelines.inference.predict_videos import class_table, write_class_table
+    from pipelines.inference.predict_videos import class_table, is_class_table, write_class_table
 
+    check_output(args.out, is_class_table)
     with _all_results(args) as (_, predictions):
         write_class_table(args.out, class_table(predictions))
-        for name, count in Counter(
-            row.answer or f"({row.remark})" for row in predictions
-        ).most_common():
-            print_line(f"{count:6} {name}")
-        remarks = Counter(row.remark for row in predictions if row.remark and row.answer)
-        for remark, count in remarks.items():
-            print_line(f"Of these, {count} without a reliable prediction: {remark}")
-        print_line(f"{args.out} has the probabilities of all classes")
+    answers = Counter(row.answer or f"({row.remark})" for row in predictions)
+    for name, count in answers.most_common():
+        print_line(f"{count:6} {name}")
+    remarks = Counter(row.remark for row in predictions if row.remark and row.answer)
+    for remark, count in remarks.items():
+        print_line(f"Of these, {count} without a reliable prediction: {remark}")
+    print_line(f"{args.out} has the probabilities of all classes")
 
 
 def _embed(args: argparse.Namespace) -> None:
-    from pipelines.inference.predict_videos import write_results
+    from pipelines.inference.predict_videos import has_embeddings, write_results
 
+    check_output(args.out, has_embeddings)
+    if args.out.suffix != ".parquet":
+        log.warning("%s will be a Parquet table; give it a name that ends in .parquet", args.out)
     with _all_results(args) as (model, predictions):
         write_results(args.out, predictions, model, {})
-        print_line(f"{args.out}: {len(predictions)} embeddings")
+    print_line(f"{args.out}: {len(predictions)} embeddings")
 
 
 @contextmanager
@@ -282,8 +286,9 @@ def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Pred
 
 def _search(args: argparse.Namespace) -> None:
     from pipelines.inference.predict_videos import read_results
-    from pipelines.inference.search import caption, nearest, search_page
+    from pipelines.inference.search import caption, is_search_page, nearest, search_page
 
+    check_output(args.out, is_search_page)
     query_paths = {os.path.abspath(video): video for video in args.videos}  # noqa: PTH100
     model = load_given_model(args, args.device)
     indexed = read_results(args.index, model)
@@ -296,11 +301,11 @@ def _search(args: argparse.Namespace) -> None:
     queries = [indexed_by_path[path] for path in query_paths if path in indexed_by_path]
     queries += _results(model, new) if new else []
     matches = [(query, nearest(query, indexed, args.num)) for query in queries]
+    write_bytes(args.out, search_page(matches).encode())
     for query, neighbours in matches:
         print_line(caption(query))
         for entry in neighbours:
             print_line(f"  {entry.similarity:.3f}  {caption(entry.video)}")
-    write_bytes(args.out, search_page(matches).encode())
     print_line(f"Report: {args.out}")
 
 
@@ -321,7 +326,7 @@ def _export_backbone(args: argparse.Namespace) -> None:
 def _export_onnx(args: argparse.Namespace) -> None:
     from pipelines.inference.event_member import Events
     from pipelines.inference.members import NetworkConfig
-    from pipelines.inference.model_folder import ONNX, load_model, student_of
+    from pipelines.inference.model_folder import ONNX, is_exported_onnx, load_model, student_of
 
     if len(args.models) > 1:
         raise ConfigError("expected one model for an ONNX file; it cannot average several")
@@ -331,13 +336,16 @@ def _export_onnx(args: argparse.Namespace) -> None:
         raise ConfigError(f"{path}: expected a classifier of clips for ONNX, found a detector")
     if not isinstance(model.config.members[0], NetworkConfig):
         folder, student = student_of(model, path)
-        write_bytes(out := args.out or folder / ONNX, student.graph)
+        out = args.out or folder / ONNX
+        check_output(out, is_exported_onnx)
+        write_bytes(out, student.graph)
         print_line(f"{out}: the student {folder}, whose README.md gives its accuracy")
         return
+    out = args.out or (path if path.is_dir() else path.parent) / ONNX
+    check_output(out, is_exported_onnx)
     from pipelines.inference.export_onnx import export_onnx
     from pipelines.models.onnx_runtime import REQUIREMENT
 
-    out = args.out or (path if path.is_dir() else path.parent) / ONNX
     difference = export_onnx(model, out)
     print_line(f"{out} needs {REQUIREMENT}")
     print_line(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
@@ -348,18 +356,21 @@ def _export(args: argparse.Namespace) -> None:
     if args.format in BACKBONE_FORMATS:
         _export_backbone(args)
         return
-    from pipelines.inference.model_folder import joined, write_model
+    from pipelines.inference.model_folder import check_model_output, joined, write_model
     from pipelines.inference.trained_run import model_card, read_run, test_score
 
     if args.format == "onnx" or (args.format is None and str(args.out).endswith(".onnx")):
         _export_onnx(args)
         return
-    if args.out is None:
-        raise ConfigError("expected -o with the output folder")
-    warn_of_unused("on a model folder; give it when you use the model", backbone=args.backbone)
     for model in args.models:
         if _is_model(model):
-            raise ConfigError(f"{model} is already a model folder; copy it instead")
+            raise ConfigError(
+                f"{model} is already a model folder; copy it instead, or add --format onnx"
+            )
+    if args.out is None:
+        raise ConfigError("expected -o with the output folder")
+    check_model_output(args.out)
+    warn_of_unused("on a model folder; give it when you use the model", backbone=args.backbone)
     runs = [read_run(Path(path)) for path in args.models]
     write_model(args.out, *joined(runs), model_card(args.out.name, runs, test_score(runs)))
     print_line(f"{args.out}: see its README.md for usage")
@@ -421,18 +432,25 @@ def _answer_line(result: "Prediction") -> str:
     return f"{interval}{stated_percent(result.probability):3} %  {result.predicted}{remark}"
 
 
+def _run_command_line() -> None:
+    parser = build_parser()
+    try:
+        if sys.argv[1:] in ([], ["help"]):
+            parser.print_help()
+            return
+        args = parser.parse_args()
+    finally:
+        sys.stdout.flush()  # At exit, a closed pipe could no longer be handled.
+    logging.basicConfig(level=logging.INFO, format="%(message)s", stream=sys.stderr)
+    main(args)
+
+
 def motion() -> None:
     exit_quickly()
     print_any_text()
-    parser = build_parser()
-    if sys.argv[1:] in ([], ["help"]):
-        parser.print_help()
-        return
-    args = parser.parse_args()
-    logging.basicConfig(level=logging.INFO, format="%(message)s", stream=sys.stderr)
     try:
         with explained_full_disk():
-            main(args)
+            _run_command_line()
     except PipelineError as error:
         sys.exit(f"motion: {error}")
     except ModuleNotFoundError as error:

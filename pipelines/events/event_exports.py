@@ -60,7 +60,7 @@ def check_free(paths: Mapping[str, Path], search: str) -> None:
         if not path.exists():
             continue
         old = origin_of(path)
-        if old and old["search"] == search and {*old["videos"]} <= {*new["videos"]}:
+        if old and old.get("search") == search and {*old["videos"]} <= {*new["videos"]}:
             continue
         content = "has the events of another search" if old else "may contain corrections"
         raise PipelineError(

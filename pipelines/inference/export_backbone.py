@@ -11,6 +11,7 @@ import torch
 from pipelines.io.atomic import write_bytes, write_text
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError
+from pipelines.io.written_files import check_output, has_signature
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.frameworks import COUNTERPARTS
 from pipelines.models.weights import StoredModel, load_classifier, load_stored_model
@@ -27,6 +28,8 @@ def export_backbone(path: Path, library: str, out: Path, code: str | None = None
     suffixes = (".pt2",) if library == PROGRAM else (".pth", ".pyth", ".pt")
     if out.suffix not in suffixes or out.resolve() == path.resolve():
         raise ConfigError(f"-o: expected a new file that ends in {suffixes[0]}, found {out}")
+    check_output(description_path, _is_description)
+    check_output(out, _is_exported)
     stored = load_stored_model(path, RULE)
     name, modality = stored.meta.backbone, stored.meta.modality
     libraries = [key for key, names in COUNTERPARTS.items() if name in names and modality == "rgb"]
@@ -65,6 +68,16 @@ def export_backbone(path: Path, library: str, out: Path, code: str | None = None
     write_text(description_path, json.dumps(description, indent=2) + "\n")
     write_bytes(out, buffer.getvalue())
     return description_path
+
+
+def _is_description(path: Path) -> bool:
+    keys = (b'"format": ', b'"backbone": ', b'"num_features": ')
+    return all(has_signature(path, key) for key in keys)
+
+
+def _is_exported(path: Path) -> bool:
+    # PyTorch names the folder in its archive after the file, unless it wrote to memory, as we do.
+    return path.with_suffix(".json").is_file() and has_signature(path, b"archive/")
 
 
 def _token_grid(backbone: Backbone, clips: ClipConfig) -> dict[str, Any]:

@@ -24,6 +24,7 @@ from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.provenance import written_by
+from pipelines.io.written_files import check_output
 
 if TYPE_CHECKING:
     from pipelines.inference.trained_run import TrainedRun
@@ -112,6 +113,34 @@ def joined(runs: "Sequence[TrainedRun]") -> tuple[ModelConfig, dict[str, NDArray
         min_side_px=min(min(video.height, video.width) for video in first.train),
     )
     return config, arrays
+
+
+def check_model_output(folder: Path) -> None:
+    """Raise a ConfigError if `write_model` would replace files that belong to no model."""
+    if folder.is_file():
+        raise ConfigError(f"-o: expected a folder for the model, found the file {folder}")
+    for name in (CONFIG, WEIGHTS, CARD, ONNX):
+        check_output(folder / name, _belongs_to_model)
+
+
+def _belongs_to_model(path: Path) -> bool:
+    config = path.with_name(CONFIG)
+    return config.is_file() and b'"weights_sha256"' in config.read_bytes()
+
+
+def is_exported_onnx(path: Path) -> bool:
+    """Return whether a file is the ONNX graph of a network or a student."""
+    import onnx
+    from google.protobuf.message import DecodeError  # type: ignore[import-untyped]
+
+    if path.stat().st_size > onnx.checker.MAXIMUM_PROTOBUF:
+        return False
+    try:
+        graph = onnx.load_model_from_string(path.read_bytes()).graph
+    except DecodeError:
+        return False
+    names = [value.name for value in (*graph.input, *graph.output)]
+    return names == ["frames", "probabilities", "embedding"]
 
 
 def write_model(folder: Path, config: ModelConfig, arrays: Arrays, card: str) -> None:

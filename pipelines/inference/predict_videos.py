@@ -13,10 +13,10 @@ from pipelines.inference.model import Model, Prediction, Unusable
 from pipelines.inference.model_folder import load_model
 from pipelines.io.atomic import atomic_path, rename, sibling
 from pipelines.io.command import Arguments, Files, Output, log, run
-from pipelines.io.csv_rows import as_cell, write_csv_rows
+from pipelines.io.csv_rows import as_cell, beginning_of, has_columns, write_csv_rows
 from pipelines.io.errors import ConfigError, ContractError, MachineError
 from pipelines.io.features_store import read_features
-from pipelines.io.parquet import read_stamp, read_table, schema_of, write_table
+from pipelines.io.parquet import read_columns, read_stamp, read_table, schema_of, write_table
 from pipelines.io.progress import Progress
 from pipelines.io.system import slashed
 from pipelines.video.probed_files import read_probed
@@ -42,6 +42,10 @@ class ResultRow(NamedTuple):
 
 
 RESULTS_SCHEMA = schema_of(ResultRow)
+
+
+def has_embeddings(path: Path) -> bool:
+    return tuple(read_columns(path)) == ResultRow._fields
 
 
 def write_results(
@@ -165,6 +169,14 @@ def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
     if not table[REMARK].any():
         unused.append(REMARK)
     return table.drop(columns=unused)
+
+
+def is_class_table(path: Path) -> bool:
+    """Return whether a file is a `class_table`, which may have been edited in a spreadsheet."""
+    columns = ("video", "predicted", "probability")
+    if path.suffix == ".csv":
+        return has_columns(beginning_of(path), columns)
+    return {*columns} <= {*read_columns(path)}
 
 
 def write_class_table(path: Path, table: pd.DataFrame) -> None:

@@ -12,8 +12,10 @@ import numpy as np
 
 from pipelines.inference.model import Prediction
 from pipelines.io.provenance import written_by
+from pipelines.io.written_files import has_signature
 from pipelines.video.film_strip import NUM_FRAMES, film_strip
 
+TITLE = "<title>Similar videos</title>"
 PREVIEW_SIZE = (120, 160)  # height, width in px
 
 STYLE = f"""
@@ -50,6 +52,10 @@ def caption(video: Prediction) -> str:
     return f"{video.video}{interval} ({video.answer or video.remark})"
 
 
+def is_search_page(path: Path) -> bool:
+    return has_signature(path, TITLE.encode())
+
+
 def search_page(matches: Iterable[tuple[Prediction, Sequence[Neighbour]]]) -> str:
     """Render a self-contained report with animated previews of each query and its neighbours."""
     sections = [
@@ -58,7 +64,7 @@ def search_page(matches: Iterable[tuple[Prediction, Sequence[Neighbour]]]) -> st
         for query, neighbours in matches
     ]
     return (
-        '<!DOCTYPE html>\n<html lang="en"><head><meta charset="utf-8"><title>Similar videos</title>'
+        f'<!DOCTYPE html>\n<html lang="en"><head><meta charset="utf-8">{TITLE}'
         f"<style>{STYLE}</style></head>\n<body><h1>Similar videos</h1>\n"
         "<p>Each query is followed by its nearest neighbours and their cosine similarity.</p>\n"
         f"{chr(10).join(sections)}\n<footer>{written_by()}</footer></body></html>\n"

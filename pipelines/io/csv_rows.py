@@ -177,6 +177,8 @@ def check_columns(path: Path, header: Sequence[str], columns: Sequence[str]) -> 
 
 def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> Table:
     """Read a whole CSV file; see `open_sheet`."""
+    if path.is_dir():
+        raise DatasetError(f"{path}: expected a table, found a folder; name a .csv file")
     content = path.read_bytes()
     _check_no_workbook(path, content)
     text, encoding = decoded(path, content, DatasetError)
@@ -244,7 +246,9 @@ def _check_no_workbook(path: Path, beginning: bytes) -> None:
 
 
 def beginning_of(path: Path) -> str:
-    """Return the start of a text file, detecting its encoding."""
+    """Return the start of a text file, detecting its encoding; "" for a folder."""
+    if path.is_dir():
+        return ""
     with path.open("rb") as file:
         content = file.read(HEAD_BYTES)
     # The prefix may end inside a multi-byte character.

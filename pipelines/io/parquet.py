@@ -92,6 +92,14 @@ def _read(path: Path, schema: pa.Schema, rule: str) -> pa.Table:
     return table
 
 
+def read_columns(path: Path) -> list[str]:
+    """Return the names of a table's columns; [] for a file that is not Parquet."""
+    try:
+        return list(pq.read_schema(path).names)
+    except (ValueError, pa.ArrowException):
+        return []
+
+
 def read_stamp(path: Path) -> dict[str, str]:
     metadata = pq.read_schema(path).metadata or {}
     try:

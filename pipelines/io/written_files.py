@@ -1,16 +1,17 @@
-"""Output files in users' folders, which are replaced only if we wrote them and they are unchanged.
+"""Output files in users' folders, which replace only an earlier output of their own kind.
 
-Each has a record with its checksum, in the hidden folder `.motion` beside it.
+Files that users may edit also have a record with their checksum, in the hidden folder `.motion`
+beside them, and are replaced only if they are unchanged.
 """
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
 from pipelines.io.atomic import atomic_path, check_closed, digest_of, sibling
-from pipelines.io.errors import PipelineError
+from pipelines.io.errors import ConfigError, PipelineError, raise_machine_error
 
 RECORDS = ".motion"
 
@@ -28,24 +29,46 @@ def origin_of(path: Path) -> dict[str, Any] | None:
     return None
 
 
-def check_replaceable(path: Path, signature: bytes) -> None:
-    """Raise a PipelineError if a file that can be computed again is not ours, or was edited.
+def check_output(path: Path, is_own_kind: Callable[[Path], bool]) -> None:
+    """Raise a ConfigError unless a path is free, an empty file, or an output of the same kind.
 
-    Files of earlier releases, and copies, have no record. They are recognised by `signature`, which
-    is near the start of each file of this kind.
+    Commands call this before their work, for each file that they will write.
     """
     check_closed(path)
-    if not path.exists() or origin_of(path) is not None:
-        return
-    is_edited = _record_path(path).exists()
-    if not is_edited and path.is_file():
-        with path.open("rb") as file:
-            if signature in file.read(4096):
-                return
-    raise PipelineError(
-        f"{path} {'has been edited' if is_edited else 'is another file'} and would be overwritten. "
-        "Rename it, or choose another output name (-o)"
+    try:
+        if not path.exists():
+            return
+        if path.is_file() and (path.stat().st_size == 0 or is_own_kind(path)):
+            return
+    except OSError as error:
+        raise_machine_error(error, path)
+    raise ConfigError(
+        f"{path} is {'a folder' if path.is_dir() else 'another file'}, not an earlier output of "
+        "this command, and would be overwritten. Rename it, or choose another output name (-o)"
     )
+
+
+def has_signature(path: Path, signature: bytes) -> bool:
+    """Return whether `signature` is near the start of a file."""
+    with path.open("rb") as file:
+        return signature in file.read(4096)
+
+
+def check_replaceable(path: Path, signature: bytes) -> None:
+    """Apply `check_output` to an output of `write_files`, and refuse it too if it was edited.
+
+    Files of earlier releases, and copies, have no record, so their `signature` alone decides.
+    """
+    check_closed(path)
+    if origin_of(path) is not None:
+        # If a header has further columns, we added them.
+        signature = signature.removesuffix(b"\n")
+    elif path.exists() and _record_path(path).exists():
+        raise PipelineError(
+            f"{path} has been edited and would be overwritten. Rename it, or choose another output "
+            "name (-o)"
+        )
+    check_output(path, lambda file: has_signature(file, signature))
 
 
 def write_files(

@@ -14,9 +14,10 @@ import numpy as np
 
 from pipelines.annotations.intervals import shared
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.io.atomic import atomic_path, check_closed
+from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ConfigError, DatasetError, MachineError, listed
 from pipelines.io.progress import Progress
+from pipelines.io.written_files import check_output
 from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.video_panel import Panel
@@ -51,12 +52,7 @@ def check_labelled_video(out: Path, recordings: Sequence[str]) -> None:
         raise ConfigError(f"{out}: a labelled video needs the video of {video}, which is not there")
     if "libx264" not in av.codecs_available:
         raise MachineError(f"{out} needs the encoder libx264; install PyAV with pip, which has it")
-    check_closed(out)
-    if out.exists() and (out.samefile(video) or not is_labelled_video(out)):
-        raise ConfigError(
-            f"{out} is a recording or another file, and would be overwritten. Choose another "
-            f"output name (-o), such as {video.stem}_labelled{ENDING}"
-        )
+    check_output(out, lambda file: is_labelled_video(file) and not file.samefile(video))
 
 
 def write_labelled_video(out: Path, recording: ScoredRecording, classes: Sequence[str]) -> None:

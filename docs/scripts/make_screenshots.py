@@ -68,7 +68,7 @@ def clips_tutorial(browser: Browser, folder: Path) -> None:
     motion(folder, "train clips/ --unlabelled unlabelled/")
     browser.open(folder / "results/clips.html", WIDTH_PX)
     save(browser, "clips_report", end="#mistakes")
-    save(browser, "clips_errors", "#mistakes", "#motion")
+    save(browser, "clips_errors", "#mistakes", "#data")
     motion(folder, "predict results/clips_model new_clips/")
     with labelling_interface(browser, folder, "clips/"):
         browser.wait_for("document.getElementById('guess').textContent")

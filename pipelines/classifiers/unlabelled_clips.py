@@ -126,18 +126,19 @@ def protocol_text(uses: Sequence[UnlabelledUse]) -> str:
     if not any(use.num_given for use in uses):
         return ""
     text = (
-        f"For its score, it was trained on {_span(use.num_used for use in uses)} of "
-        f"{_span(use.num_given for use in uses)} unlabelled clips per split"
+        f"Each tested model was also trained on {_span(use.num_used for use in uses)} of the "
+        f"{_span(use.num_given for use in uses)} unlabelled clips"
     )
     if any(use.num_sampled < use.num_given for use in uses):
         text += f", from a sample of {_span(use.num_sampled for use in uses)}"
-    text += f". Left out as clips of test recordings: {_span(use.num_excluded for use in uses)}."
-    if any(use.num_unverified for use in uses):
+    text += "."
+    if num_excluded := max(use.num_excluded for use in uses):
+        text += f" Clips of its test recordings were withheld (up to {num_excluded:,})."
+    if num_unverified := max(use.num_unverified for use in uses):
         text += (
-            f" Of the remaining clips, {_span(use.num_unverified for use in uses)} could only be "
-            "checked by their scene. That can't exclude a shot of a test recording that looks "
-            "different, which may raise the score. To exclude those too, name the labelled clips' "
-            "recordings, and put unlabelled clips into subfolders with the same names."
+            f" Clips without a named recording (up to {num_unverified:,}) were checked only by "
+            "their scene, so some may be from a test recording and raise the score. To rule that "
+            "out, put labelled and unlabelled clips into subfolders named after their recordings."
         )
     return text
 

@@ -16,6 +16,8 @@ from pipelines.settings.sections import as_yaml, canonical
 # For repeated work that took less than this, only changed settings are worth a message.
 LEAST_SECONDS = 600.0
 MAX_KEYS, MAX_VALUES, MAX_VALUE_LENGTH = 24, 4, 80
+# `learn_classifiers` derives these from its list of datasets; no user sets them.
+DERIVED_KEYS = ("runs.source", "overlap_settings")
 
 
 def describe_repeated_work(stages: Stages, jobs: Iterable[Snakemake]) -> str:
@@ -100,7 +102,7 @@ def _changed_settings(old: Stage, new: Stage) -> Iterator[tuple[str, str]]:
 
 
 def _differences(old: Any, new: Any, path: str) -> Iterator[tuple[str, Any, Any]]:  # noqa: ANN401
-    if canonical(old) == canonical(new) or path in UNHASHED:
+    if canonical(old) == canonical(new) or path in (*UNHASHED, *DERIVED_KEYS):
         return
     if isinstance(old, dict) and isinstance(new, dict):
         for key in sorted({*old, *new} - {"root"}):

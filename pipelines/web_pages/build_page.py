@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+import numpy as np
 import pandas as pd
 
 from pipelines.classifiers.calibration import stated_percent
@@ -35,6 +36,8 @@ NUM_QUERIES = 3
 NUM_NEIGHBOURS = 4
 NUM_GROUPS = 6
 NUM_SKIPPED = 20
+NUM_SCENES = 60
+CLIPS_PER_SCENE = 3
 # Warn about classes with fewer training clips.
 FEW_CLIPS = 5
 # Prefix of the notes that go to the top of the report.
@@ -83,6 +86,7 @@ def main(args: BuildPage) -> None:
             "worst": classes[::-1][: findings.MAX_CLASSES],
             "num_classes": len(classes),
             **mistakes(predictions, clips),
+            **scenes(clips),
             **alike(args, predictions, clips),
             **data(args, clips, [line for line in leaks if not line.startswith(WARNING)]),
             "next": next_steps(args, chosen.method, classes[-1]),
@@ -152,6 +156,24 @@ def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
         "matrix": matrix if len(classes) <= findings.MAX_CLASSES else None,
         "wrong": shown(findings.most_confident_errors(predictions, NUM_MISTAKES), clips),
     }
+
+
+def scenes(clips: Clips) -> dict[str, object]:
+    """Return the largest inferred scenes, each with stills of evenly spaced clips."""
+    labelled, *_ = clips.by_dataset.values()
+    by_scene = findings.inferred_scenes(labelled)
+    rows = []
+    for number, videos in [*by_scene.items()][:NUM_SCENES]:
+        indices = np.unique(np.linspace(0, len(videos) - 1, CLIPS_PER_SCENE, dtype=int))
+        counts = Counter(video.label for video in videos).most_common()
+        rows.append(
+            {
+                "number": number,
+                "classes": listed([f"{label} {count}" for label, count in counts], 4),
+                "stills": [clips.still(videos[index].video_id) for index in indices],
+            }
+        )
+    return {"scenes": rows, "num_scenes": len(by_scene)}
 
 
 def shown(predictions: pd.DataFrame, clips: Clips) -> list[dict[str, object]]:

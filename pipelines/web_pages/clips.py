@@ -3,8 +3,9 @@
 import base64
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import cache
-from itertools import pairwise
+from itertools import islice, pairwise
 from pathlib import Path
 from statistics import median
 
@@ -15,11 +16,12 @@ import numpy as np
 
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.figures.motion_rows import draw_trails, flow_colours, flow_limit
+from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.provenance import written_by
 from pipelines.io.scores import score_text
 from pipelines.io.system import command_line
 from pipelines.settings.target_names import plain_name
-from pipelines.video.decoding import FlowArray
+from pipelines.video.decoding import FlowArray, VideoReader
 from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, first_frames, spread
 from pipelines.web_pages.findings import percent
 
@@ -119,6 +121,18 @@ class Clips:
     def shown(self, video_id: str, **more: object) -> dict[str, object]:
         video = self.videos[video_id]
         return {"film": self._film(video_id), "name": _name(video), "label": video.label, **more}
+
+    def still(self, video_id: str) -> dict[str, str]:
+        """Return a clip's name and its middle frame, which is "" if it can't be read."""
+        video, image = self.videos[video_id], b""
+        with (
+            suppress(UnreadableVideoError),
+            VideoReader(self.path(video_id), min(self.size)) as reader,
+        ):
+            reader.start_at(video.duration_seconds / 2)
+            for frame in islice(reader, 1):
+                image = encode_strip([frame], self.size)
+        return {"name": _name(video), "image": encoded(image)}
 
     def motion(self, video_id: str) -> dict[str, object] | None:
         """Return a clip's previews of frames, flow and tracks; None if it can't be read."""

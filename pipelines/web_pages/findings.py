@@ -104,10 +104,8 @@ def caveats(chosen: Compared, chance: float) -> list[str]:
     reach = max(chosen.top1 - chosen.low, chosen.high - chosen.top1)
     if reach > VAGUE_POINTS:
         lines.append(
-            f"With only {chosen.test_clips} test clips the estimate is imprecise: the accuracy on "
-            f"new clips could be anywhere from {score_text(chosen.low)} to "
-            f"{percent(chosen.high)}. Label more clips, ideally of further recordings, before you "
-            "rely on it; they also enlarge the test set."
+            f"With only {chosen.test_clips} test clips the estimate is imprecise. Label more "
+            "clips, ideally of further recordings, before you rely on it."
         )
     if chosen.low <= chance:
         lines.append(
@@ -129,10 +127,6 @@ def scope(videos: Sequence[Video], splits: Sequence[str]) -> Scope:
 
     Only missing or inferred groups need a caveat; groups that the user named get none.
     """
-    remedy = (
-        "If you know the recordings, name them in the group column of annotations.csv and delete "
-        "the columns split1, split2 and so on; or use folders, <class>/<recording>/."
-    )
     tested, shared = set(), {}
     for split in splits:
         trained = {scene_of(v.group) for v in videos if v.roles.get(split) == "train"} - {None}
@@ -154,15 +148,23 @@ def scope(videos: Sequence[Video], splits: Sequence[str]) -> Scope:
         return Scope(
             f"{count} test clips share their recording or scene with training clips, so this "
             f"applies only to {scenes}. On new recordings the accuracy may be lower.",
-            f"To measure it, add clips of every class from other recordings or scenes. {remedy}",
+            "To measure it, add clips of every class from other recordings or scenes.",
         )
     if scenes_found := {scene_of(video.group) for video in videos} - {None}:
         return Scope(
             f"The clips were grouped by content into {scenes_text(len(scenes_found))}, and each "
-            "was kept on one side of every split.",
-            f"Grouping by content can miss clips of one recording that look different. {remedy}",
+            "was kept on one side of every split."
         )
     return Scope()
+
+
+def inferred_scenes(videos: Sequence[Video]) -> dict[int, list[Video]]:
+    """Return the labelled clips of each inferred scene by its number, the largest scene first."""
+    by_scene: dict[int, list[Video]] = {}
+    for video in videos:
+        if video.label and (scene := scene_of(video.group)):
+            by_scene.setdefault(scene, []).append(video)
+    return dict(sorted(by_scene.items(), key=lambda item: (-len(item[1]), item[0])))
 
 
 def untested(classes: Collection[str], predictions: pd.DataFrame) -> list[str]:

@@ -32,5 +32,5 @@ def since_last_time(page: Path, now: Score) -> str:
     unit = "label" if abs(more) == 1 else "labels"
     scores_text = f"{percent(before.right)} last time, {percent(now.right)} now"
     if not more:
-        return f"{scores_text}, with the same number of labels. A small change may be chance."
+        return f"{scores_text}, with the same number of labels."
     return f"{scores_text}, with {abs(more)} {'more' if more > 0 else 'fewer'} {unit}."

@@ -103,7 +103,7 @@ def test_the_report_has_the_counts_and_names_what_it_cannot_exclude():
     named, unnamed = UnlabelledUse(90, 90, 10, 0, 80), UnlabelledUse(90, 90, 20, 70, 70)
 
     assert "scene" not in protocol_text([named])
-    assert all(fact in protocol_text([named, unnamed]) for fact in ("70 to 80 of 90", "scene"))
+    assert all(fact in protocol_text([named, unnamed]) for fact in ("70 to 80 of the 90", "scene"))
 
 
 def test_a_score_of_an_earlier_release_is_reported_as_such():

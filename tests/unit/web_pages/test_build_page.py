@@ -1,5 +1,6 @@
 import io
 import json
+import re
 import shlex
 from pathlib import Path
 from types import SimpleNamespace
@@ -37,9 +38,10 @@ def page(tmp_path_factory, make_video):
         path = f"{number}.avi" if number else "<b>0.avi"
         make_video(folder / path, num_frames=20, size=(48, 64), seed=number)
         label = CLASSES[number % 2] if dataset == "mine" else None
+        group = f"inferred_scene_{1 + number}" if label else None
         facts = (0, 20 / 12, 12.0, 48, 64, 20, 1, str(number))
         videos[dataset].append(
-            ProbedVideo(f"{dataset}/{path[:-4]}", path, label, None, {"split1": role}, *facts)
+            ProbedVideo(f"{dataset}/{path[:-4]}", path, label, group, {"split1": role}, *facts)
         )
     datasets = []
     for name, found in videos.items():
@@ -116,6 +118,16 @@ def test_the_page_says_what_must_be_known(page):
     assert "mine/cut" in text
     assert "pool/cut" in text
     assert "--configfile &#39;my own.yaml&#39;" in text.replace("&#34;", "&#39;")
+
+
+@pytest.mark.slow
+def test_scenes_are_shown_and_galleries_are_folded(page):
+    body = page.read_text().partition("<main>")[2]
+    scenes = body.partition('id="scenes"')[2].partition("</section>")[0]
+
+    assert scenes.count("data:image/webp") == 2 * NUM_TESTS
+    assert len(re.findall(r"\d to \d+\s%", body)) == 1  # the interval
+    assert all(f'<details id="{name}">' in body for name in ("motion", "alike"))
 
 
 @pytest.mark.parametrize("settings", ["mine.yaml", "my own.yaml"])

@@ -10,4 +10,4 @@ def test_a_page_says_what_more_labels_have_changed(tmp_path):
     # The page is made again.
     assert since_last_time(page, Score(60, 98.0)).replace("\u00a0", " ") == said
     assert "1 fewer label." in since_last_time(page, Score(59, 98.0))
-    assert since_last_time(page, Score(59, 93.0)).endswith("A small change may be chance.")
+    assert since_last_time(page, Score(59, 93.0)).endswith("the same number of labels.")

@@ -18,19 +18,23 @@ if TYPE_CHECKING:
     from pipelines.api.budgets import time_budget
     from pipelines.api.comparison import agreement
     from pipelines.api.detection import find_events
+    from pipelines.cli.evaluate import evaluate
     from pipelines.cli.train import train
     from pipelines.inference.model import Model, Prediction
     from pipelines.inference.model_folder import load_model
+    from pipelines.inference.score_clips import Evaluation
     from pipelines.io.errors import PipelineError, UnreadableVideoError
     from pipelines.tables.gains import paired_gains
 
 __all__ = [
+    "Evaluation",
     "Model",
     "PipelineError",
     "Prediction",
     "UnreadableVideoError",
     "__version__",
     "agreement",
+    "evaluate",
     "find_events",
     "load_model",
     "paired_gains",
@@ -39,11 +43,13 @@ __all__ = [
 ]
 # Imported lazily, since some of these modules are slow to load.
 _MODULES = {
+    "Evaluation": "inference.score_clips",
     "Model": "inference.model",
     "PipelineError": "io.errors",
     "Prediction": "inference.model",
     "UnreadableVideoError": "io.errors",
     "agreement": "api.comparison",
+    "evaluate": "cli.evaluate",
     "find_events": "api.detection",
     "load_model": "inference.model_folder",
     "paired_gains": "tables.gains",

@@ -86,6 +86,14 @@ def write_clips(folder: Path, rng: np.random.Generator) -> None:
             write_video(folder / f"{name}/clip{index + 1}.mp4", render(mouse, bouts, rng))
 
 
+def write_test_clips(folder: Path, rng: np.random.Generator) -> None:
+    """Write 12 labelled clips of four further mice."""
+    for behaviour in BEHAVIOURS:
+        for mouse in range(7, 11):
+            path = folder / f"test_clips/{behaviour}/mouse{mouse}/1.mp4"
+            write_video(path, render(mouse, [(behaviour, 2)], rng))
+
+
 def write_recordings(folder: Path, rng: np.random.Generator) -> None:
     """Write annotated recordings of six mice, and those of an experiment with its ground truth."""
     for name, mice, table in (
@@ -116,6 +124,7 @@ def write_all(folder: Path) -> None:
     folder.mkdir(parents=True)
     write_clips(folder, np.random.default_rng(0))
     write_recordings(folder, np.random.default_rng(1))
+    write_test_clips(folder, np.random.default_rng(2))
 
 
 if __name__ == "__main__":

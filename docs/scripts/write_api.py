@@ -15,9 +15,11 @@ import pipelines
 PAGE = Path(__file__).resolve().parents[1] / "api.md"
 MARKER = "<!-- python -m docs.scripts.write_api writes the rest of this page. -->\n"
 NAMES = (
-    *("train", "load_model", "find_events", "time_budget", "agreement", "paired_gains", "Model"),
+    *("train", "load_model", "evaluate", "find_events", "time_budget", "agreement"),
+    *("paired_gains", "Model"),
     *(f"Model.{name}" for name in ("classes", "predict", "timeline", "embed", "results")),
-    *("Model.network", "Model.transform", "Prediction", "PipelineError", "UnreadableVideoError"),
+    *("Model.network", "Model.transform", "Prediction", "Evaluation"),
+    *("PipelineError", "UnreadableVideoError"),
 )
 # Sections of Google-style docstrings that become tables, and the titles of their first columns.
 TABLES = {"Args": "argument", "Attributes": "attribute", "Raises": "raises"}

@@ -112,3 +112,9 @@ def add_backbone_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--backbone", metavar="FILE.py:NAME", help="code to run, for a model with your own backbone"
     )
+
+
+def add_model(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("model", metavar="MODEL", help="model folder, or model.pt of a trained run")
+    parser.add_argument("--device", choices=["cpu", "cuda"], help="default: a GPU if available")
+    add_backbone_option(parser)

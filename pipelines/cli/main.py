@@ -2,6 +2,7 @@
 
 motion train clips/                                       clips/wave/1.mp4, clips/point/2.mp4 ...
 motion predict results/clips_model new_clips/             classify each video
+motion evaluate results/clips_model test_clips/           score the model on labelled clips
 motion find results/clips_model day.mp4 -o events.csv     detect events in a recording
 motion predict results/clips_model day.mp4 --every 1s     class probabilities for each second
 motion ask results/recordings_model recordings/ groom     review candidates for a rare class
@@ -33,10 +34,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pipelines.cli import download, label, make, recordings, train
+from pipelines.cli import download, evaluate, label, make, recordings, train
 from pipelines.cli.arguments import (
     add_backbone_option,
     add_machine_options,
+    add_model,
     apply_machine_options,
     load_given_model,
     output_file,
@@ -97,7 +99,7 @@ class _Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Report a missing MODEL, which argparse would report as a missing VIDEO."""
-        if message.endswith("required: VIDEO"):
+        if message.endswith(("required: VIDEO", "required: FOLDER")):
             message = "expected a model such as results/clips_model, and then the videos"
         super().error(message)
 
@@ -127,6 +129,7 @@ def build_parser() -> argparse.ArgumentParser:
         "-o", "--out", type=output_file(".csv or .parquet"), help="output table, .csv or .parquet"
     )
 
+    evaluate.add_command(commands)
     recordings.add_commands(commands)
 
     embed = commands.add_parser("embed", help="compute video embeddings")
@@ -138,7 +141,7 @@ def build_parser() -> argparse.ArgumentParser:
 
     search = commands.add_parser("search", help="find the videos most similar to a query")
     search.set_defaults(command=_search)
-    _add_model(search)
+    add_model(search)
     add_machine_options(search)
     search.add_argument("videos", nargs="+", metavar="QUERY", help="files or folders")
     search.add_argument(
@@ -184,14 +187,8 @@ def build_parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _add_model(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("model", metavar="MODEL", help="model folder, or model.pt of a trained run")
-    parser.add_argument("--device", choices=["cpu", "cuda"], help="default: a GPU if available")
-    add_backbone_option(parser)
-
-
 def _add_videos(parser: argparse.ArgumentParser) -> None:
-    _add_model(parser)
+    add_model(parser)
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="files or folders")
     parser.add_argument(
         "--every", type=seconds, metavar="TIME", help="classify segments of this length, such as 1s"
@@ -233,7 +230,13 @@ def _is_model(path: str) -> bool:
 
 
 def _check_order(args: argparse.Namespace) -> None:
-    for video in args.videos if "videos" in args else args.recordings:
+    if "clips" in args:
+        videos = [args.clips]
+    elif "videos" in args:
+        videos = args.videos
+    else:
+        videos = args.recordings
+    for video in videos:
         if _is_model(video) and not _is_model(args.model):
             raise ConfigError(
                 f"expected the model first and then the videos, found {args.model} before the "

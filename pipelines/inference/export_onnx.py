@@ -40,7 +40,9 @@ def export_onnx(model: Model, path: Path) -> float:
     """Export a single-network model; return the largest difference to its PyTorch outputs."""
     member = model.only_network()
     shapes = [(count, member.config.clips.num_frames, *member.frame_size(), 3) for count in (2, 3)]
-    config = msgspec.json.encode(model.config).decode()
+    # Equal weights give equal files.
+    anonymous = msgspec.structs.replace(model.config, training_date="", training_digests=())
+    config = msgspec.json.encode(anonymous).decode()
     metadata = {"classes": json.dumps(model.classes), "config": config}
     return write_onnx(VideoClassifier(model), clip_signature(shapes, {0: "clips"}), metadata, path)
 

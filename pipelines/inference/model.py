@@ -8,22 +8,20 @@ Shapes: V videos, K classes, E embedding dimensions.
 """
 
 import logging
-import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
-from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast, overload
 
-import cv2
 import msgspec
 import numpy as np
 from numpy.typing import NDArray
-from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
 from pipelines.classifiers.feature_classifier import Score, raised
 from pipelines.inference.event_member import Events, EventsConfig
+from pipelines.inference.library_threads import limit_worker, single_threaded
 
 # Imports of the form `X as X` re-export these names as public API.
 from pipelines.inference.members import EncoderConfig as EncoderConfig
@@ -40,6 +38,14 @@ from pipelines.inference.members import MotionConfig as MotionConfig
 from pipelines.inference.members import NetworkConfig as NetworkConfig
 from pipelines.inference.paths import video_paths
 from pipelines.inference.student_member import StudentConfig, StudentMember
+from pipelines.inference.video_inputs import (
+    CheckedVideo,
+    VideoInput,
+    as_file,
+    check_videos,
+    is_collection,
+    name_of,
+)
 from pipelines.io.arrays import Arrays, FloatArray, below
 from pipelines.io.errors import ConfigError, MachineError, UnreadableVideoError
 from pipelines.io.system import slashed
@@ -55,6 +61,7 @@ if TYPE_CHECKING:
 
 # Limit on videos processed in parallel: a large network needs up to 1 GB of memory for each.
 MAX_THREADS = 8
+DIGEST_LENGTH = 16  # hexadecimal digits that are kept of a training clip's checksum
 
 MemberConfig = (
     NetworkConfig | MotionConfig | EncoderConfig | EventsConfig | LooksConfig | StudentConfig
@@ -74,6 +81,9 @@ class ModelConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     # class (see `classifiers.familiarity`). If null, every video gets a class.
     least_familiarity: float | None = None
     min_side_px: int = 0  # Shorter side of the smallest training clip; 0 if unknown.
+    training_date: str = ""  # Day on which a clip model's weights were written; empty if unknown.
+    # Start of the SHA-256 of each labelled training clip, sorted; empty if unknown.
+    training_digests: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -81,14 +91,14 @@ class Prediction:
     """The prediction for a video, or for a segment of a recording.
 
     Attributes:
-        video: Path of the video.
+        video: Path of the video, or `<memory>`.
         predicted: The most probable class.
         probabilities: Probability of each class; they sum to 1.
         embedding: Unit vector of shape (E,). Similar videos have a large dot product.
         start: Start of the segment in seconds; None for a whole video.
         end: End of the segment in seconds; None for a whole video.
-        is_unfamiliar: Whether the video is out of distribution. `predicted` is then only the
-            closest class.
+        is_unfamiliar: Whether the video was rejected as out of distribution. `predicted` is then
+            only the closest class.
     """
 
     video: str
@@ -173,30 +183,39 @@ class Model:
 
     # A str is also an Iterable[str], so the overloads overlap.
     @overload
-    def predict(self, videos: str | Path) -> Prediction: ...  # type: ignore[overload-overlap]
+    def predict(self, videos: VideoInput, fps: float | None = None) -> Prediction: ...  # type: ignore[overload-overlap]
     @overload
-    def predict(self, videos: Iterable[str | Path]) -> list[Prediction]: ...
-    def predict(self, videos: str | Path | Iterable[str | Path]) -> Prediction | list[Prediction]:
+    def predict(
+        self, videos: Iterable[VideoInput], fps: float | None = None
+    ) -> list[Prediction]: ...
+    def predict(
+        self, videos: VideoInput | Iterable[VideoInput], fps: float | None = None
+    ) -> Prediction | list[Prediction]:
         """Classify one or more videos.
 
         Args:
-            videos: A video file, a folder of videos, or an iterable of files and folders.
+            videos: A video, a folder of videos, or an iterable of either. A video is a path, a
+                file's bytes, a binary file, or RGB frames as a uint8 array (T, H, W, 3).
+            fps: Frame rate of the arrays, which need it. Other videos have their own.
 
         Returns:
-            A prediction for a single file, otherwise a list with one for each video.
+            A prediction for a single video, otherwise a list with one for each video.
 
         Raises:
             UnreadableVideoError: If a video can't be read. Use `results` to skip such videos.
+            ConfigError: If the input is of another type or shape.
         """
-        if isinstance(videos, str | Path):
-            predictions = self.predict([videos])
-            return predictions if Path(videos).is_dir() else predictions[0]
-        paths = [
-            path
-            for given in videos
-            for path in (video_paths([str(given)]) if Path(given).is_dir() else [given])
-        ]
-        return [usable(result) for result in self.results(paths)]
+        is_single = not is_collection(videos)
+        checked: list[CheckedVideo] = []
+        for video in check_videos(videos, fps):
+            if isinstance(video, str) and Path(video).is_dir():
+                checked += video_paths([video])
+                is_single = False
+            else:
+                checked.append(video)
+        with closing(_in_order(self._predict_video, checked)) as results:
+            predictions = [usable(result) for result in results]
+        return predictions[0] if is_single else predictions
 
     def of_features(self, video: str | Path, *features: NDArray[np.floating]) -> Prediction:
         """Classify a video from precomputed features.
@@ -236,49 +255,60 @@ class Model:
         """
         return [usable(result) for result in self.results([video], every, shown)]
 
-    def embed(self, videos: str | Path | Iterable[str | Path]) -> FloatArray:
-        """Return unit-length embeddings of shape (V, E), or (E,) for a single file."""
-        answers: Prediction | list[Prediction] = self.predict(videos)
+    def embed(
+        self, videos: VideoInput | Iterable[VideoInput], fps: float | None = None
+    ) -> FloatArray:
+        """Return unit-length embeddings of shape (V, E), or (E,) for a single video.
+
+        The arguments are those of `predict`.
+        """
+        answers: Prediction | list[Prediction] = self.predict(videos, fps)
+        if not answers:
+            raise ConfigError("expected at least one video to embed, found none")
         if isinstance(answers, Prediction):
             return answers.embedding
         return np.stack([prediction.embedding for prediction in answers])
 
     def results(
         self,
-        videos: Iterable[str | Path],
+        videos: VideoInput | Iterable[VideoInput],
         every: float | None = None,
         shown: float | None = None,
         num_threads: int | None = None,
         num_known: Mapping[str, int] | None = None,
+        fps: float | None = None,
     ) -> Iterator[Prediction | Unusable]:
         """Yield predictions in input order, and an `Unusable` for each unreadable video.
 
         Args:
-            videos: Paths of video files.
+            videos: One or more videos, as for `predict`, but no folders. `every` needs paths.
             every: Segment length in seconds. If None, each video is classified as a whole.
             shown: Length of the context window around each segment in seconds, see `timeline`.
             num_threads: Number of videos or segments processed in parallel. Defaults to the number
                 of processors, at most 8.
             num_known: Number of leading segments to skip for each recording, to resume a run.
+            fps: Frame rate of the videos that are arrays.
         """
-        threads = num_threads or min(MAX_THREADS, num_processors())
         if every is None:
-            yield from _in_order(self._predict_video, videos, threads)
+            yield from _in_order(self._predict_video, check_videos(videos, fps), num_threads)
             return
         if every <= 0 or (shown is not None and shown <= 0):
             raise ConfigError(f"expected positive `every` and `shown`, found {every} and {shown}")
-        for video in videos:
+        for video in check_videos(videos, fps):
+            if not isinstance(video, str):
+                raise ConfigError("expected the path of a recording, found a video in memory")
             first = (num_known or {}).get(slashed(video), 0)
             parts = self._parts(video, every, max(every, shown or self.config.clip_seconds), first)
-            yield from _in_order(self._predict_part, parts, threads)
+            yield from _in_order(self._predict_part, parts, num_threads)
 
-    def _predict_video(self, video: str | Path) -> Prediction | Unusable:
+    def _predict_video(self, video: CheckedVideo) -> Prediction | Unusable:
         try:
-            scores = [member.score_file(Path(video)) for member in self.members]
-            self._warn_if_small(Path(video))
+            with as_file(video) as path:
+                scores = [member.score_file(path) for member in self.members]
+                self._warn_if_small(path)
         except (UnreadableVideoError, MachineError) as error:
-            return Unusable(slashed(video), error)
-        return self._combine(video, scores)
+            return Unusable(name_of(video), error)
+        return self._combine(name_of(video), scores)
 
     def _warn_if_small(self, video: Path) -> None:
         for remark in on_small_frames(video, self.config.min_side_px):
@@ -363,20 +393,14 @@ def num_parts(path: Path, every: float | None) -> int:
 
 
 def _in_order(
-    function: Callable[[Any], Prediction | Unusable], items: Iterable[Any], num_threads: int
-) -> Iterator[Prediction | Unusable]:
+    function: Callable[[Any], Prediction | Unusable],
+    items: Iterable[Any],
+    num_threads: int | None = None,
+) -> Generator[Prediction | Unusable, None, None]:
     """Map `function` over items in parallel, in order; OpenCV, BLAS and PyTorch use one thread."""
-    torch = sys.modules.get("torch")  # imported only if a member needs it
-    threads_before = torch.get_num_threads() if torch else 1, cv2.getNumThreads()
-    cv2.setNumThreads(1)
-    try:
-        with threadpool_limits(1, "blas"):
-            init_thread = partial(torch.set_num_threads, 1) if torch else None
-            yield from in_order(function, items, num_threads, init_thread)
-    finally:
-        if torch:
-            torch.set_num_threads(threads_before[0])
-        cv2.setNumThreads(threads_before[1])
+    num_threads = num_threads or min(MAX_THREADS, num_processors())
+    with single_threaded:
+        yield from in_order(function, items, num_threads, limit_worker)
 
 
 def _build_member(

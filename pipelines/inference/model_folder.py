@@ -16,7 +16,7 @@ import safetensors.numpy
 from numpy.typing import NDArray
 
 from pipelines.inference.members import NetworkConfig
-from pipelines.inference.model import Model, ModelConfig
+from pipelines.inference.model import DIGEST_LENGTH, Model, ModelConfig
 from pipelines.inference.paths import MODEL_CONFIG, check_model
 from pipelines.inference.student_member import StudentMember
 from pipelines.io.arrays import Arrays
@@ -103,6 +103,7 @@ def joined(runs: "Sequence[TrainedRun]") -> tuple[ModelConfig, dict[str, NDArray
         for number, member in enumerate(members)
         for name, array in member.weights.items()
     }
+    digests = {video.checksum[:DIGEST_LENGTH] for run in runs for video in run.fitted_on}
     config = ModelConfig(
         classes=first.classes,
         clip_seconds=first.clip_seconds,
@@ -111,6 +112,8 @@ def joined(runs: "Sequence[TrainedRun]") -> tuple[ModelConfig, dict[str, NDArray
         least_familiarity=first.least_familiarity if len(runs) == 1 else None,
         weights_sha256=digest_of(packed(arrays)),
         min_side_px=min(min(video.height, video.width) for video in first.train),
+        training_date=max(run.training_date for run in runs),
+        training_digests=tuple(sorted(digests)),
     )
     return config, arrays
 

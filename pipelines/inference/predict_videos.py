@@ -149,8 +149,11 @@ class ClassRow(NamedTuple):
     probability: float  # Probability of the predicted class; empty if no class is predicted.
 
 
-def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
-    fixed = ClassRow._fields
+def class_table(
+    results: Sequence[Prediction], extra: Mapping[str, Sequence[object]] | None = None
+) -> pd.DataFrame:
+    """Tabulate predictions as `ClassRow`; `extra` are further columns, which follow `video`."""
+    fixed, extra = ClassRow._fields, extra or {}
     rows = [
         [
             *(row.video, row.start, row.end, row.answer),
@@ -162,9 +165,11 @@ def class_table(results: Sequence[Prediction]) -> pd.DataFrame:
     ]
     classes = results[0].probabilities if results else ()
     # Prefix class names that clash with a fixed column, such as "start".
-    names = [f"class {name}" if name in (*fixed, REMARK) else name for name in classes]
+    names = [f"class {name}" if name in (*fixed, *extra, REMARK) else name for name in classes]
     table = pd.DataFrame(rows, columns=[*fixed, *names, REMARK])
     table["video"] = table["video"].map(_as_text)
+    for index, (name, values) in enumerate(extra.items(), start=1):
+        table.insert(index, name, pd.Series(values))
     unused = ["start", "end"] if table["start"].isna().all() else []
     if not table[REMARK].any():
         unused.append(REMARK)

@@ -7,6 +7,7 @@ be read without its configuration file, as long as it is still in its project fo
 import json
 import re
 import shlex
+import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -84,9 +85,10 @@ class TrainedRun:
     least_familiarity: float | None  # out-of-distribution threshold, see `ModelConfig`
     starting_weights: tuple[StartingWeights, ...]
     train: list[ProbedVideo]  # labelled training videos of the split
-    fitted_on: list[ProbedVideo]  # the subset of `train` that the run was trained on
+    fitted_on: list[ProbedVideo]  # the labelled videos that the weights were trained on
     test: list[ProbedVideo]
     predictions: pd.DataFrame  # for the test videos, see `read_predictions`
+    training_date: str
 
     @property
     def method(self) -> str:
@@ -153,6 +155,10 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         msgspec.convert(config["labels"], LabelsConfig),
         config.get("validation", {}).get("by_group", True),
     ).train
+    fitted_ids = set(train_ids)
+    fitted_on = [video for video in videos if video.video_id in fitted_ids]
+    if retrained:
+        fitted_on = videos_in_role(videos, split, ["train", "test"])
     return TrainedRun(
         folder=folder,
         classes=read_class_names(tested),
@@ -161,10 +167,16 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         least_familiarity=least_familiarity,
         starting_weights=published,
         train=videos_in_role(videos, split, ["train"]),
-        fitted_on=[video for video in videos if video.video_id in set(train_ids)],
+        fitted_on=fitted_on,
         test=videos_in_role(videos, split, ["test"]),
         predictions=read_predictions(tested),
+        training_date=date_of(retrained or (networks[0] if networks else arrays)),
     )
+
+
+def date_of(weights: Path) -> str:
+    """Return the day on which weights were written. They store none, to be reproducible."""
+    return time.strftime("%Y-%m-%d", time.localtime(weights.stat().st_mtime))
 
 
 def _of_features(
@@ -264,6 +276,7 @@ USAGE = """\
 ```sh
 motion predict {quoted} new_clips/ -o predictions.csv  # a class for each video
 motion predict {quoted} recording.mp4 --every 1s       # a class for each second
+motion evaluate {quoted} test_clips/                   # the accuracy on labelled clips
 motion embed {quoted} clips/ -o clips.parquet          # an embedding for each video
 motion search {quoted} query.mp4 --in clips.parquet    # the videos most similar to a query
 ```

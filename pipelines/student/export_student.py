@@ -87,6 +87,7 @@ def main(args: ExportStudent) -> None:
         folder=Path(STUDENT, *teacher.folder.parts[-2:]),
         members=(member,),
         power=1.0,
+        training_date=trained_run.date_of(args.weights),
         least_familiarity=None,
         starting_weights=(trained_run.StartingWeights(network.name, "", network.licence),),
     )

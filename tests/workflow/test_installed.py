@@ -154,6 +154,10 @@ def test_the_small_installation_trains_and_uses_a_model(core, full, motion, make
     predicted = motion(core, "predict", "results/clips_1_model", "Clips 1/test")
     assert predicted.returncode == 0, predicted.stdout
     assert len(predicted.stdout.splitlines()) == 2
+    # The model was refitted with the test clips.
+    assert (
+        "2 of these 2" in motion(core, "evaluate", "results/clips_1_model", "Clips 1/test").stdout
+    )
     (study / "labels.csv").write_text("video,label\nClips 1/test/kick/3.avi,hug & kiss\n")
     labelled = motion(core, "label", "labels.csv", "--into", "Clips 1")
     assert labelled.returncode == 0, labelled.stdout

@@ -21,6 +21,7 @@ from tests.searches import motion as run
 OUTPUTS = {
     "predict model clips -o out.csv": "out.csv",
     "predict model clips -o out.parquet": "out.parquet",
+    "evaluate model clips -o out.csv": "out.csv",
     "embed model clips -o out.parquet": "out.parquet",
     "embed model -o out.avi clips": "out.avi",
     "search model a.avi --in index.parquet": "search.html",
@@ -40,7 +41,9 @@ OUTPUTS = {
     "compare a.csv b.csv -o out.html": "out.html",
     "train clips": "clips.yaml",
 }
-CLIP_COMMANDS = [line for line in OUTPUTS if line.startswith(("predict", "embed", "search"))]
+CLIP_COMMANDS = [
+    line for line in OUTPUTS if line.startswith(("predict", "evaluate", "embed", "search"))
+]
 
 
 @pytest.fixture

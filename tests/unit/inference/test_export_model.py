@@ -8,6 +8,7 @@ import pytest
 from pipelines.inference.export_model import measured_speed
 from pipelines.inference.export_onnx import export_onnx
 from pipelines.inference.members import Window
+from pipelines.inference.model_folder import is_exported_onnx
 from pipelines.video.frame_store import JpegFrames
 from tests.unit.inference.conftest import CLASSES, build_model
 
@@ -19,6 +20,7 @@ def test_the_onnx_file_gives_the_same_prediction(tmp_path, videos):
 
     export_onnx(model, tmp_path / "model.onnx")
 
+    assert is_exported_onnx(tmp_path / "model.onnx")
     session = onnxruntime.InferenceSession(tmp_path / "model.onnx")
     member = model.members[0]
     stored, *_ = next(member.parts(videos / "0.avi", [Window(0, 2, 0, 2)]))

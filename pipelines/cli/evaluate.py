@@ -1,0 +1,143 @@
+"""`motion evaluate` and `pipelines.evaluate`: score a trained model on labelled clips."""
+
+import argparse
+import logging
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from pipelines.cli.arguments import (
+    add_machine_options,
+    add_model,
+    load_given_model,
+    output_file,
+    print_line,
+)
+from pipelines.cli.train import check_folders, read_dataset_options
+from pipelines.io.errors import ConfigError
+from pipelines.io.scores import score_text
+from pipelines.io.written_files import check_output
+
+# Slow libraries are imported inside the functions, to keep `motion --help` fast.
+if TYPE_CHECKING:
+    from pipelines.inference.model import Model
+    from pipelines.inference.score_clips import Evaluation
+
+log = logging.getLogger(__name__)
+
+
+def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+    parser = commands.add_parser("evaluate", help="score a model on labelled clips")
+    parser.set_defaults(command=_evaluate)
+    add_model(parser)
+    parser.add_argument(
+        "clips", metavar="FOLDER", help="labelled clips, in any layout that `motion train` reads"
+    )
+    parser.add_argument(
+        "-o",
+        "--out",
+        type=output_file(".csv or .parquet"),
+        help="table of each clip's label and prediction, .csv or .parquet",
+    )
+    add_machine_options(parser)
+
+
+def evaluate(
+    model: "Model | str | Path", clips: str | Path, out: str | Path | None = None
+) -> "Evaluation":
+    """Score a model of clips on a folder of labelled clips, as `motion evaluate` does.
+
+    Args:
+        model: A model folder, or a loaded model.
+        clips: Folder with one subfolder per class, or with `annotations.csv`. All its labelled
+            clips are scored, whatever their splits. Nothing is written into it.
+        out: File for each clip's label and prediction: .csv or .parquet.
+
+    Raises:
+        PipelineError: If no readable clip has one of the model's classes, or if `out` is another
+            kind of file.
+    """
+    from pipelines.api.arguments import output_path
+    from pipelines.data.catalog import explain_permission_error
+    from pipelines.data.own.clip_labels import read_clip_labels
+    from pipelines.inference.event_member import Events
+    from pipelines.inference.model import Model
+    from pipelines.inference.model_folder import load_model
+    from pipelines.inference.predict_videos import is_class_table, write_class_table
+    from pipelines.inference.score_clips import score_clips
+
+    folder, out_path = Path(clips), output_path(out, [".csv", ".parquet"])
+    if out_path:
+        check_output(out_path, is_class_table)
+    if not isinstance(model, Model):
+        model = load_model(model)
+    if isinstance(model.members[0], Events):
+        raise ConfigError(
+            "expected a classifier of clips, found an event detector; search annotated recordings "
+            "with `motion find`, and score the result with `motion compare`"
+        )
+    with explain_permission_error(folder.name):
+        check_folders(folder)
+        labelled, remarks = read_clip_labels(read_dataset_options(folder))
+    for remark in remarks:
+        log.warning("%s", remark)
+    evaluation = score_clips(model, labelled)
+    if evaluation.num_trained_on:
+        log.warning("The scores include training clips, so expect less on new clips")
+    if out_path:
+        write_class_table(out_path, evaluation.predictions)
+    return evaluation
+
+
+def _evaluate(args: argparse.Namespace) -> None:
+    model = load_given_model(args, args.device)
+    evaluation = evaluate(model, args.clips, args.out)
+    for line in _summary(evaluation, model.config.training_date):
+        print_line(line)
+    print_line(f"\n{_format_classes(evaluation)}")
+    print_line("\nConfusion matrix: clips by true class (row) and prediction (column)")
+    confusion = evaluation.confusion.rename_axis(index=None, columns=None)
+    print_line(confusion.to_string(line_width=shutil.get_terminal_size().columns))
+    if args.out:
+        print_line(f"\n{args.out} has each clip's prediction")
+
+
+def _summary(evaluation: "Evaluation", training_date: str) -> Iterator[str]:
+    from pipelines.data.own.scene_groups import lack_groups
+
+    num_clips = len(evaluation.predictions)
+    low, high = (score_text(100 * bound) for bound in evaluation.interval)
+    yield (
+        f"Accuracy: {_percent(evaluation.accuracy)} on {num_clips} clips (95 % confidence "
+        f"interval: {low} to {high} %)"
+    )
+    if lack_groups(evaluation.predictions["group"].tolist()):
+        yield "  The interval is too narrow if clips share a recording; use <class>/<recording>/."
+    yield f"Rejected: {_percent(evaluation.rejected_share)}"
+    if evaluation.rejected_share:
+        closest = _percent(evaluation.closest_accuracy)
+        yield f"  These count as errors. With their closest class, the accuracy is {closest}."
+    if evaluation.skipped:
+        yield f"Unreadable, and left out: {len(evaluation.skipped)}"
+    if evaluation.num_trained_on is None:
+        yield "Training clips: unknown, since this model is from a release that recorded none"
+    else:
+        yield (
+            f"Training clips: {evaluation.num_trained_on} of these {num_clips} (the model is from "
+            f"{training_date})"
+        )
+
+
+def _format_classes(evaluation: "Evaluation") -> str:
+    """Format the scores by class, with a dash for those that are undefined."""
+    table = evaluation.by_class.rename_axis(index=None)
+    table["precision"] = table["precision"].where(evaluation.confusion.sum() > 0)
+    table["recall"] = table["recall"].where(table["clips"] > 0)
+    return table.rename(columns={"f1": "F1"}).to_string(
+        float_format=_percent, na_rep="-", col_space=9
+    )
+
+
+def _percent(share: float) -> str:
+    return f"{score_text(100 * share, 1)} %"

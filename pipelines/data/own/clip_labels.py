@@ -1,0 +1,76 @@
+"""Read the labels of a folder of clips as a training would, but without splits or any writing."""
+
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.annotations.annotation_table import (
+    AnnotationTable,
+    Rows,
+    is_generated,
+    read_annotations,
+)
+from pipelines.data.listing import nameable_files
+from pipelines.data.own.class_folders import recordings_of
+from pipelines.data.own.clip_columns import animals, ask_about_labels, question_on_times
+from pipelines.data.own.csv_adapter import annotated_recordings, table_path
+from pipelines.data.own.random_splits import _missing, _TableSync
+from pipelines.io.errors import DatasetError, listed
+from pipelines.io.system import command_line
+from pipelines.settings.datasets import CsvOptions
+
+
+class LabelledClip(NamedTuple):
+    path: Path
+    label: str
+    group: str  # "" if its recording is unknown
+
+
+def read_clip_labels(options: CsvOptions) -> tuple[list[LabelledClip], list[str]]:
+    """Return the labelled clips, whatever their splits, and remarks for the user."""
+    root = Path(options.root)
+    if annotated_recordings(options):
+        raise DatasetError(
+            f"{root}: expected labelled clips, found annotated recordings; search them with "
+            "`motion find`, and score the result with `motion compare`"
+        )
+    path = table_path(root, options)
+    table = read_annotations(root, path) if path.exists() else None
+    if table and not is_generated(path):
+        rows, remarks = _read_user_table(table, options)
+    else:
+        sync = _TableSync(root, path, table, options)
+        rows, remarks = sync.rows, [*sync.remarks, *sync.hints]
+    recordings = recordings_of(rows, options)
+    clips = [
+        LabelledClip(root / clip, row["label"], row.get("group") or recordings.get(clip, ""))
+        for clip, row in sorted(rows.items())
+        if row["label"]
+    ]
+    if not clips:
+        problem = (
+            f"{root}: expected labelled clips, found none. Put the clips in one folder per class, "
+            f"or label them: {command_line(['motion', 'label', root])}"
+        )
+        raise DatasetError("\n".join([problem, *remarks]))
+    if len(clips) < len(rows):
+        remarks.append(f"Clips without a class, which are left out: {len(rows) - len(clips)}")
+    return clips, remarks
+
+
+def _read_user_table(table: AnnotationTable, options: CsvOptions) -> tuple[Rows, list[str]]:
+    all_rows = table.by_clip()
+    rows = {row.clip: all_rows[row.clip] for row in table.rows if row.is_there}
+    if not table.splits:
+        if question := question_on_times(table):
+            raise DatasetError(question)
+        ask_about_labels(table)
+        if not options.recording and not table.groups:
+            _, animal_by_clip = animals(table)
+            for clip, row in rows.items():
+                row["group"] = animal_by_clip.get(clip, "")
+    remarks = []
+    if missing := _missing(table):
+        remarks.append(f"Skipped: {missing}")
+    if unlisted := sorted({*nameable_files(Path(options.root))[0]} - rows.keys()):
+        remarks.append(f"Skipped clips without a row in {table.path}: {listed(unlisted, 3)}")
+    return rows, remarks

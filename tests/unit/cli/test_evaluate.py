@@ -1,0 +1,129 @@
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from msgspec.structs import replace
+from sklearn import metrics
+
+from pipelines import Model, PipelineError, Prediction, evaluate
+from pipelines.data.own.csv_adapter import list_videos
+from pipelines.data.own.random_splits import update_annotations
+from pipelines.inference.model import DIGEST_LENGTH
+from pipelines.io.atomic import digest_of
+from pipelines.settings.datasets import CsvOptions
+from tests.unit.inference.conftest import CLASSES, build_model
+
+
+@pytest.fixture
+def add(tmp_path, monkeypatch, make_video):
+    """Write different clips below the folder `clips`."""
+    monkeypatch.chdir(tmp_path)
+    seeds = iter(range(100))
+
+    def write(*names):
+        for name in names:
+            path = Path(f"clips/{name}.avi")
+            path.parent.mkdir(parents=True, exist_ok=True)
+            make_video(path, num_frames=6, size=(64, 64), seed=next(seeds))
+
+    return write
+
+
+def files():
+    return {path: path.is_file() and path.read_bytes() for path in Path().rglob("*")}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("rejected_share", [0, 0.3, 1])
+def test_the_metrics_are_those_of_scikit_learn(add, folder, motion, monkeypatch, rejected_share):
+    rng, true_classes = np.random.default_rng(0), ["kick", "punch", "wave"]
+    add(*(f"{label}/{number}" for number, label in enumerate(rng.choice(true_classes, 30))))
+
+    def guess(model, video):
+        shares = dict(zip(CLASSES, rng.dirichlet([1, 1, 1]), strict=True))
+        is_rejected = rng.random() < rejected_share
+        return Prediction(
+            video, max(shares, key=shares.get), shares, np.ones(1), is_unfamiliar=is_rejected
+        )
+
+    monkeypatch.setattr(
+        Model, "results", lambda model, paths: (guess(model, str(path)) for path in paths)
+    )
+
+    result = evaluate(folder, "clips", "out.csv")
+
+    table = pd.read_csv("out.csv", keep_default_na=False)
+    pairs, classes = (table["label"], table["predicted"]), [*result.by_class.index]
+    assert result.accuracy == metrics.accuracy_score(*pairs)
+    assert result.interval[0] <= result.accuracy < result.interval[1] < 1
+    expected = metrics.precision_recall_fscore_support(*pairs, labels=classes, zero_division=0)
+    assert np.array_equal(result.by_class.T, expected)
+    matrix = metrics.confusion_matrix(*pairs, labels=[*classes, ""])
+    assert np.array_equal(result.confusion, matrix[:-1])
+    assert matrix.sum() == 30
+    closest = table[["kick", "punch", "class start"]].idxmax(axis=1)
+    assert result.closest_accuracy == metrics.accuracy_score(table["label"], closest)
+    assert result.rejected_share == (table["predicted"] == "").mean()
+    assert result.unknown_classes == ("wave",)
+    assert sum(line.startswith("wave") for line in motion("evaluate", "clips")) == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("table", ["none", "edited", "own"])
+def test_labels_are_those_of_a_training_and_nothing_is_written(add, folder, table):
+    add(*(f"{name}/day{day}/1" for name in ("kick", "punch") for day in range(3)), "loose")
+    path, dataset = Path("clips/annotations.csv"), {"adapter": "csv", "root": "clips"}
+    if table == "edited":
+        update_annotations("clips", dataset)
+        rows = pd.read_csv(path, index_col="video").drop("kick/day0/1.avi")
+        rows.loc["kick/day1/1.avi", "label"] = "punch"
+        rows.to_csv(path)
+        add("kick/day7/1")
+        Path("clips/punch/day0/1.avi").unlink()
+    elif table == "own":
+        path.write_text(
+            "file,class,mouse\nloose.avi,kick,a\ngone.avi,kick,a\nkick/day0/1.avi,punch,a\n"
+            "kick/day1/1.avi,punch,b\npunch/day1/1.avi,kick,b\n"
+        )
+    before = files()
+
+    scored = evaluate(folder, "clips").predictions[["video", "label", "group"]]
+
+    assert files() == before
+    update_annotations("clips", dataset)
+    videos = list_videos(Path("clips"), CsvOptions(root="clips")).videos
+    expected = [[f"clips/{one.path}", one.label, one.group] for one in videos if one.label]
+    assert scored.to_numpy().tolist() == expected
+
+
+def test_training_clips_are_known_by_content_and_one_class_suffices(add):
+    add("Kick/1", "Kick/2")
+    Path("clips/Kick/3.avi").write_text("damaged")
+    model = build_model()
+    assert evaluate(model, "clips").num_trained_on is None
+    digest = digest_of(Path("clips/Kick/2.avi").read_bytes())[:DIGEST_LENGTH]
+    model.config = replace(model.config, training_digests=(digest,))
+
+    result = evaluate(model, "clips")
+
+    assert result.predictions["trained_on"].tolist() == [False, True]
+    assert (result.num_trained_on, result.unknown_classes) == (1, ())
+    assert [*result.skipped] == ["clips/Kick/3.avi"]
+
+
+@pytest.mark.parametrize(
+    ("clip", "table", "problem"),
+    [
+        ("1", "", "labelled clips"),
+        ("wave/1", "", "wave"),
+        ("1", "video,start,end,label\n1.avi,0,0.2,kick\n", "recordings"),
+    ],
+)
+def test_a_folder_that_cannot_be_scored_is_refused(add, folder, clip, table, problem):
+    add(clip)
+    if table:
+        Path("clips/annotations.csv").write_text(table)
+
+    with pytest.raises(PipelineError, match=problem):
+        evaluate(folder, "clips")

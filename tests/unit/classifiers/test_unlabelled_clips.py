@@ -112,4 +112,4 @@ def test_a_score_of_an_earlier_release_is_reported_as_such():
     assert "--force" in unlabelled_protocols(methods)[0]
 
     classify_videos.main(classify_videos.ClassifyVideos(**arguments()))
-    assert "of 7 unlabelled" in unlabelled_protocols(methods)[0]
+    assert "of the 7 unlabelled" in unlabelled_protocols(methods)[0]

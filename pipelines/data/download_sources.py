@@ -2,8 +2,8 @@
 
 UCF101: URLs, sizes and SHA-256 from TensorFlow Datasets (url_checksums/ucf101.txt). Its videos are
 the ZIP archive of the THUMOS challenge, so they need no RAR program.
-HMDB51: URLs and the MD5 of the splits from torchvision.datasets.HMDB51, which has none for the
-videos.
+HMDB51: the Serre Lab's Hugging Face dataset. Public download scripts record the same SHA-256 for it
+as for the lab's former server.
 Kinetics: URLs from github.com/cvdfoundation/kinetics-dataset, which publishes no checksums.
 """
 
@@ -40,7 +40,8 @@ class Source(NamedTuple):
     mirrors: str = ""  # where else to get it, for error messages
 
 
-_SERRE_LAB = "https://serre-lab.clps.brown.edu"
+_HMDB51_PAGE = "https://huggingface.co/datasets/Serrelab/hmdb51"
+_HMDB51 = f"{_HMDB51_PAGE}/resolve/1f1e6df3fccdfe34a230e60c00a799b82905b35f"
 _CVDF = "https://s3.amazonaws.com/kinetics"
 _CVDF_PAGE = "https://github.com/cvdfoundation/kinetics-dataset"
 
@@ -80,14 +81,18 @@ SOURCES = {
     "hmdb51": Source(
         "hmdb51",
         "data/hmdb51",
-        f"{_SERRE_LAB}/resource/hmdb-a-large-human-motion-database/",
+        _HMDB51_PAGE,
         (
             RemoteFile(
-                f"{_SERRE_LAB}/wp-content/uploads/2013/10/test_train_splits.rar",
-                checksum="md5:15e67781e70dcfbdce2d7dbb9b3344b5",
+                f"{_HMDB51}/test_train_splits.rar",
+                checksum="sha256:229c94f845720d01eb3946d39f39292ea962d50a18136484aa47c1eba251d2b7",
                 has_videos=False,
             ),
-            RemoteFile(f"{_SERRE_LAB}/wp-content/uploads/2013/10/hmdb51_org.rar", "videos"),
+            RemoteFile(
+                f"{_HMDB51}/hmdb51_org.rar",
+                "videos",
+                checksum="sha256:9e714a0d8b76104d76e932764a7ca636f929fff66279cda3f2e326fa912a328e",
+            ),
         ),
         mirrors="Third parties have copies: the videos are hmdb51.zip of the Hugging Face dataset "
         "jili5044/hmdb51, and the split files are in the GitHub repository "

@@ -31,7 +31,7 @@ LAYOUT = """\
     or frames: rawframes/brush_hair/April_09_brush_hair_u_nm_np1_ba_goo_0/img_00001.jpg ..."""
 ORIGIN = (
     "The videos (hmdb51_org, one archive per class) and the split files "
-    "(test_train_splits) are available from the HMDB page of the Serre Lab, Brown University."
+    "(test_train_splits) are available from the Serre Lab's Hugging Face dataset Serrelab/hmdb51."
 )
 
 _TAIL = re.compile(r"_[fhlu]_[cn]m_np\d+_(ba|fr|le|ri)_(bad|med|goo)_\d+$")

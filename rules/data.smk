@@ -125,6 +125,8 @@ rule report_overlap:
         "logs/data/report_overlap/{target}.log",
     benchmark:
         "benchmarks/data/report_overlap/{target}.tsv"
+    wildcard_constraints:
+        target=patterns["target"] + f"({data.NO_SOURCE})?",
     localrule: True
     conda:
         ENVIRONMENT

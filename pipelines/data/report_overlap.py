@@ -67,9 +67,9 @@ def _matches(
             yield Overlap(split, video.video_id, source, source_video_id, video.checksum)
 
 
-class ReportOverlap(Arguments):
+class ReportOverlap(Arguments, kw_only=True):
     target: Path  # the target's manifest
-    sources: Files  # the sources' manifests
+    sources: Files = ()  # the sources' manifests
     names: tuple[str, ...]  # config name of each source, in the order of `sources`
     splits: tuple[str, ...]  # the target's splits
     excluded_classes: tuple[tuple[str, ...], ...]  # classes excluded from each source

@@ -8,6 +8,9 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage
 from pipelines.settings.datasets import parse_entry
 
+# Follows the target's name in the overlap of a table that does not read the target's source.
+NO_SOURCE = "-no-source"
+
 
 def generate_demo(plan: Plan, dataset: str) -> Stage:
     entry = plan.settings.datasets[dataset]
@@ -63,10 +66,11 @@ def select_source(plan: Plan, source: str) -> Stage:
 
 
 def report_overlap(plan: Plan, target: str) -> Stage:
-    entries = plan.settings.targets[target]["source"]
+    has_source, target = not target.endswith(NO_SOURCE), target.removesuffix(NO_SOURCE)
+    entries = plan.settings.targets[target]["source"] if has_source else []
     excluded = [plan.datasets.excluded_classes(parse_entry(entry).name) for entry in entries]
     return Stage(
         {"names": entries, "splits": plan.splits(target), "excluded_classes": excluded},
         dataset=plan.dataset(target),
-        sources=plan.datasets.in_target(target),
+        sources=plan.datasets.in_target(target) if has_source else [],
     )

@@ -39,23 +39,30 @@ MOTIONFIT_RECIPES = (
 
 
 @cache
-def check_target(plan: Plan, target: str) -> None:
-    """Raise a PipelineError unless a target is defined and all its datasets exist."""
+def check_target(
+    plan: Plan, target: str, needs_source: bool = True, needs_teacher: bool = True
+) -> None:
+    """Raise a PipelineError unless a target is defined and the needed datasets exist."""
     try:
         teacher_labels = plan.settings.targets[target]["teacher_labels"]
     except ConfigError as error:
         advice = "change to the folder of your config.yaml, or name your file with --configfile"
         raise ConfigError(f"{error}; {advice}") from error
     dataset = plan.dataset(target)
-    datasets = dict.fromkeys([dataset, teacher_labels["dataset"], *plan.datasets.in_target(target)])
+    datasets = {dataset: ""}
+    if needs_teacher:
+        datasets.setdefault(teacher_labels["dataset"], f"targets.{target}.teacher_labels: ")
+    for name in plan.datasets.in_target(target) if needs_source else ():
+        datasets.setdefault(name, f"targets.{target}.source: ")
     missing = []
-    for name in datasets:
+    for name, place in datasets.items():
         try:
             plan.datasets.check(name)
         except PipelineError as error:
-            missing.append(str(error))
+            missing.append(f"{place}{error}")
     if missing:
-        raise ConfigError("\n\n".join([*missing, *_wrong_folder(plan), *_cost(plan, target)]))
+        cost = _cost(plan, target) if needs_source and needs_teacher else ()
+        raise ConfigError("\n\n".join([*missing, *_wrong_folder(plan), *cost]))
     for name in datasets:
         plan.datasets.splits(name)
     for split in plan.splits(target):

@@ -19,7 +19,13 @@ from pipelines.plan.scope import PAPER_SOURCE, has_papers_settings
 from pipelines.settings.datasets import parse_entry, with_share
 from pipelines.settings.layers import Change
 from pipelines.settings.load import DEFAULT_BASE, methods_of
-from pipelines.settings.methods import REFERENCE_ROWS, TEACHERS, WITHOUT_SOURCE
+from pipelines.settings.methods import (
+    FEATURE_ROWS,
+    REFERENCE_ROWS,
+    TEACHERS,
+    WITHOUT_SOURCE,
+    transfer_method,
+)
 from pipelines.settings.precedence import made_absolute
 from pipelines.settings.presets import FULL_SIZE_PRESETS, LayeredPreset, Variant
 from pipelines.settings.row_settings import RowSettings
@@ -155,6 +161,20 @@ def row_config(
     }
 
 
+def reads_source(plan: Plan, target: str, row: RowDefinition) -> bool:
+    """Return whether a row's jobs read the target's source."""
+    if row.unavailable or _with_present_source(plan, target, row).source:
+        return False
+    if row.method in FEATURE_ROWS:  # They share a job with the report's methods.
+        return True
+    weights = ENCODER, *plan.setting(plan.preset(target), "weights"), *row.values.get("weights", ())
+    return row.method not in (*WITHOUT_SOURCE, *weights)
+
+
+def has_teacher(row: RowDefinition) -> bool:
+    return not row.unavailable and bool(transfer_method(row.method).teacher)
+
+
 def _with_present_source(plan: Plan, target: str, row: RowDefinition) -> RowDefinition:
     """Replace a row's missing source by the target's own, if the row allows that."""
     source, percent = plan.settings.targets[target]["source"], row.substitute_percent
@@ -276,7 +296,7 @@ def _missing_source(plan: Plan, *source: str) -> str:
 def _row_unavailable(plan: Plan, target: str, row: RowDefinition) -> str:
     """Return why a row cannot be measured, or ""."""
     values = plan.settings.targets[target]
-    if reason := _missing_source(plan, *values["source"]):
+    if row.source and (reason := _missing_source(plan, *values["source"])):
         return reason
     dataset = values["dataset"]
     if row.method in TEACHERS and values["teacher_labels"]["dataset"] != dataset:

@@ -7,6 +7,7 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.plan.data import NO_SOURCE
 from pipelines.plan.finished_tables import keep_descriptions
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import needed_weights
@@ -14,7 +15,14 @@ from pipelines.plan.row_remarks import add_codecs
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs
 from pipelines.plan.scope import has_papers_settings, table_scope
 from pipelines.plan.stage import Stage
-from pipelines.plan.table_rows import base_preset, definition, named_rows, row_config
+from pipelines.plan.table_rows import (
+    base_preset,
+    definition,
+    has_teacher,
+    named_rows,
+    reads_source,
+    row_config,
+)
 from pipelines.settings.methods import TEACHERS, method_name, transfer_method
 from pipelines.settings.sections import Section, canonical
 from pipelines.tables.definition import (
@@ -43,7 +51,9 @@ def compare_methods(plan: Plan, target: str) -> Stage:
 
 def build_table(plan: Plan, target: str, table: str) -> Stage:
     name, target = f"{target}_{table}", definition(plan, table).targets.get(target, target)
-    check_target(plan, target)
+    requested = _requested_rows(plan, target, table) if target in plan.settings.targets else []
+    uses_source = any(reads_source(plan, target, row) for row in requested)
+    check_target(plan, target, uses_source, any(map(has_teacher, requested)))
     about, preset = definition(plan, table), base_preset(plan, target, table).chain[0]
     settings: Section = {"title": about.title, "target": target, "others": []}
     if about.layout in BY_METHOD:
@@ -54,7 +64,6 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         wanted = [row["name"] for row in rows]
         settings["others"] = _quoted_rows(plan, target, table)
     measured = [plan.rows[f"{name}/{row['name']}"] for row in rows if row["runs"]]
-    uses_source = not about.rows or any(row.source is None for row in about.rows)
     scope = table_scope(plan, target, preset, measured, about.splits == "first", uses_source)
     planned = [run for row in rows for run in row["runs"]]
     check_videos(plan, target, planned, "train", "test")
@@ -74,9 +83,25 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
     settings["is_smoke"] = plan.is_based_on(target, "smoke")
     adapter = plan.datasets.adapter(plan.dataset(target))
     settings["has_groups_by_class"] = adapter.has_groups_by_class
+    is_source_read = uses_source or plan.datasets.in_target(target) == [plan.dataset(target)]
+    tested = target if is_source_read else f"{target}{NO_SOURCE}"
     return Stage(
-        settings, tested=target, manifest=scope.manifest, runs=declared(plan, target, paths)
+        settings, tested=tested, manifest=scope.manifest, runs=declared(plan, target, paths)
     )
+
+
+def _requested_rows(plan: Plan, target: str, table: str) -> list[RowDefinition]:
+    """Return the rows that a table is to measure, without reading its datasets."""
+    about = definition(plan, table, target)
+    if about.layout in BY_METHOD:
+        defined, methods = about.rows_by_key(), selected_methods(plan, target, about.layout)
+        return [defined.get(method, RowDefinition(method, method)) for method in methods]
+    rows = [*about.rows]
+    for claim in about.claims:
+        if claim.table in plan.all_tables:  # `_claim_rows` reports unknown names.
+            defined = named_rows(plan, target, claim.table)
+            rows += [defined[name] for name in (claim.row, claim.gain_over) if name in defined]
+    return rows
 
 
 def _quoted_rows(plan: Plan, target: str, table: str) -> list[Printed]:
@@ -179,9 +204,9 @@ def _quoted_cells(table: TableDefinition, row: RowDefinition) -> Section:
 
 def _has_unequal_labels(plan: Plan, preset: str, methods: Sequence[str]) -> bool:
     """Return whether a preset gives the methods' teachers other labels than the rest."""
-    has_teacher = any(method in TEACHERS or transfer_method(method).teacher for method in methods)
+    uses_teacher = any(method in TEACHERS or transfer_method(method).teacher for method in methods)
     budgets = {plan.labels(preset), *(plan.labels(preset, f"training.{name}") for name in TEACHERS)}
-    return has_teacher and len(budgets) > 1 and any(labels.is_limited for labels in budgets)
+    return uses_teacher and len(budgets) > 1 and any(labels.is_limited for labels in budgets)
 
 
 def _claim_rows(plan: Plan, target: str, table: str, result: str) -> Iterator[Section]:

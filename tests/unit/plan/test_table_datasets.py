@@ -1,0 +1,50 @@
+"""A table demands the datasets that its jobs read, and the manual lists them."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from pipelines.io.errors import ConfigError
+from pipelines.plan import data
+from pipelines.plan.stage import ADDRESS
+from pipelines.plan.tables import build_table
+from tests.papers import ROOT, TARGETS, write_papers_datasets
+
+# The table `encoders` needs a published encoder.
+TABLES = sorted({path.stem for path in ROOT.glob("workflow/tables/*.yaml")} - {"encoders"})
+
+
+def documented(table):
+    """Return the datasets that a table needs, and those that only some of its rows do."""
+    section = (ROOT / "docs/tables.md").read_text().split("## Data and time")[1].split("\n## ")[0]
+    (line,) = re.findall(rf"^\|.*`{table}`.*", section, re.MULTILINE)
+    return [{*re.findall(r"`(\w+)`", cell)} for cell in line.split("|")[2:4]]
+
+
+def read_datasets(plan, target, table):
+    made_from = build_table(plan, target, table).made_from
+    names = {*data.report_overlap(plan, made_from["tested"]).made_from["sources"]}
+    for address in plan.stages.with_earlier(ADDRESS.findall(" ".join(made_from["runs"]))):
+        read = plan.stages[address].made_from.get("dataset", [])
+        names.update([read] if isinstance(read, str) else read)
+    return names - {target}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("table", TABLES)
+def test_a_table_needs_the_documented_datasets(make_plan, table):
+    write_papers_datasets(Path("data"))
+    target, (needed, optional) = TARGETS.get(table, "hmdb51"), documented(table)
+    targets = {target: {"splits": ["split1"]}}
+    complete = make_plan(targets=targets)
+    unneeded = {"ucf101", "kinetics400", *optional} - needed
+    bare = make_plan(targets=targets, datasets={name: {"root": "absent"} for name in unneeded})
+
+    assert read_datasets(complete, target, table) == needed | optional
+    assert read_datasets(bare, target, table) == needed
+
+
+def test_a_missing_dataset_is_named_with_the_key_that_asks_for_it(make_plan):
+    with pytest.raises(ConfigError, match=r"(?s)teacher_labels: dataset ucf101.*source: dataset k"):
+        build_table(make_plan(), "hmdb51", "table5")

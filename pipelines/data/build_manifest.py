@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from pipelines.data.catalog import list_videos
+from pipelines.data.catalog import ADAPTERS, list_videos
 from pipelines.data.manifest import ROLES, ProbedVideo, Video, with_real_paths, write_manifest
 from pipelines.data.splits import split_names_of, videos_in_role
 from pipelines.io.atomic import write_text
@@ -26,6 +26,8 @@ from pipelines.video.probed_files import (
 
 STAGE = "build_manifest"
 NUM_EXAMPLES = 5  # examples shown in the report for each kind of problem
+# A few long clips are harmless; more than this share suggests a copy that was trimmed wrongly.
+MAX_UNTRIMMED_SHARE = 0.05
 
 # Byte-identical videos, each with the splits in which it leaks from training to test.
 Duplicates = Sequence[tuple[Problem, Sequence[str]]]
@@ -157,6 +159,18 @@ def main(args: BuildManifest) -> None:
     log.info("%d videos; %s", len(videos), named_counts(counts) or "no problems")
     for line in warning_lines(videos, duplicates):
         log.warning("%s", line)
+    if clip_seconds := ADAPTERS[args.entry["adapter"]].clip_seconds:
+        _warn_of_untrimmed(videos, clip_seconds)
+
+
+def _warn_of_untrimmed(videos: Sequence[ProbedVideo], clip_seconds: float) -> None:
+    longer = [video for video in videos if video.duration_seconds > clip_seconds + 1]
+    if len(longer) > MAX_UNTRIMMED_SHARE * len(videos):
+        log.warning(
+            f"expected clips of {clip_seconds:g} s, found {len(longer):,} longer ones, such as "
+            f"{longer[0].path} with {longer[0].duration_seconds:.0f} s. They are used whole; trim "
+            "them without `-c copy`, or correct the fps.txt of folders of frames"
+        )
 
 
 def find_duplicates(videos: Iterable[ProbedVideo]) -> Duplicates:

@@ -23,6 +23,7 @@ from pipelines.settings.checks import converted
 from pipelines.settings.datasets import DATASETS, CsvOptions, DatasetOptions
 from pipelines.tracks.track_files import recordings_below
 from pipelines.tracks.unused_files import track_files_below
+from pipelines.video.frame_folders import DEFAULT_FPS, RATE_FILE, RATE_LEVELS, rate_file
 from pipelines.video.pause_setting import PAUSES_FILE
 from pipelines.video.video_files import describe_ignored_files, find_video_files
 
@@ -79,7 +80,7 @@ def list_videos(name: str, stanza: Mapping[str, Any], use_cache: bool = False) -
         for part in (listing.videos, listing.omitted)
     )
     problems = [replace(row, video_id=f"{name}/{row.video_id}") for row in listing.problems]
-    return Listing(videos, problems, omitted, listing.remark, listing.state)
+    return replace(listing, videos=videos, problems=problems, omitted=omitted)
 
 
 def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:
@@ -94,6 +95,20 @@ def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:
     with explain_permission_error(name):
         boxes = adapter.list_boxes(Path(options.root), options)
     return sorted(box._replace(video_id=f"{name}/{box.video_id}") for box in boxes)
+
+
+def describe_unknown_rate(name: str, stanza: Mapping[str, Any], listing: Listing) -> str:
+    """Return advice if folders of frames would be read at a rate that is not the dataset's."""
+    adapter, options = options_of(name, stanza)
+    root = Path(options.root)
+    unrated = [Path(path) for path in listing.frame_folders if not rate_file(root / path)]
+    if not adapter.frame_rates or not unrated:
+        return ""
+    files = sorted({str(root / path.parents[:RATE_LEVELS][-1] / RATE_FILE) for path in unrated})
+    return (
+        f"expected a frame rate for folders of frames such as {root / unrated[0]}, found none, "
+        f"which means {DEFAULT_FPS:g} fps. Write it into {listed(files, 3)}: {adapter.frame_rates}"
+    )
 
 
 def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:

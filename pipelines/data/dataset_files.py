@@ -143,6 +143,9 @@ class DatasetFiles:
         # Frames beside video files are extracted copies, and not worth reporting.
         files = [path for path in self._all_paths if path not in self._frames] or self._all_paths
         merged = listing.merge_entries(entries, problems, files, needs_labels)
+        folders = (video.path for video in merged.videos if video.path in self._frames)
+        by_parent = {path.rpartition("/")[0]: path for path in folders}
+        merged = replace(merged, frame_folders=[*by_parent.values()])
         pairs = [f"{used} and not {other}" for used, other in self._passed_over.values()]
         remark = f"some videos have several files. Using {listed(pairs, 3)}; `prefer` changes this"
         return replace(merged, remark=remark) if pairs else merged

@@ -73,5 +73,11 @@ def _entry(name: str, label: str, roles: Mapping[str, str], files: DatasetFiles)
 
 
 ADAPTER = listing.Adapter(
-    list_videos, LAYOUT, ORIGIN, has_labels=True, splits=SPLITS, required_paths=required_paths
+    list_videos,
+    LAYOUT,
+    ORIGIN,
+    has_labels=True,
+    splits=SPLITS,
+    required_paths=required_paths,
+    frame_rates="30, as in the videos",
 )

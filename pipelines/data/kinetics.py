@@ -14,6 +14,7 @@ Reference: Kay et al., "The Kinetics Human Action Video Dataset", arXiv 1705.069
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
@@ -62,20 +63,23 @@ class _Listed(NamedTuple):
     part: str
     number: str
     location: str  # file and line, for messages
+    path: str
 
 
 def list_videos(root: Path, options: KineticsOptions) -> listing.Listing:
     files, texts = DatasetFiles(root, options.prefer), _text_files(root)
     tables = {part: _table(root, part, texts) for part in ROLE_OF_PART} if _has_usual(root) else {}
     if not tables:
-        lists = [path for path in texts if not _is_table(path)]
-        entries = _from_folders(files, _read_lists(root, lists, files), bool(options.prefer))
+        has_classes = _has_class_folders(files)
+        lines = _read_lists(root, [path for path in texts if not _is_table(path)], has_classes)
+        by_file = _match_lines(lines, files)
+        entries = _from_folders(files, {} if has_classes else by_file, bool(options.prefer))
         has_labels = any(entry.label for entry in entries)
         tables = {} if has_labels else {part: _table(root, part, texts) for part in ROLE_OF_PART}
         if not any(tables.values()):
             if not entries:
                 raise DatasetError(_why_no_videos(root, files))
-            return files.merge(entries, report_broken_links=True)
+            return _merge_with_lists(files, entries, lines, by_file)
     if not tables["train"]:
         raise DatasetError(
             f"expected the table of training videos beside {tables['val']}, such as train.csv with "
@@ -151,27 +155,70 @@ def _from_row(part: str, row: CsvRow, clip: str, files: DatasetFiles) -> listing
     return listing.Entry(video_id, file, label or None, youtube_id, roles, f"{clip}.mp4", fault)
 
 
-def _read_lists(root: Path, paths: Sequence[Path], files: DatasetFiles) -> Mapping[str, _Listed]:
-    """Return the part and class number of each listed file; nothing if folders give the classes."""
-    if all(classes for top, classes in map(_folders, files.paths) if top) and any(
-        _folders(path)[0] for path in files.paths
-    ):
-        return {}
+def _has_class_folders(files: DatasetFiles) -> bool:
+    below_parts = [classes for top, classes in map(_folders, files.paths) if top]
+    return bool(below_parts) and all(below_parts)
+
+
+def _read_lists(root: Path, paths: Sequence[Path], has_classes: bool) -> Mapping[str, _Listed]:
+    """Return the lines by video name. With class folders, their class numbers may disagree."""
     lines: dict[str, _Listed] = {}
     for path in [path for path in paths if path.match("kinetics*_list_videos.txt")] or paths:
         for location, words in listing.read_lines(path):
             if not (line := _LINE.fullmatch(" ".join(words).replace("\\", "/"))):
                 break
-            new = _Listed(kinetics_part(path.name), line["number"], location)
+            new = _Listed(kinetics_part(path.name), line["number"], location, line["path"])
             old = lines.setdefault(video_stem(line["path"]), new)
-            if old.number != new.number and not old.location.startswith(f"{path} "):
+            is_of_other_list = not old.location.startswith(f"{path} ")
+            if old.number != new.number and is_of_other_list and not has_classes:
                 raise DatasetError(
                     f"expected one class for {line['path']}, found {old.number} in {old.location} "
                     f"and {new.number} in {location}; move one of the lists out of {root}"
                 )
+    return lines
+
+
+def _match_lines(lines: Mapping[str, _Listed], files: DatasetFiles) -> Mapping[str, _Listed]:
+    """Return the line of each listed file."""
     names = Spellings(lines)
     matches = {path: names.find(video_stem(path)) for path in files.paths if lines}
     return {path: lines[match[0]] for path, match in matches.items() if len(match) == 1}
+
+
+def _merge_with_lists(
+    files: DatasetFiles,
+    entries: Sequence[listing.Entry],
+    lines: Mapping[str, _Listed],
+    by_file: Mapping[str, _Listed],
+) -> listing.Listing:
+    """Merge the entries of a copy without tables; a listed video without an entry is missing."""
+    if not by_file:  # There are no lists, or they are those of another copy.
+        merged = files.merge(entries, report_broken_links=True)
+        remark = (
+            f"found {len(merged.videos):,} videos. Without tables or lists, missing ones can't be "
+            "detected, so check that number"
+        )
+        return replace(merged, remark="\n  ".join(filter(None, [merged.remark, remark])))
+    labels = {by_file[entry.path]: entry.label for entry in entries if entry.path in by_file}
+    label_of_number = {line.number: label for line, label in labels.items()}
+    has_classes = _has_class_folders(files)
+    # Two lists may name one video as ID and as ID_START_END.
+    seen = {_youtube_id(entry.expected) for entry in entries}
+    missing = []
+    for line in lines.values():
+        if line in labels or _youtube_id(line.path) in seen:
+            continue
+        seen.add(_youtube_id(line.path))
+        folder = Path(line.path).parent.name if has_classes else ""
+        label = label_of_number.get(line.number) or folder or line.number
+        video_id, roles = f"{line.part}/{video_stem(line.path)}", {SPLIT: ROLE_OF_PART[line.part]}
+        missing.append(listing.Entry(video_id, None, label, None, roles, line.path))
+    return files.merge([*entries, *missing])
+
+
+def _youtube_id(path: str) -> str:
+    parsed = _CLIP_NAME.match(name := video_stem(path))
+    return parsed["youtube_id"] if parsed else name
 
 
 def _folders(path: str) -> tuple[str, Sequence[str]]:
@@ -234,4 +281,11 @@ def _why_no_videos(root: Path, files: DatasetFiles) -> str:
     )
 
 
-ADAPTER = listing.Adapter(list_videos, LAYOUT, ORIGIN, has_labels=True)
+ADAPTER = listing.Adapter(
+    list_videos,
+    LAYOUT,
+    ORIGIN,
+    has_labels=True,
+    frame_rates="30 for most videos, unless they were resampled",
+    clip_seconds=10,
+)

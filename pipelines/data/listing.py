@@ -59,6 +59,8 @@ class Listing:
     remark: str = ""  # for the user; not hashed
     # Changes with the dataset's options and with any of its files; "" if that is not tracked.
     state: str = field(default="", compare=False)
+    # A public dataset's videos that are folders of frames: the path of one in each parent folder.
+    frame_folders: Sequence[str] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)
@@ -83,6 +85,9 @@ class Adapter:
     has_videos_below_root: bool = True  # False if a table may list videos elsewhere
     # Whether each class numbers its own groups: in UCF101, g01 of two classes are two recordings.
     has_groups_by_class: bool = False
+    # The usual frame rates of its folders of frames, for messages; "" if the default is right.
+    frame_rates: str = ""
+    clip_seconds: float | None = None  # The length to which all its videos are trimmed.
 
 
 class Entry(NamedTuple):

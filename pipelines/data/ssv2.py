@@ -92,5 +92,10 @@ def _entry(
 
 
 ADAPTER = listing.Adapter(
-    list_videos, LAYOUT, ORIGIN, has_labels=True, required_paths=required_paths
+    list_videos,
+    LAYOUT,
+    ORIGIN,
+    has_labels=True,
+    required_paths=required_paths,
+    frame_rates="12 if all frames were extracted, or 30 after PySlowFast's preparation",
 )

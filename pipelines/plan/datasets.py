@@ -252,7 +252,22 @@ class Datasets:
             remark := listing.remark or catalog.remark_on_other_files(dataset, entry)
         ):
             log.info(f"Dataset {dataset}: {remark}")
+        self._check_frame_rate(dataset, listing)
         return listing
+
+    def _check_frame_rate(self, dataset: str, listing: Listing) -> None:
+        advice = catalog.describe_unknown_rate(dataset, self._settings.datasets[dataset], listing)
+        if not advice or not self.is_main_process:
+            return
+        if self.adapter(dataset).list_boxes:
+            raise DatasetError(
+                f"datasets.{dataset}: {advice}. At a wrong rate, boxes get another second's frames"
+            )
+        log.warning(
+            f"Dataset {dataset}: {advice}. The rate matters with frames.target_fps and with "
+            "`sampling: at_30_fps`, as in MoDist's and MoSI's tables. Changing it later repeats "
+            "all jobs on this dataset."
+        )
 
     def recordings(self, dataset: str) -> Sequence[Recording]:
         """Return the dataset's recordings with their events; empty for a dataset of clips."""

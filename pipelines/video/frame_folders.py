@@ -43,23 +43,28 @@ def frames_in(folder: Path) -> list[Path]:
     return [folder / name for name in frame_names(os.listdir(folder))]  # noqa: PTH208 - faster
 
 
+def rate_file(folder: Path) -> Path | None:
+    """Return the nearest `fps.txt`."""
+    absolute = folder.absolute()
+    paths = (parent / RATE_FILE for parent in (absolute, *absolute.parents[:RATE_LEVELS]))
+    return next(filter(Path.is_file, paths), None)
+
+
 def frame_rate(folder: Path) -> float:
     """Return the frame rate from the nearest `fps.txt`, or the default."""
-    absolute = folder.absolute()
-    for parent in (absolute, *absolute.parents[:RATE_LEVELS]):
-        if (path := parent / RATE_FILE).is_file():
-            text = decoded(path, path.read_bytes(), DatasetError)[0].strip()
-            try:
-                fps = float(text.replace(",", "."))
-            except ValueError:
-                fps = math.nan
-            if not 0.01 <= fps <= 1000:
-                raise DatasetError(
-                    f"{path}: expected frames per second between 0.01 and 1000, such as 29.97, "
-                    f"found {text[:20]!r}"
-                )
-            return fps
-    return DEFAULT_FPS
+    if not (path := rate_file(folder)):
+        return DEFAULT_FPS
+    text = decoded(path, path.read_bytes(), DatasetError)[0].strip()
+    try:
+        fps = float(text.replace(",", "."))
+    except ValueError:
+        fps = math.nan
+    if not 0.01 <= fps <= 1000:
+        raise DatasetError(
+            f"{path}: expected frames per second between 0.01 and 1000, such as 29.97, "
+            f"found {text[:20]!r}"
+        )
+    return fps
 
 
 def fingerprint(folder: Path) -> str:

@@ -1,6 +1,7 @@
 """Copies of the public datasets as people have them: resized, renamed, and side by side."""
 
 import re
+from pathlib import Path
 
 import pytest
 import yaml
@@ -180,7 +181,8 @@ def test_the_official_folder_is_used_with_a_remark_until_another_is_preferred(tm
     assert [video.path for video in official.videos] == parts("{part}/a/{clip}.mp4")
     assert f"train_256/a/{A}.mp4" in official.remark
     named = listing("kinetics", tmp_path, prefer=["train", "val"])
-    assert (listing_digest(named), named.remark) == (listing_digest(official), "")
+    assert listing_digest(named) == listing_digest(official)
+    assert "train_256" not in named.remark
     resized = listing("kinetics", tmp_path, prefer=["*_256"])
     assert [video.path for video in resized.videos] == parts("{part}_256/a/{clip}.mp4")
 
@@ -270,3 +272,68 @@ def test_the_validation_videos_are_found_in_the_copy_of_kinetics(make_plan, tmp_
     assert [video.path for video in plan.datasets.videos("kinetics400_val").videos] == [
         f"yoga/{B}.mp4"
     ]
+
+
+LISTS = {"train.csv": f"yoga/{A}.mp4 7", "val.csv": f"yoga/{B}.mp4 7"}
+# Dataset, adapter, annotations, and videos without their extension.
+LAYOUTS = {
+    "UCF101": ("ucf101", "ucf101", ucf101(), jumps("x/JumpRope/{}")),
+    "HMDB51": ("hmdb51", "hmdb51", hmdb51(), [f"x/brush_hair/{HAIR}"]),
+    "SSv2": ("ssv2", "ssv2", ssv2([("12", "hold")], [("13", "move")]), ["x/12", "x/13"]),
+    "AVA": ("ava", "ava", ava("a,902,0,0,1,1,12,5", "b,902,0,0,1,1,12,5"), ["x/a", "x/b"]),
+    "Kinetics' tables": ("kinetics400", "kinetics", TABLES, parts("{part}/{clip}")),
+    "lists": ("kinetics400", "kinetics", LISTS, parts("videos_{part}/{clip}")),
+    "lists and one folder": ("kinetics400", "kinetics", LISTS, parts("x/{clip}")),
+    "lists and classes": ("kinetics400", "kinetics", LISTS, parts("x/y/{part}/yoga/{clip}")),
+}
+
+
+@pytest.mark.parametrize("ending", [".mp4", "/"])
+@pytest.mark.parametrize("case", LAYOUTS)
+def test_every_layout_reports_a_missing_video(tmp_path, case, ending):
+    _, adapter, texts, videos = LAYOUTS[case]
+    write(tmp_path, texts, [video + ending for video in videos[1:] or ["other"]])
+
+    result = listing(adapter, tmp_path)
+
+    assert [problem.kind for problem in result.problems if problem.is_harmful] == ["missing"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("ending", [".mp4", "/"])
+@pytest.mark.parametrize("case", LAYOUTS)
+def test_every_layout_has_its_frame_rate_or_asks_for_it(make_plan, caplog, case, ending):
+    dataset, _, texts, videos = LAYOUTS[case]
+    write(Path("data", dataset), texts, [video + ending for video in videos])
+
+    def advised_files():
+        caplog.clear()
+        try:
+            make_plan().datasets.videos(dataset)
+            message = caplog.text
+        except DatasetError as error:
+            message = str(error)
+        return re.findall(r"\S+fps\.txt", message)
+
+    files = advised_files()
+    for file in files:
+        Path(file).write_text("30")
+
+    assert bool(files) == (ending == "/" and dataset != "ucf101")
+    assert advised_files() == []
+
+
+@pytest.mark.parametrize(
+    ("lists", "options"),
+    [
+        ({"train.txt": "another_copy.mp4 1"}, {}),
+        ({"train.txt": f"{A}.mp4 1", "train.csv": f"{A[:11]}.mp4 2"}, {}),
+        ({"train.txt": f"yoga/{A}.mp4 1\nzumba/{B}.mp4 2"}, {"classes": 1}),
+    ],
+)
+def test_lists_beside_class_folders_miss_no_video_that_is_not_wanted(tmp_path, lists, options):
+    write(tmp_path, lists, [f"train/yoga/{A}.mp4"])
+
+    result = listing("kinetics", tmp_path, **options)
+
+    assert (len(result.videos), result.problems) == (1, [])

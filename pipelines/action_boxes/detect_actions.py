@@ -1,11 +1,9 @@
-"""Command: classify the actions in the person boxes of each annotated test frame.
+"""Command: classify the actions in the person boxes of each key frame of the test videos.
 
 Each frame is represented by a clip centred on it. The boxes are the ground truth or come from a
 person detector.
 """
 
-import csv
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -19,23 +17,33 @@ from pipelines.action_boxes.detection_store import (
     average_precisions,
     write_detections,
 )
-from pipelines.action_boxes.finetune_detector import annotated_frames, box_logits, widen_last_stage
-from pipelines.action_boxes.key_frames import KeyFrame, KeyFrameDataset
+from pipelines.action_boxes.finetune_detector import (
+    AnnotatedFrames,
+    annotated_frames,
+    box_logits,
+    key_frames,
+    widen_last_stage,
+)
+from pipelines.action_boxes.key_frames import KeyFrame, KeyFrameDataset, within_videos
 from pipelines.clips.clip_dataset import SampleKey
+from pipelines.data.ava import list_test_boxes
 from pipelines.data.listing import read_action_boxes
 from pipelines.io.command import log, run
-from pipelines.io.errors import ConfigError, ContractError, DatasetError, remedy
+from pipelines.io.errors import ConfigError, ContractError, remedy
 from pipelines.io.progress import counted
 from pipelines.io.scores import score_text
 from pipelines.models.heads import Classifier
 from pipelines.models.weights import load_classifier
 from pipelines.settings.clips import ClipConfig
+from pipelines.settings.datasets import AvaDemoOptions, AvaOptions
+from pipelines.settings.evaluation import ANNOTATED
 from pipelines.settings.training import ValidationConfig
 from pipelines.settings.values import Count
 from pipelines.training.clip_sources import SplitArguments, loaded_items, open_clip_source
 from pipelines.training.trainer import prepare
+from pipelines.video.frame_store import FrameStore
 
-ANNOTATED = "annotated"
+RESULTS_VERSION = 2
 
 
 class DetectActions(SplitArguments, kw_only=True):
@@ -44,6 +52,7 @@ class DetectActions(SplitArguments, kw_only=True):
     validation: ValidationConfig
     widen_last_stage: bool
     boxes: str  # "annotated", or a CSV file of detected person boxes
+    entry: AvaOptions | AvaDemoOptions | None = None  # the dataset, for detected boxes
     min_box_score: float
     max_labels_per_frame: Count | None  # (box, class) pairs to evaluate; None for all
 
@@ -73,10 +82,8 @@ def main(args: DetectActions) -> None:
             for is_action in frame.actions & is_evaluated
         ]
         rows += _rows(frame, True, true_actions, [[1.0] * len(names) for names in true_actions])
-    scored_frames = _with_boxes(annotated.test, args)
-    log.info(
-        "boxes: %s; %d of %d frames have any", args.boxes, len(scored_frames), len(annotated.test)
-    )
+    scored_frames = _scored_frames(annotated, source.frames, args)
+    log.info("boxes: %s, in %d frames", args.boxes, len(scored_frames))
     if scored_frames:
         dataset = KeyFrameDataset(source.frames, scored_frames, args.clips, train=False)
         names = np.array(annotated.classes)[is_evaluated].tolist()
@@ -92,64 +99,33 @@ def main(args: DetectActions) -> None:
     write_detections(args.out, rows, args.stamp())
 
 
-def _with_boxes(frames: list[KeyFrame], args: DetectActions) -> list[KeyFrame]:
-    """Return the key frames with annotated or detected person boxes; drop frames without boxes."""
+def _scored_frames(
+    annotated: AnnotatedFrames, store: FrameStore, args: DetectActions
+) -> list[KeyFrame]:
+    """Return the key frames with their annotated or detected person boxes."""
     if args.boxes == ANNOTATED:
-        return frames
-    dataset = frames[0].video_id.split("/")[0]
-    detected = read_person_boxes(Path(args.boxes), dataset, args.min_box_score)
-    num_classes = frames[0].actions.shape[1]
-    boxed_frames = []
-    for frame in frames:
-        boxes = detected.get((frame.video_id, frame.timestamp))
-        if boxes is not None:
-            unknown = np.zeros((len(boxes), num_classes), dtype=bool)
-            boxed_frames.append(frame._replace(boxes=boxes, actions=unknown))
-    return boxed_frames
-
-
-def read_person_boxes(
-    path: Path, dataset: str, min_score: float
-) -> dict[tuple[str, int], NDArray[np.float64]]:
-    """Read detected person boxes (M, 4), keyed by video id and timestamp.
-
-    The CSV has the format of SlowFast's AVA person boxes, without a header: video, timestamp, x1,
-    y1, x2, y2 (0..1), action (ignored), score.
-    """
-    if not path.is_file():
-        raise DatasetError(
-            f"{path}: no such file; expected person boxes as rows of video, timestamp, x1, y1, "
-            "x2, y2, action, score, or evaluation.detection.boxes: annotated"
-        )
-    by_frame: dict[tuple[str, int], list[list[float]]] = defaultdict(list)
-    with path.open(newline="", encoding="utf-8") as source:
-        reader = csv.reader(source)
-        for row in filter(None, reader):
-            try:
-                corners, score = [float(cell) for cell in row[2:6]], float(row[7])
-                key = (f"{dataset}/{row[0]}", int(float(row[1])))
-            except (ValueError, IndexError) as error:
-                raise DatasetError(
-                    f"{path} line {reader.line_num}: expected video,timestamp,x1,y1,x2,y2,action,"
-                    f"score, found {','.join(row)}"
-                ) from error
-            if score >= min_score:
-                by_frame[key].append(corners)
-    return {key: np.clip(np.array(boxes), 0, 1) for key, boxes in by_frame.items()}
+        return annotated.test
+    if args.entry is None:
+        raise ConfigError("detected boxes need the dataset's excluded timestamps; pass --entry")
+    detected = list_test_boxes(
+        Path(args.entry.root), args.entry, Path(args.boxes), args.min_box_score
+    )
+    ids = {video_id.partition("/")[2]: video_id for video_id in annotated.test_ids}
+    boxes = (box._replace(video_id=ids[box.video_id]) for box in detected if box.video_id in ids)
+    return within_videos(store, key_frames(boxes, annotated.classes), annotated.test)
 
 
 @torch.inference_mode()
 def _scores(
     model: Classifier, dataset: KeyFrameDataset, clips: ClipConfig, device: torch.device
 ) -> Iterator[NDArray[np.float32]]:
-    """Yield each frame's class probabilities (M, K), 0 for empty boxes."""
+    """Yield each frame's class probabilities (M, K)."""
     items = loaded_items(dataset, clips, [SampleKey(index, 0) for index in range(len(dataset))])
     for item in counted(items, len(dataset), "detect", "frames"):
         boxes = item["boxes"].to(device)
         clip = torch.zeros(len(boxes), dtype=torch.int64, device=device)
         logits = box_logits(model, item["rgb"][None].to(device), boxes, clip)
-        scores = logits.float().sigmoid().cpu() * item["is_box"][:, None]
-        yield scores.numpy()
+        yield logits.float().sigmoid().cpu().numpy()
 
 
 def _rows(

@@ -3,6 +3,7 @@
 This is MoDist's AVA experiment (section 4.4): a clip classifier applied to RoI-pooled features.
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -40,6 +41,7 @@ from pipelines.training.trainer import Training, TrainingArguments, prepare, tra
 # facebookresearch/SlowFast, slowfast/models/head_helper.py, ResNetRoIHead.
 
 ROI_SIZE = 7
+RESULTS_VERSION = 2
 
 
 def widen_last_stage(backbone: Backbone) -> None:
@@ -74,12 +76,22 @@ def box_logits(
     from torchvision.ops import roi_align
 
     planes = model.backbone.forward_map(clips).mean(dim=2).float()
-    height, width = planes.shape[2:]
+    height, width = map(_side_in_cells, clips.shape[3:], planes.shape[2:])
     scale = torch.tensor([width, height, width, height], device=planes.device)
     rois = torch.cat([clip_of_box[:, None].to(planes), boxes.to(planes) * scale], dim=1)
     # `aligned` samples at cell centres, as in SlowFast (ROIAlign v2).
     cells: torch.Tensor = roi_align(planes, rois, ROI_SIZE, aligned=True)
     return model.classify(cells.amax(dim=(2, 3)))
+
+
+def _side_in_cells(side_px: int, num_cells: int) -> float:
+    """Return a side divided by the output stride. A CNN's last cell may extend beyond the frame.
+
+    >>> _side_in_cells(455, 29), _side_in_cells(224, 16)  # strides of 16 and 14
+    (28.4375, 16)
+    """
+    side = side_px / 2.0 ** math.ceil(math.log2(side_px / num_cells))
+    return side if math.ceil(side) == num_cells else num_cells
 
 
 @dataclass(frozen=True)
@@ -89,6 +101,7 @@ class AnnotatedFrames:
     train: list[KeyFrame]
     validation: list[KeyFrame]  # frames of the held-out videos, may be empty
     test: list[KeyFrame]
+    test_ids: set[str]  # including videos without an annotated person
 
 
 class ActionDetection(Task):
@@ -145,7 +158,7 @@ def annotated_frames(
         if not role_frames:
             raise DatasetError(f"{manifest}: split {split} has no annotated {name} frame")
     evaluated = frozenset(box.action for box in used if box.is_evaluated)
-    return AnnotatedFrames(classes, evaluated, train, validation, test)
+    return AnnotatedFrames(classes, evaluated, train, validation, test, test_ids=ids[2])
 
 
 def key_frames(boxes: Iterable[ActionBox], classes: Sequence[str]) -> list[KeyFrame]:

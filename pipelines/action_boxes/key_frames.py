@@ -4,12 +4,11 @@ Shapes: M boxes per frame (padded to the maximum), K classes, T frames per clip.
 x2, y2 as fractions of the network input's width and height.
 
 An item is a dict with ``video_id``, ``rgb`` ``(3, T, H, W)`` uint8, ``boxes`` ``(M, 4)`` float32,
-``is_box`` ``(M,)`` bool (false for padding and boxes outside the crop), multi-hot ``actions``
+``is_box`` ``(M,)`` bool (false for padding), multi-hot ``actions``
 ``(M, K)`` float32, ``index`` and ``seed``. Training uses random square crops and flips; evaluation
-uses the whole frame, as SlowFast does on AVA.
+uses the whole frame, as SlowFast does on AVA. As there, a box outside the crop is kept, with no area.
 """
 
-from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -74,29 +73,48 @@ class KeyFrameDataset(Dataset[Item]):
 
     def _padded(self, boxes: DoubleArray, actions: NDArray[np.bool_]) -> Item:
         missing = [(0, self._num_boxes - len(boxes)), (0, 0)]
-        is_box = (boxes[:, 2:] > boxes[:, :2]).all(axis=1)
         return {
             "boxes": torch.from_numpy(np.pad(boxes, missing)).float(),
             "actions": torch.from_numpy(np.pad(actions, missing)).float(),
-            "is_box": torch.from_numpy(np.pad(is_box, missing[0])),
+            "is_box": torch.arange(self._num_boxes) < len(boxes),
         }
 
 
-def _centres(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> list[int]:
-    """Return the stored frame index of each key frame.
+def _durations(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> dict[str, float]:
+    ids = {frame.video_id for frame in key_frames}
+    return {key: float(frames.times(key)[-1]) + 1 / frames.fps[key] for key in ids}
 
-    AVA's movies are distributed both whole and trimmed to minutes 15 to 30. A video that extends to
-    its last annotated timestamp is taken to be whole.
+
+def _whole_movies(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> set[str]:
+    """Return the videos that are stored from their start, and not from `first_second`.
+
+    A video that extends to its last annotated timestamp is taken to be whole.
     """
-    last: dict[str, int] = defaultdict(int)
-    for frame in key_frames:
-        last[frame.video_id] = max(last[frame.video_id], frame.timestamp)
-    times = {video_id: frames.times(video_id) for video_id in last}
+    durations = _durations(frames, key_frames)
+    cut = {frame.video_id for frame in key_frames if frame.timestamp > durations[frame.video_id]}
+    return durations.keys() - cut
+
+
+def within_videos(
+    frames: FrameStore, detected: Sequence[KeyFrame], annotated: Sequence[KeyFrame]
+) -> list[KeyFrame]:
+    """Drop the key frames after a video's end: the detector may have seen a longer copy."""
+    durations, whole = _durations(frames, detected), _whole_movies(frames, annotated)
+    return [frame for frame in detected if _seconds(frame, whole) <= durations[frame.video_id]]
+
+
+def _seconds(frame: KeyFrame, whole_movies: set[str]) -> float:
+    return frame.timestamp if frame.video_id in whole_movies else frame.at_seconds
+
+
+def _centres(frames: FrameStore, key_frames: Sequence[KeyFrame]) -> list[int]:
+    """Return the stored frame index of each key frame."""
+    durations, whole = _durations(frames, key_frames), _whole_movies(frames, key_frames)
+    times = {video_id: frames.times(video_id) for video_id in durations}
     frame_numbers = []
     for frame in key_frames:
         frame_times, step = times[frame.video_id], 1 / frames.fps[frame.video_id]
-        end = float(frame_times[-1]) + step
-        at_seconds = frame.timestamp if end >= last[frame.video_id] else frame.at_seconds
+        end, at_seconds = durations[frame.video_id], _seconds(frame, whole)
         if at_seconds > end + 1:
             raise DatasetError(
                 f"{frame.video_id}: second {frame.timestamp} is {at_seconds:g} s after the "

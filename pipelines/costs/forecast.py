@@ -289,7 +289,8 @@ def dry_run_lines(
             yield f"With an {estimate.gpu}: {estimate.total.times()}."
         if estimate.excess:
             yield f"{estimate.excess} {advice(plan, jobs, estimate)}"
-        if details := {f"results/{job.wildcards['target']}_plan.csv" for job in tables}:
+        targets = {job.wildcards["target"] for job in tables if job.wildcards["table"] == "table5"}
+        if details := {f"results/{target}_plan.csv" for target in targets}:
             yield f"For details of Table 5, make {listed(sorted(details))}."
     for table_and_reason, rows in plan.missing_rows.items() if tables else ():
         yield f"Not measured in {table_and_reason} ({', '.join(rows)})"

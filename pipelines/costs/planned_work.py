@@ -95,6 +95,11 @@ def _frames(stage: Stage) -> FramesConfig:
     return msgspec.convert(stage.settings["frames"], FramesConfig)
 
 
+def _decoding(_: Plan, stage: Stage) -> Work:
+    excerpt = stage.settings.get("excerpt")
+    return Decoding(_frames(stage), codec_of(stage), tuple(excerpt) if excerpt else None)
+
+
 def _training(plan: Plan, stage: Stage) -> Training:
     recipe, backbone = stage.settings["recipe"], stage.settings["backbone"]
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
@@ -309,7 +314,7 @@ WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
     **dict.fromkeys(["train_teacher", "finetune", "finetune_detector"], _training),
     **dict.fromkeys(["track_trajectories", "sample_descriptors", "encode_fisher"], _tracking),
     **dict.fromkeys(["test_model", "retrieve"], _testing),
-    "decode_frames": lambda _, stage: Decoding(_frames(stage), codec_of(stage)),
+    "decode_frames": _decoding,
     "extract_flow": _flow,
     "extract_edges": _maps,
     "detect_people": _people,

@@ -121,8 +121,17 @@ class Decoding(Task):
 
     frames: FramesConfig
     codec: str = "jpeg"
+    excerpt: tuple[float, float] | None = None  # As in `decode_frames`.
+
+    def _decoded_part(self, video: AnyVideo) -> AnyVideo:
+        if not self.excerpt or video.duration_seconds < self.excerpt[1]:
+            return video
+        num_frames = round((self.excerpt[1] - self.excerpt[0]) * video.fps)
+        return TypicalVideo(num_frames, video.fps, video.height, video.width)
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
+        if self.excerpt:
+            videos = [*map(self._decoded_part, videos)]
         source_mp, stored_mp = _source_mp(videos), _stored_mp(videos, self.frames)
         speeds, size = (("decode", ""),), (frame_store(self.frames.size), self.codec)
         volume = Volume(source_mp, "MP of source frames", speeds, "frames", size, stored_mp, False)

@@ -2,6 +2,7 @@
 
 The CSV files have no header. Their columns are video, timestamp (second of the movie), x1, y1, x2,
 y2 (0..1), action and person. The label map of the 60 evaluated classes is in protobuf text format.
+A row with only video and timestamp is a key frame without a person.
 Excluded timestamps are dropped from training and test. Videos are `<id>.<extension>`, anywhere
 below `root`, and have no video-level label. The only split is `split1`, with val as its test set.
 
@@ -10,6 +11,7 @@ Actions", CVPR 2018.
 """
 
 import csv
+import math
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -32,6 +34,8 @@ EXCLUDED = "video,timestamp"
 DETECTED = "video,timestamp,x1,y1,x2,y2,action,score"
 # Minimum score of detected boxes for training, as in SlowFast.
 MIN_SCORE = 0.9
+# A detected box may cross the frame's edge by this share of its side, and is then clipped.
+MAX_OVERHANG = 0.5
 
 LAYOUT = """\
 {root}/
@@ -56,10 +60,22 @@ def required_paths(root: Path, options: AvaOptions) -> list[Path]:
         for part in ROLE_OF_PART
     ]
     names.append(f"ava_action_list_{options.version}_for_activitynet_{year}.pbtxt")
+    folders = _annotation_folders(root, options)
+    paths = [listing.first_present(*(folder / name for folder in folders)) for name in names]
     if options.detected_boxes is not None:
-        names.append(options.detected_boxes)
-    folders = root / "annotations", root, find_annotations(root, names[0], ["annotations"])
-    return [listing.first_present(*(folder / name for folder in folders)) for name in names]
+        paths.append(find_detections(root, options, options.detected_boxes))
+    return paths
+
+
+def _annotation_folders(root: Path, options: AvaOptions) -> list[Path]:
+    name = f"ava_train_{options.version}.csv"
+    return [root / "annotations", root, find_annotations(root, name, ["annotations"])]
+
+
+def find_detections(root: Path, options: AvaOptions, name: str) -> Path:
+    """Return the path of a detector's file, beside the annotations or in the working folder."""
+    folders = *_annotation_folders(root, options), Path()
+    return listing.first_present(*(folder / name for folder in folders))
 
 
 def list_videos(root: Path, options: AvaOptions) -> listing.Listing:
@@ -89,22 +105,63 @@ def list_boxes(root: Path, options: AvaOptions) -> list[listing.ActionBox]:
     classes = read_label_map(paths[4])
     train, val = ([*_read_rows(path, BOXES)] for path in paths[:2])
     for path in paths[5:]:
-        # Detection files end in a score instead of a person id; use -1 (unknown person).
-        train += [
-            row._replace(numbers=[*row.numbers[:-1], -1])
-            for row in _read_rows(path, DETECTED)
-            if row.numbers[-1] >= MIN_SCORE
-        ]
+        # Boxes in validation movies would count as ground truth.
+        movies = {row.video for row in train}
+        detected = [row for row in _read_detected(path, MIN_SCORE) if row.video in movies]
+        if not detected:
+            raise DatasetError(
+                f"{path}: expected boxes in the training movies with a score of {MIN_SCORE} or "
+                "more, found none; correct datasets.<name>.detected_boxes"
+            )
+        train += detected
     boxes = []
     for rows, path in ((train, paths[2]), (val, paths[3])):
-        excluded = {(row.video, *row.numbers) for row in _read_rows(path, EXCLUDED)}
+        excluded = {row.key_frame for row in _read_rows(path, EXCLUDED)}
         boxes += [
             _box(row, classes, options.first_second)
             for row in rows
             # Skip rows for timestamps without a person.
-            if any(row.numbers[1:]) and (row.video, row.numbers[0]) not in excluded
+            if any(row.numbers[1:]) and row.key_frame not in excluded
         ]
     return boxes
+
+
+def list_test_boxes(
+    root: Path, options: AvaOptions, path: Path, min_score: float
+) -> list[listing.ActionBox]:
+    """List a detector's distinct boxes in the key frames that the official script scores.
+
+    These are all but the excluded ones, with or without an annotated person. If the annotations
+    list empty key frames, as for the script of 2020, then only listed key frames are scored.
+    """
+    paths = required_paths(root, options)
+    annotated = [*_read_rows(paths[1], BOXES)]
+    movies, key_frames = {row.video for row in annotated}, {row.key_frame for row in annotated}
+    lists_empty_frames = any(len(row.numbers) == 1 for row in annotated)
+    excluded = {row.key_frame for row in _read_rows(paths[3], EXCLUDED)}
+    boxes = set()
+    for row in _read_detected(path, min_score):
+        if row.video not in movies or row.numbers[0] < options.first_second:
+            continue
+        if row.key_frame in excluded or (lists_empty_frames and row.key_frame not in key_frames):
+            continue
+        boxes.add(_box(row, {}, options.first_second)._replace(action=listing.NO_ACTION))
+    if not boxes:
+        raise DatasetError(
+            f"{path}: expected boxes in the movies of {paths[1].name} with a score of "
+            f"{min_score:g} or more, found none; name the validation set's file, or lower "
+            "evaluation.detection.min_box_score"
+        )
+    return sorted(boxes)
+
+
+def last_timestamps(root: Path, options: AvaOptions) -> dict[str, float]:
+    """Return the last annotated second by video id."""
+    last: dict[str, float] = {}
+    for path in required_paths(root, options)[:2]:
+        for row in _read_rows(path, BOXES):
+            last[row.video] = max(last.get(row.video, 0), row.numbers[0])
+    return {video_id_of(f"{name}.mp4"): second for name, second in last.items()}
 
 
 def read_label_map(path: Path) -> dict[int, str]:
@@ -119,16 +176,43 @@ class _Row(NamedTuple):
     video: str
     numbers: list[float]  # the cells after the video name; 0 for an empty cell
 
+    @property
+    def key_frame(self) -> tuple[str, float]:
+        return self.video, self.numbers[0]
+
+
+def _read_detected(path: Path, min_score: float) -> Iterator[_Row]:
+    """Yield a detector's confident boxes in the columns of `BOXES`, with the person -1."""
+    for row in _read_rows(path, DETECTED):
+        if len(row.numbers) == 1 or row.numbers[-1] < min_score:
+            continue
+        timestamp, *corners, action, _ = row.numbers
+        if min(corners) < -MAX_OVERHANG or max(corners) > 1 + MAX_OVERHANG:
+            raise DatasetError(
+                f"{row.location}: expected corners between 0 and 1, found {corners}; divide "
+                "pixels by the frame's width and height"
+            )
+        clipped = [min(max(corner, 0.0), 1.0) for corner in corners]
+        # SlowFast gives the action -1 to a box that matches no annotated person.
+        yield row._replace(numbers=[timestamp, *clipped, max(action, 0), -1])
+
 
 def _read_rows(path: Path, columns: str) -> Iterator[_Row]:
-    with path.open(newline="", encoding="utf-8") as source:
+    with path.open(newline="", encoding="utf-8-sig") as source:
         reader = csv.reader(source, strict=True)
         try:
             for video, *cells in filter(None, reader):
-                if len(cells) != columns.count(","):
+                if len(cells) not in (1, columns.count(",")):
                     raise ValueError(f"{1 + len(cells)} cells")
                 numbers = [float(cell or 0) for cell in cells]
+                if not math.isfinite(sum(numbers)):
+                    raise ValueError(",".join(cells))
                 yield _Row(f"{path} line {reader.line_num}", video, numbers)
+        except UnicodeDecodeError as error:
+            raise DatasetError(
+                f"{path}: expected a CSV file of {columns}, found no UTF-8 text. Pickles, such as "
+                "mmaction2's proposals, are not read; see AVA in docs/datasets.md"
+            ) from error
         except (ValueError, csv.Error) as error:
             raise DatasetError(
                 f"{path} line {reader.line_num}: expected {columns}, found {error}"

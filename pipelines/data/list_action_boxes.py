@@ -7,6 +7,8 @@ from pipelines.data.listing import write_action_boxes
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import DatasetError
 
+RESULTS_VERSION = 2
+
 
 class ListActionBoxes(Arguments):
     dataset: str

@@ -1,12 +1,13 @@
 """Settings for `rules/evaluation.smk`: fine-tuning and testing on a target."""
 
 from pipelines.io.errors import ConfigError, check_one_of
-from pipelines.plan import training
+from pipelines.plan import action_boxes, training
 from pipelines.plan.flow import clip_stores
 from pipelines.plan.networks import network_stage
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained
 from pipelines.plan.stage import Stage, addressed, label_version
+from pipelines.settings.evaluation import ANNOTATED
 from pipelines.settings.methods import ROWS_WITHOUT_NETWORK, TEACHERS, transfer_method
 from pipelines.settings.sections import Section
 
@@ -54,7 +55,10 @@ def tested_model(plan: Plan, target: str, method: str, split: str, seed: int) ->
 
 
 def _stores(plan: Plan, target: str, *modalities: str, clips: str = CLIPS) -> Section:
-    return clip_stores(plan, plan.preset(target), plan.dataset(target), modalities, clips)
+    stores = clip_stores(plan, plan.preset(target), plan.dataset(target), modalities, clips)
+    if plan.datasets.adapter(plan.dataset(target)).list_boxes:
+        stores["index"] = stores["frames"] = action_boxes.movie_frames(plan, target)
+    return stores
 
 
 def _check_row(plan: Plan, target: str, method: str, split: str) -> None:
@@ -141,6 +145,14 @@ def detect_actions(plan: Plan, target: str, method: str, split: str, seed: int) 
     settings = plan.sections(preset, CLIPS, "validation") | {"split": split, "seed": seed}
     settings |= plan.setting(preset, "evaluation.detection")
     del settings["recipe"]
-    boxes = "" if settings["boxes"] == "annotated" else settings["boxes"]
-    stage = Stage(settings, detector=detector, detected_boxes=boxes, **_stores(plan, target, "rgb"))
+    dataset, made_from = plan.dataset(target), _stores(plan, target, "rgb")
+    if settings["boxes"] != ANNOTATED:
+        settings["boxes"] = made_from["detected_boxes"] = action_boxes.detected_test_boxes(
+            plan, dataset, settings["boxes"], settings["min_box_score"]
+        )
+        settings["entry"] = plan.settings.datasets[dataset]
+        made_from["content"] = plan.datasets.box_digest(dataset)
+    elif plan.settings.presets.is_full_size(preset):
+        action_boxes.warn_of_annotated_boxes(plan, dataset)
+    stage = Stage(settings, detector=detector, **made_from)
     return network_stage(plan, preset, stage, CLIPS)

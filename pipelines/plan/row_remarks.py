@@ -105,6 +105,13 @@ def label_budget(plan: Plan, target: str, method: str) -> Iterator[str]:
         yield "pretrained on the labels of all training videos"
 
 
+def person_boxes(plan: Plan, target: str) -> Iterator[str]:
+    detected = plan.settings.datasets[plan.dataset(target)].get("detected_boxes")
+    yield "training boxes: annotated" + (f" and {Path(detected).name}" if detected else "")
+    tested = plan.setting(plan.preset(target), "evaluation.detection.boxes")
+    yield f"test boxes: {Path(tested).name}"
+
+
 def linear_probe(preset: Section, method: str) -> Iterator[str]:
     """Mark a linear probe in a table whose rows are usually fine-tuned."""
     if preset["evaluation"]["methods"].get(method, {}).get("trainable") == "linear_probe":

@@ -1,6 +1,6 @@
 """Compare a target's data and settings with those of the papers."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 from functools import cache
 
 from msgspec.structs import replace
@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from pipelines.io.errors import listed
 from pipelines.plan.plan import Plan
 from pipelines.settings.datasets import parse_entry
+from pipelines.settings.evaluation import ANNOTATED
 from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section, at_path
 from pipelines.tables.scope import Coverage, Scope
@@ -15,6 +16,8 @@ from pipelines.tables.scope import Coverage, Scope
 PAPER_TARGETS, PAPER_SOURCE = ("ucf101", "hmdb51", "ssv2", "ava"), "kinetics400"
 # Settings that affect no score of the papers' methods on their datasets.
 UNSCORED = {"looks", "neighbour_score", "true_motions"}
+# The paper tests on a detector's boxes, so here the default is the difference.
+TEST_BOXES = "evaluation.detection.boxes"
 # Official dataset sizes by adapter and split, to detect shortened split files.
 OFFICIAL = {
     ("ucf101", "split1"): Coverage(101, 9537, 3783),
@@ -30,12 +33,17 @@ def table_scope(
     plan: Plan,
     target: str,
     preset: str,
-    rows: Iterable[RowSettings],
+    rows: Sequence[RowSettings],
     first_split_only: bool = False,
     uses_source: bool = True,
 ) -> Scope:
     """Describe how the data and the measured rows of a target's table differ from the papers'."""
     scope = _data_scope(plan, target, first_split_only, uses_source)
+    if any(
+        at_path(row.values, TEST_BOXES) == ANNOTATED for row in rows if row.role == "detections"
+    ):
+        difference = "annotated test boxes are an easier task than the paper's detected ones"
+        scope = replace(scope, differences=(difference, *scope.differences))
     if not plan.settings.presets.is_full_size(preset):
         difference = f"preset {preset} instead of the paper's settings"
         return replace(scope, differences=(difference, *scope.differences))
@@ -82,7 +90,7 @@ def _edits(row: RowSettings) -> list[tuple[str, str]]:
     return [
         (key, _hardware_remark(row, path))
         for path, key in row.differences().items()
-        if UNSCORED.isdisjoint(path.split("."))
+        if UNSCORED.isdisjoint(path.split(".")) and path != TEST_BOXES
     ]
 
 

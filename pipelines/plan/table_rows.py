@@ -129,6 +129,8 @@ def row_config(
         remarks.append(f"only {num_steps} steps per training")
     if role == "test":  # Retrieval and detection use all labels.
         remarks += row_remarks.label_budget(plan, variants[0], row.method)
+    if role == "detections" and planned:
+        remarks += row_remarks.person_boxes(plan, variants[0])
     if about.layout in BY_METHOD:
         remarks += row_remarks.linear_probe(preset, row.method)
     remarks += row_remarks.unapplied_changes(preset, about, row)

@@ -19,12 +19,24 @@ def decode_frames(plan: Plan, preset: str) -> Stage:
     return with_codec(plan, preset, Stage(settings, "decode_frames"))
 
 
+@addressed("results/frames")
+def decode_excerpts(plan: Plan, preset: str, excerpt: tuple[int, int]) -> Stage:
+    settings = {"frames": plan.setting(preset, "frames"), "excerpt": excerpt}
+    return with_codec(plan, preset, Stage(settings, "decode_frames"))
+
+
 def flow_size(side_px: int) -> tuple[int, int]:
     """Return a height and width for a shorter side: flow needs one size for all videos."""
     return side_px, round(side_px * 4 / 3)
 
 
-def frames_for(plan: Plan, preset: str, clips: str = "clips", with_flow: bool = False) -> str:
+def frames_for(
+    plan: Plan,
+    preset: str,
+    clips: str = "clips",
+    with_flow: bool = False,
+    excerpt: tuple[int, int] | None = None,
+) -> str:
     """Return the hash of the frame store for some clips; `clips` is a path in the preset."""
     default_size = plan.setting(preset, "frames.size")
     size = plan.setting(preset, clips)["frame_size"] or default_size
@@ -32,4 +44,4 @@ def frames_for(plan: Plan, preset: str, clips: str = "clips", with_flow: bool = 
         size = flow_size(size)
     if size != default_size:
         preset = plan.settings.presets.variant(preset, {"frames.size": size})
-    return decode_frames(plan, preset)
+    return decode_excerpts(plan, preset, excerpt) if excerpt else decode_frames(plan, preset)

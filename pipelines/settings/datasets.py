@@ -191,9 +191,9 @@ class AvaOptions(PublicOptions, kw_only=True, tag_field="adapter", tag="ava"):
     # Time in the full movie at which the video files start. Uncut movies are recognised by their
     # duration.
     first_second: Annotated[float, Meta(ge=0)] = 900.0
-    # Detected boxes to add to the training data, as in SlowFast: a CSV file next to the others,
-    # with columns video, timestamp, x1, y1, x2, y2, action (empty for none), score. Boxes that
-    # score below 0.9 are ignored.
+    # Detected boxes to add to the training data, as in SlowFast: a CSV file with columns video,
+    # timestamp, x1, y1, x2, y2, action (empty or -1 for none), score. Its path is relative to the
+    # annotations or to the working folder. Boxes that score below 0.9 are ignored.
     detected_boxes: Annotated[str | None, Former(None)] = None
 
 

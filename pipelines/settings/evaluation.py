@@ -18,6 +18,7 @@ from pipelines.settings.values import Config, Count, Former, Name, Positive, Pos
 Distance = Literal["cosine", "l2", "centred_cosine"]
 # The subsets on which predictions are scored.
 ScoredRole = Literal["test", "validation"]
+ANNOTATED = "annotated"  # The value of `detection.boxes` for the ground truth.
 
 
 class ViewsConfig(Config):
@@ -92,8 +93,9 @@ class DetectionConfig(Config):
     # 16 px instead of 32.
     widen_last_stage: bool = True
     # Test boxes: `annotated` for the ground truth, or detected boxes as in the paper, given as a
-    # CSV file with columns video, timestamp, x1, y1, x2, y2, action (ignored), score.
-    boxes: Annotated[str, Meta(min_length=1)] = "annotated"
+    # CSV file with columns video, timestamp, x1, y1, x2, y2, action (ignored), score. Its path is
+    # relative to the working folder or to the annotations.
+    boxes: Annotated[str, Meta(min_length=1)] = ANNOTATED
     min_box_score: float = 0.9  # Minimum score of a detected box.
     # Maximum (box, class) pairs per frame in frame-mAP. The official evaluation uses 50; SlowFast's
     # copy of it has no limit (null).

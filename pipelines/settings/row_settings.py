@@ -26,7 +26,7 @@ class RowSettings:
     """A method with a variant of a preset; `role` is as for `plan.runs.runs`."""
 
     def __init__(self, presets: Presets, variant: Variant, method: str, role: str) -> None:
-        self._presets, self.variant, self.method, self._role = presets, variant, method, role
+        self._presets, self.variant, self.method, self.role = presets, variant, method, role
         self.preset = presets.register(variant)
 
     @property
@@ -35,7 +35,7 @@ class RowSettings:
 
     @cached_property
     def usage(self) -> Usage:
-        return Usage(self.values, self.method, self._role)
+        return Usage(self.values, self.method, self.role)
 
     def origin(self, path: str) -> Change:
         """Return what has set a value, with the value that the row has."""

@@ -1,12 +1,13 @@
 """Command: decode the videos of one manifest shard into one frame shard."""
 
+from collections.abc import Iterator
 from functools import partial
 
 from pipelines.io.command import run
-from pipelines.io.errors import check_still_there
+from pipelines.io.errors import UnreadableVideoError, check_still_there
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.storage import FrameCodec
-from pipelines.video.decoding import open_video
+from pipelines.video.decoding import TimedFrame, VideoReader, open_video
 from pipelines.video.frame_store import FrameShardWriter
 from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.shards import VideoArguments, write_shard
@@ -15,6 +16,8 @@ from pipelines.video.shards import VideoArguments, write_shard
 class DecodeFrames(VideoArguments):
     frames: FramesConfig
     codec: FrameCodec = "jpeg"
+    # Start and end in seconds. Of a video that reaches this end, only that part is stored.
+    excerpt: tuple[float, float] | None = None
 
 
 def main(args: DecodeFrames) -> None:
@@ -24,13 +27,28 @@ def main(args: DecodeFrames) -> None:
         # Allow one-frame videos: probe_videos has already rejected them, except in image datasets.
         check_still_there(path := args.root / video.path)
         with open_video(path, config, min(2, video.num_frames)) as reader:
-            writer.add(video.video_id, reader.fps, reader.timed())
+            if args.excerpt and video.duration_seconds >= args.excerpt[1]:
+                frames = _read_excerpt(reader, *args.excerpt)
+            else:
+                frames = reader.timed()
+            writer.add(video.video_id, reader.fps, frames)
 
     videos = {video.video_id: video for video in read_probed(args.videos)}
     open_writer = partial(
         FrameShardWriter, size=config.size, jpeg_quality=config.jpeg_quality, codec=args.codec
     )
     write_shard(args, videos, "decode_frames", open_writer, add)
+
+
+def _read_excerpt(reader: VideoReader, start: float, end: float) -> Iterator[TimedFrame]:
+    """Yield the frames between two times, timed from the first, as in a file that was cut there."""
+    reader.start_at(start)
+    for seconds, pixels in reader.timed():
+        if seconds >= end:
+            return
+        yield TimedFrame(max(0.0, seconds - start), pixels)
+    if reader.seconds < end - 1:
+        raise UnreadableVideoError("truncated", f"no frame after second {reader.seconds:.0f}")
 
 
 if __name__ == "__main__":

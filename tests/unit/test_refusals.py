@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 import torch
 
-from pipelines.action_boxes import detect_actions
 from pipelines.classifiers import classify_vectors
 from pipelines.clustering import kmeans
 from pipelines.data import ava, class_subsets, generate_demo
@@ -63,7 +62,6 @@ REFUSED = [
     (import_weights.load_weights, CLASSIFIER.backbone, "r2plus1d-tiny", {}, "nope"),
     (clip_sources.long_enough, ["a"], {"a": 9}, ClipConfig(**CLIPS), 3, 0, "gap"),
     (class_subsets.read_classes, Path("absent")),
-    (detect_actions.read_person_boxes, Path("absent"), "ava", 0.0),
     (import_weights.read_checkpoint, Path("absent")),
     (heads.take_backbone, CLASSIFIER, heads.build_classifier("r2plus1d-tiny", 2, 2, 0.0, 0)),
     (classify_vectors.svm_margins, rows(2, 2), [0, 0], rows(2, 2), 2, 1.0, 0),

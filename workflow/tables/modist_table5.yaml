@@ -4,7 +4,6 @@ paper: MoDist
 printed: Table 5
 splits: all
 measures: [map]
-note: boxes as annotated, unless evaluation.detection.boxes names a detector's; the paper's are detected
 columns: {ava: {map: AVA mAP@0.5}}
 rows:
   - {name: supervised, method: supervised, printed: Faster-RCNN|K400 supervised}

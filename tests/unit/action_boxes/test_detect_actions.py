@@ -1,15 +1,13 @@
-import numpy as np
 import pytest
 
 from pipelines.action_boxes import detect_actions
-from pipelines.action_boxes.detect_actions import read_person_boxes
 from pipelines.action_boxes.detection_store import average_precisions, read_detections
 from pipelines.data.listing import ActionBox, write_action_boxes
-from pipelines.io.errors import DatasetError
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import ModelMeta, save_model
 from tests.commands import run_command
 from tests.tiny_dataset import CLIPS, SPLIT, TEST, TRAIN, label_of
+from tests.unit.data.test_layouts import ava, write
 
 ALL, PART = (0.0, 0.0, 1.0, 0.9), (0.1, 0.1, 0.6, 0.9)
 
@@ -75,44 +73,16 @@ def test_true_boxes_stand_beside_without_what_is_not_evaluated(detect):
     assert set(average_precisions(table)) == {"left", "right"}
 
 
-def test_other_boxes_than_the_annotated_ones_can_be_scored(detect, tmp_path):
-    people = tmp_path / "people.csv"
+def test_detected_boxes_are_scored_in_frames_without_a_person_too(detect, tmp_path):
     name = TEST[1].removeprefix("tiny/")
-    people.write_text(f"{name},0001,0.2,0.2,0.4,0.4,,0.95\n{name},0007,0.2,0.2,0.4,0.4,,0.95\n")
+    rows = "".join(f"{name},{second},0.2,0.2,0.4,0.4,,0.95\n" for second in (0, 70))
+    write(tmp_path, ava("", f"{name},1,0,0,1,0.9,12,0") | {"people.csv": rows})
+    entry = {"adapter": "ava", "root": str(tmp_path), "first_second": 0}
 
-    table = detect(people)
+    table = detect(tmp_path / "people.csv", entry=entry)
 
     found = table[~table["is_true"]]
-    # Second 7 is not annotated; the other video has no box and all that is true of it is missed.
-    assert found[["video_id", "timestamp", "x1"]].to_numpy().tolist() == [[TEST[1], 1, 0.2]]
+    # Second 70 is after the video's end.
+    assert found[["video_id", "timestamp", "x1"]].to_numpy().tolist() == [[TEST[1], 0, 0.2]]
     assert len(table[table["is_true"]]) == 3
     assert average_precisions(table) == {"left": 0.0, "right": 0.0}
-
-
-ROWS = """\
-1j20qq1JyX4,0902,0.1,0.2,0.3,0.4,,0.995
-1j20qq1JyX4,0902,0.5,0.2,1.01,0.4,,0.92
-1j20qq1JyX4,0903,0.1,0.2,0.3,0.4,,0.5
-"""
-
-
-def test_boxes_are_read_by_frame_from_a_score_on(tmp_path):
-    path = tmp_path / "people.csv"
-    path.write_text(ROWS)
-
-    found = read_person_boxes(path, "ava", 0.9)
-
-    assert list(found) == [("ava/1j20qq1JyX4", 902)]
-    np.testing.assert_array_equal(
-        found["ava/1j20qq1JyX4", 902], [(0.1, 0.2, 0.3, 0.4), (0.5, 0.2, 1.0, 0.4)]
-    )
-    assert len(read_person_boxes(path, "ava", 0.0)) == 2
-
-
-@pytest.mark.parametrize("row", ["x,0902,0.1,0.2,0.3,0.4,0.9", "x,soon,0.1,0.2,0.3,0.4,,0.9"])
-def test_rows_of_another_form_are_refused(tmp_path, row):
-    path = tmp_path / "people.csv"
-    path.write_text(f"{ROWS}{row}\n")
-
-    with pytest.raises(DatasetError, match="line 4: expected video,timestamp,x1"):
-        read_person_boxes(path, "ava", 0.9)

@@ -122,13 +122,13 @@ def test_boxes_of_training_clips_hold_what_they_held(store, scales):
         np.testing.assert_allclose([y2, x2], high, atol=0.8)
 
 
-def test_boxes_are_padded_and_those_without_area_are_none(store):
+def test_boxes_are_padded_and_those_without_area_are_kept(store):
     outside = (0.3, 0.3, 0.3, 0.6)
     frames = [key_frame([SQUARE, outside, SQUARE]), key_frame()]
 
     dataset = KeyFrameDataset(store, frames, config(), train=False)
 
-    assert dataset[SampleKey(0, 0)]["is_box"].tolist() == [True, False, True]
+    assert dataset[SampleKey(0, 0)]["is_box"].tolist() == [True, True, True]
     item = dataset[SampleKey(1, 0)]
     assert item["is_box"].tolist() == [True, False, False]
     assert item["boxes"].shape == (3, 4)

@@ -311,6 +311,8 @@ def test_training_sees_boxes_that_a_detector_is_sure_of(tmp_path):
     detected = (
         "-5KQ66BBWC4,0902,0.1,0.1,0.3,0.8,80,0.95\n"
         "-5KQ66BBWC4,0902,0.5,0.1,0.7,0.8,,0.99\n"
+        "-5KQ66BBWC4,0902,0.6,0.1,1.002,0.8,-1,0.99\n"
+        "1j20qq1JyX4,1000,0.1,0.1,0.3,0.8,80,0.95\n"
         "-5KQ66BBWC4,0903,0.1,0.1,0.3,0.8,80,0.85\n"
     )
     write(tmp_path, ava(ROWS) | {"annotations/people.csv": detected}, ["-5KQ66BBWC4.mkv"])
@@ -321,6 +323,7 @@ def test_training_sees_boxes_that_a_detector_is_sure_of(tmp_path):
     assert [(box.x1, box.action, box.is_evaluated) for box in more] == [
         (0.1, "watch (a person)", True),
         (0.5, "", False),
+        (0.6, "", False),
     ]
 
 

@@ -1,0 +1,138 @@
+"""The inputs of action detection, checked before any job: movies and a detector's boxes."""
+
+import logging
+from contextlib import closing, suppress
+from functools import cache
+from pathlib import Path
+
+from pipelines.data import ava, catalog
+from pipelines.data.listing_cache import Digests, file_state, read_cache, write_cache
+from pipelines.io.errors import DatasetError, UnreadableVideoError, listed
+from pipelines.plan.datasets import blaming
+from pipelines.plan.plan import Plan
+from pipelines.plan.stage import SETTINGS, Stage
+from pipelines.plan.video import frames_for
+from pipelines.settings.datasets import AvaOptions
+from pipelines.settings.evaluation import ANNOTATED
+from pipelines.video.frame_folders import frame_rate, frames_in
+
+log = logging.getLogger(__name__)
+
+# The seconds of a movie that PySlowFast and mmaction2 cut out. AVA annotates 902 to 1798.
+EXCERPT = (900, 1801)
+# An exact cut has one of these durations, up to a few frames.
+CUT_SECONDS, TOLERANCE_SECONDS = (900, 901), 0.3
+
+
+def movie_frames(plan: Plan, target: str) -> str:
+    """Return the hash of a detector's frames: only the annotated minutes of AVA's movies."""
+    dataset, preset = plan.dataset(target), plan.preset(target)
+    whole = frames_for(plan, preset, "evaluation.clips")
+    if not _has_official_times(plan, dataset):
+        return whole
+    _check_cuts(plan, dataset)
+    if (dataset, whole) in _frames_of_stored_detectors(plan):
+        return whole
+    return frames_for(plan, preset, "evaluation.clips", excerpt=EXCERPT)
+
+
+@cache
+def detected_test_boxes(plan: Plan, dataset: str, name: str, min_score: float) -> str:
+    """Return the path of a valid file of `evaluation.detection.boxes`."""
+    root, options = Path(plan.root(dataset)), _options(plan, dataset)
+    path = Path(name) if Path(name).is_file() else ava.find_detections(root, options, name)
+    with blaming("evaluation.detection.boxes"):
+        if not path.is_file():
+            raise DatasetError(
+                f"expected `{ANNOTATED}` or a CSV file of {ava.DETECTED}, found no {name} in the "
+                f"working folder or beside the annotations in {root}"
+            )
+        if not plan.datasets.adapter(dataset).is_generated:
+            boxes = ava.list_test_boxes(root, options, path, min_score)
+            _warn_of_movies_without_boxes(plan, dataset, path, {box.video_id for box in boxes})
+    return path.as_posix()
+
+
+def _warn_of_movies_without_boxes(plan: Plan, dataset: str, path: Path, movies: set[str]) -> None:
+    tested = (v for v in plan.datasets.videos(dataset).videos if "test" in v.roles.values())
+    lacking = [video.path for video in tested if video.video_id.partition("/")[2] not in movies]
+    if lacking and plan.datasets.is_main_process:
+        log.warning(
+            f"{path} has no box in {listed(lacking, 3)}, so all actions there count as missed. "
+            "Check that the file is complete."
+        )
+
+
+@cache
+def warn_of_annotated_boxes(plan: Plan, dataset: str) -> None:
+    if plan.datasets.is_main_process:
+        log.warning(
+            f"Dataset {dataset} is tested on its annotated boxes, which is easier than the paper's "
+            "task. Name a detector's in evaluation.detection.boxes; see AVA in docs/datasets.md."
+        )
+
+
+def _options(plan: Plan, dataset: str) -> AvaOptions:
+    _, options = catalog.options_of(dataset, plan.settings.datasets[dataset])
+    assert isinstance(options, AvaOptions)
+    return options
+
+
+@cache
+def _last_timestamps(plan: Plan, dataset: str) -> dict[str, float]:
+    key = plan.datasets.box_digest(dataset)
+    last = read_cache(dataset, "timestamps", key, dict[str, float])
+    if last is None:
+        last = ava.last_timestamps(Path(plan.root(dataset)), _options(plan, dataset))
+        write_cache(dataset, "timestamps", key, last)
+    return last
+
+
+def _has_official_times(plan: Plan, dataset: str) -> bool:
+    """Return False for other data in AVA's format, which may be annotated at any time."""
+    start, end = EXCERPT
+    if plan.datasets.adapter(dataset).is_generated or _options(plan, dataset).first_second != start:
+        return False
+    return all(second < end for second in _last_timestamps(plan, dataset).values())
+
+
+@cache
+def _frames_of_stored_detectors(plan: Plan) -> set[tuple[str, str]]:
+    """Legacy (0.11): a project that has decoded whole movies keeps using those frames."""
+    stages = map(Stage.read, Path("results/evaluation").glob(f"*/{SETTINGS}"))
+    inputs = (stage.made_from for stage in stages if stage.command == "finetune_detector")
+    return {(made_from["dataset"], made_from["frames"]) for made_from in inputs}
+
+
+@cache
+def _check_cuts(plan: Plan, dataset: str) -> None:
+    """Warn of movies that are neither whole nor an exact cut. Their start can't be measured."""
+    if not plan.datasets.is_main_process:
+        return
+    root, durations, suspects = plan.root(dataset), Digests(dataset, "durations"), []
+    for video in plan.datasets.videos(dataset).videos:
+        with suppress(OSError, UnreadableVideoError):  # `probe_videos` reports these.
+            path = Path(root, video.path)
+            state = file_state(path.stat()) + (f" {frame_rate(path)}" if path.is_dir() else "")
+            seconds = float(durations.get(root, video.path, state, _read_seconds))
+            last = _last_timestamps(plan, dataset)[video.video_id.partition("/")[2]]
+            is_exact = any(abs(seconds - cut) <= TOLERANCE_SECONDS for cut in CUT_SECONDS)
+            if seconds < last and not is_exact:
+                suspects.append(f"{video.path} ({seconds:.1f} s)")
+    durations.save()
+    if suspects:
+        log.warning(
+            f"Dataset {dataset}: expected whole movies or cuts of 901 s, found "
+            f"{listed(suspects, 3)}. Unless they start exactly at second 900, boxes get the wrong "
+            "frames; a cut made with `-c copy` starts at a key frame. Use the whole movies, or cut "
+            "them with `ffmpeg -ss 900 -t 901 -i MOVIE CUT`. For folders, check the frame rate."
+        )
+
+
+def _read_seconds(path: Path) -> str:
+    from pipelines.video.container import VideoContainer
+
+    if path.is_dir():
+        return str(len(frames_in(path)) / frame_rate(path))
+    with closing(VideoContainer(path)) as video:
+        return str(video.seconds)

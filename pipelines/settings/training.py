@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Annotated, Literal
 
 from msgspec import Meta
+from msgspec.structs import force_setattr
 
 from pipelines.io.errors import ConfigError
 from pipelines.settings.clips import ColourConfig
@@ -142,14 +143,18 @@ class ScheduleConfig(Config):
     decay: Literal["step", "cosine", "plateau"] = "step"
     drops: tuple[Count, ...] = EPOCHS_OF_DROPS
     drop_factor: PositiveShare = 0.1  # Factor applied at each `step` or `plateau` drop.
-    # Length of the warm-up. If you set only `length` and the inherited warm-up does not fit, it is
-    # shortened in proportion.
-    warmup: Annotated[int, Meta(ge=0)] = 0
+    # Length of the warm-up, which may be a fraction of an epoch. If you set only `length` and the
+    # inherited warm-up does not fit, it is shortened in proportion.
+    warmup: Annotated[int, Meta(ge=0)] | NotNegative = 0
     validate_every: Count = 1
     # Initial fraction of the learning rate in the warm-up; null means 1 / (steps + 1).
     warmup_start: Share | None = None
     # Validations without improvement before a `plateau` drop. Video LA's official code uses 5.
     patience: Annotated[int, Meta(ge=0)] = 5
+
+    def __post_init__(self) -> None:
+        if self.warmup % 1 == 0:  # 5.0 must have the content hash of 5.
+            force_setattr(self, "warmup", int(self.warmup))
 
     def kept_at(self, num_kept: int | None) -> list[int]:
         """Return the epochs or steps after which compute.kept_checkpoints keeps the network.

@@ -3,4 +3,8 @@
 base: modist
 evaluation:
   clips: {crop_scales: [0.875, 0.8235, 0.7778, 0.7368, 0.7]}
-  detection: {recipe: {zero_init_residual: true}} # as SlowFast; affects only the row random
+  detection: # as SlowFast
+    max_labels_per_frame: null
+    recipe:
+      optimizer: {nesterov: true, decay_norm_and_bias: false}
+      zero_init_residual: true # affects only the row random

@@ -1,5 +1,4 @@
-# Table 4: Something-Something v2, batches of 16, 22 epochs. The steps are for 168,913 training
-# videos: an epoch has 10,557.
+# Table 4: Something-Something v2, batches of 16, 22 epochs. [S] marks SlowFast's values.
 base: modist
 protocol: modist_ssv2_full
 evaluation:
@@ -8,8 +7,10 @@ evaluation:
   finetuning:
     clips_per_video: 1
     batch_size: 16
-    optimizer: {name: sgd, learning_rate: 0.03, momentum: 0.9, weight_decay: 1.0e-6} # decay [S]
-    schedule: # drops after 14 and 18 epochs, warm-up for 0.19 epochs from 0.0001
-      {unit: steps, length: 232254, decay: step, drops: [147798, 190026], drop_factor: 0.1, warmup: 2006, warmup_start: 0.00333, validate_every: 10557}
+    optimizer: # all but the rate [S]
+      {name: sgd, learning_rate: 0.03, momentum: 0.9, nesterov: true, weight_decay: 1.0e-6, decay_norm_and_bias: false}
+    schedule: # the warm-up starts at 0.0001
+      {unit: epochs, length: 22, decay: step, drops: [14, 18], drop_factor: 0.1, warmup: 0.19, warmup_start: 0.00333, validate_every: 1}
+    precise_bn_batches: 200 # [S]
     dropout: 0.5 # [S]
     checkpoint: last

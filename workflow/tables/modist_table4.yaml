@@ -6,11 +6,12 @@ printed: Table 4
 presets: {paper: modist}
 protocol: modist_ssv2_full
 setups: [modist_clips]
-changes: # without the warm-up of 0.19 epochs; decay as in SlowFast
+changes: # what the paper omits is SlowFast's
   evaluation.finetuning.clips_per_video: 1
   evaluation.finetuning.batch_size: 16
-  evaluation.finetuning.optimizer: {name: sgd, learning_rate: 0.03, momentum: 0.9, weight_decay: 0.000001}
-  evaluation.finetuning.schedule: {unit: epochs, length: 22, decay: step, drops: [14, 18], drop_factor: 0.1, warmup: 0, validate_every: 1}
+  evaluation.finetuning.optimizer: {name: sgd, learning_rate: 0.03, momentum: 0.9, nesterov: true, weight_decay: 0.000001, decay_norm_and_bias: false}
+  evaluation.finetuning.precise_bn_batches: 200
+  evaluation.finetuning.schedule: {unit: epochs, length: 22, decay: step, drops: [14, 18], drop_factor: 0.1, warmup: 0.19, warmup_start: 0.00333, validate_every: 1}
   keys_by_preset: {modist_ssv2: [], demo: []}
 columns: {ssv2: {top1: SSv2 top1 full}}
 rows:

@@ -1,6 +1,7 @@
 import pytest
 
-from pipelines.settings.training import OptimizerConfig, RecipeConfig
+from pipelines.settings.checks import converted
+from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
 
 
 @pytest.mark.parametrize(
@@ -11,3 +12,8 @@ def test_the_rate_is_linear_in_the_videos_of_a_step_where_wanted(meant_for, expe
     recipe = RecipeConfig(batch_size=6, grad_accum_steps=4, optimizer=optimizer)
 
     assert recipe.learning_rate == pytest.approx(expected)
+
+
+@pytest.mark.parametrize(("written", "hashed"), [(5, "5"), (5.0, "5"), ("5", "5"), (0.19, "0.19")])
+def test_a_warm_up_may_be_fractional_and_a_whole_one_keeps_its_hash(written, hashed):
+    assert str(converted({"warmup": written}, ScheduleConfig, "schedule").warmup) == hashed

@@ -6,7 +6,7 @@ x2, y2 as fractions of the network input's width and height.
 An item is a dict with ``video_id``, ``rgb`` ``(3, T, H, W)`` uint8, ``boxes`` ``(M, 4)`` float32,
 ``is_box`` ``(M,)`` bool (false for padding), multi-hot ``actions``
 ``(M, K)`` float32, ``index`` and ``seed``. Training uses random square crops and flips; evaluation
-uses the whole frame, as SlowFast does on AVA. As there, a box outside the crop is kept, with no area.
+uses the whole frame, as SlowFast does on AVA. A box outside the crop is kept, with no area.
 """
 
 from collections.abc import Sequence

@@ -42,12 +42,13 @@ def main(args: DecodeFrames) -> None:
 
 def _read_excerpt(reader: VideoReader, start: float, end: float) -> Iterator[TimedFrame]:
     """Yield the frames between two times, timed from the first, as in a file that was cut there."""
-    reader.start_at(start)
+    half_frame = 0.5 / reader.fps
+    reader.start_at(start + half_frame)  # The nearest frame.
     for seconds, pixels in reader.timed():
-        if seconds >= end:
+        if seconds >= end - half_frame:
             return
         yield TimedFrame(max(0.0, seconds - start), pixels)
-    if reader.seconds < end - 1:
+    if reader.seconds < end - 1 - 2 * half_frame:
         raise UnreadableVideoError("truncated", f"no frame after second {reader.seconds:.0f}")
 
 

@@ -67,7 +67,6 @@ def literal_average_precisions(frames, max_labels, threshold=0.5):
                 (score, box, label)
                 for box, row in zip(found.boxes.tolist(), found.scores.tolist(), strict=True)
                 for label, score in enumerate(row)
-                if box[0] < box[2] and box[1] < box[3]
             ]
             pairs.sort(key=lambda pair: -pair[0])
             truth = [
@@ -76,7 +75,7 @@ def literal_average_precisions(frames, max_labels, threshold=0.5):
             num_true += len(truth)
             taken = [False] * len(truth)
             for score, box, label in pairs[:max_labels]:
-                if label != k:
+                if label != k or box[0] >= box[2] or box[1] >= box[3]:
                     continue
                 overlaps = [literal_iou(box, other) for other in truth]
                 is_right = False

@@ -26,6 +26,7 @@ from pipelines.observations.subjects import (
 from pipelines.studies.study import Study, StudySource, read_study
 from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline
 from pipelines.tracks.settings_review import review_settings
+from pipelines.tracks.unused_files import why_unread
 from pipelines.video.tracker_names import is_track_file
 from pipelines.video.video_names import matching_names
 
@@ -122,6 +123,8 @@ def _measure_durations(
             if name == recording_name(recording.files[0]):
                 remedy = f"Name {recording.files[0]} after its video"
             problem = f"it was not found{hint}. {remedy}, or give its folder in {option('videos')}"
+            if reason := why_unread(recording.files[0].parent / name):
+                problem = f"it was not found, and {reason}"
         except RECORDING_ERRORS as error:
             problem = f"it can't be used ({error})"
         unusable[name] = f"a time budget needs the length of the video, but {problem}"

@@ -1,5 +1,6 @@
 """Find the files that look like tracks but are not used, and say why."""
 
+import glob
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
@@ -38,7 +39,10 @@ _AMBIGUOUS = {
 _ENDINGS = {*STORES, *TABLES, *TABLE_ENDINGS, ".txt", *_UNSUPPORTED, *_AMBIGUOUS}
 # Column titles such as x and y, nose_x and nose_y, or "X center" and "Y center".
 _COORDINATES = re.compile(r"(?i)(?<![a-z0-9])x\d*(?![a-z])[^\n]*(?<![a-z0-9])y\d*(?![a-z])")
-_UNREADABLE = f"no positions were recognised; if the file is intact and has any, {_AS_TABLE}"
+_UNREADABLE = (
+    "no positions were recognised; if the file is intact and has any, name its columns frame, "
+    f"nose_x, nose_y and so on, or {_AS_TABLE}"
+)
 _UNMATCHED = "no video in the same folder has such a name; move or rename the files"
 _SUPERSEDED = "another file of the same recording is used"
 
@@ -119,6 +123,14 @@ def describe_unused(root: Path, reasons: Mapping[Path, str], most: int = 5) -> l
             for file, reason in reasons.items()
         ).items()
     ]
+
+
+def why_unread(recording: Path) -> str:
+    """Explain why a table that is named after a missing recording is no track file; or ""."""
+    for file in sorted(recording.parent.glob(f"{glob.escape(recording.stem)}*")):
+        if recording.stem in video_stems(file.stem) and _reason(file, set()) == _UNREADABLE:
+            return f"{file} is no track file: {_UNREADABLE}"
+    return ""
 
 
 def why_no_recordings(root: Path) -> str:

@@ -10,6 +10,7 @@ from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.io.errors import PipelineError
 from pipelines.observations.compare_observers import compare, read_pairs
+from pipelines.observations.reading import read_observations
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import time_budget
 from tests.annotation_files import sources
@@ -121,3 +122,11 @@ def test_the_page_needs_neither_utf8_as_default_nor_the_video(tmp_path, monkeypa
     budget(*write_events(tmp_path / "found.boris", Detections([searched])))
 
     assert "Schläge" in (tmp_path / "found_budget.html").read_text(encoding="utf-8")
+
+
+def test_a_pose_table_with_unknown_columns_is_named(tmp_path):
+    (tmp_path / "day1.csv").write_text("frame,Nose X,Nose Y\n0,10,20\n1,11,20\n")
+    (tmp_path / "events.csv").write_text("video,label,start,end\nday1,rear,0.1,0.5\n")
+
+    with pytest.raises(PipelineError, match=r"day1\.csv.*nose_x"):
+        read_observations(*sources(tmp_path / "events.csv"))

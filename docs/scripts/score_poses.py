@@ -53,7 +53,7 @@ def read_sources(
     recordings = read_list(Path(settings["recordings"]), Recording)
     steps = msgspec.convert(settings["steps"], StepSettings)
     if keeps_stray_points:
-        steps = msgspec.structs.replace(steps, drops_stray_points=False)
+        steps = msgspec.structs.replace(steps, drops_stray_points=False, drops_stray_runs=False)
     return recordings, sources_of(Path(settings["root"]), recordings, steps)
 
 

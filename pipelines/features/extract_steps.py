@@ -107,7 +107,13 @@ def crops_of(source: StepSource) -> list[TrackCrop]:
         return []
     paths, steps = (Path(source.tracks), Path(source.video)), source.steps
     return read_crops(
-        *paths, source.crop_mode, None, steps.keypoints, steps.landmarks, steps.drops_stray_points
+        *paths,
+        source.crop_mode,
+        None,
+        steps.keypoints,
+        steps.landmarks,
+        steps.drops_stray_points,
+        steps.drops_stray_runs,
     )
 
 

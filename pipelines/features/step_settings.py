@@ -3,15 +3,17 @@
 They are chosen for a dataset before its features are computed, and stored in the trained model.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import msgspec
 
-from pipelines.features.keypoint_choice import choose_keypoints
+from pipelines.features.keypoint_choice import KeypointChoice, choose_keypoints
 from pipelines.io.errors import DatasetError, UnreadableVideoError, listed
-from pipelines.tracks.keypoints import NO_KEYPOINTS, Skeleton
+from pipelines.tracks.keypoints import NO_KEYPOINTS, Skeleton, has_only_stray_points
+from pipelines.tracks.stray_points import read_sample_seconds
 from pipelines.video.tracker_names import is_track_file
 
 if TYPE_CHECKING:
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
 STEP_SECONDS, SHORT_STEP_SECONDS = 0.2, 0.1
 # The short step is used if a quarter of the annotated states span fewer steps than this.
 MIN_BOUT_STEPS = 3
+# A behaviour hides keypoints if this share of its annotated frames has too few for a pose.
+MIN_HIDDEN_SHARE = 0.05
 
 
 class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
@@ -32,12 +36,14 @@ class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     uses_video: bool = True  # False for a model of keypoints alone
     is_for_network: bool = False  # `video_network_inputs` instead of `step_features`
     has_timed_pairs: bool = False  # of `video_network_inputs`; see the setting `timed_pairs`
-    drops_stray_points: bool = False  # see `has_only_stray_points`; False up to release 0.10
+    drops_stray_points: bool = False  # legacy (0.11): from 1 s on, also without a warning
+    drops_stray_runs: bool = False  # see `stray_points`
 
 
 def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepSettings:
     """Choose the settings for a dataset. Only videos that are annotated in frames are opened."""
-    keypoints, landmarks, left_out, *_ = choose_keypoints(root, recordings)
+    choice = choose_keypoints(root, recordings)
+    keypoints, landmarks, left_out, *_ = choice
     durations = [seconds for recording in recordings for seconds in _durations(root, recording)]
     uses_video = not any(is_track_file(recording.path) for recording in recordings)
     if not uses_video and not keypoints.names:
@@ -54,8 +60,29 @@ def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepS
         landmarks,
         completes_poses,
         uses_video,
-        drops_stray_points=not uses_video,
+        drops_stray_runs=not uses_video and not _hides_keypoints(root, recordings, choice),
     )
+
+
+def _hides_keypoints(root: Path, recordings: Sequence["Recording"], choice: KeypointChoice) -> bool:
+    """Return whether the poses of some behaviour look like stray points, as in a head dip."""
+    num_hidden, num_annotated = Counter[str](), Counter[str]()
+    for recording in recordings:
+        survey = choice.surveys[recording.path]
+        is_stray = has_only_stray_points(survey.of(choice.keypoints.names))
+        sample_length: float = survey.sample_frames
+        if not recording.counts_frames:
+            sample_length = read_sample_seconds(survey, root / recording.path)
+        if not sample_length:
+            continue
+        for start, end, label, subject in recording.events:
+            first = round(start / sample_length)
+            in_bout = is_stray[:, first : max(first + 1, round(end / sample_length))]
+            if subject in survey.header.subjects:
+                in_bout = in_bout[survey.header.subjects.index(subject)]
+            num_hidden[label] += int(in_bout.sum())
+            num_annotated[label] += in_bout.size
+    return any(num_hidden[label] > MIN_HIDDEN_SHARE * num_annotated[label] for label in num_hidden)
 
 
 def _durations(root: Path, recording: "Recording") -> list[float]:

@@ -3,7 +3,6 @@
 Shapes: P keypoints of the model.
 """
 
-import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -14,11 +13,11 @@ from pipelines.annotations.frame_columns import MAX_LISTED_COLUMNS
 from pipelines.data.own.recording_tracks import why_unusable
 from pipelines.features.keypoint_choice import KeypointChoice, choose_keypoints, pooled_visibility
 from pipelines.features.step_settings import StepSettings
-from pipelines.io.arrays import BoolArray, FloatArray
-from pipelines.io.errors import RECORDING_ERRORS, listed
+from pipelines.io.arrays import FloatArray
+from pipelines.io.errors import listed
 from pipelines.tracks.jitter import is_far_noisier, is_far_smoother
 from pipelines.tracks.keypoint_survey import MIN_VISIBILITY, Survey, survey_keypoints
-from pipelines.tracks.keypoints import has_only_stray_points
+from pipelines.tracks.stray_points import Run, find_long_runs, find_stray_runs, read_sample_seconds
 from pipelines.tracks.track_files import find_track_files, recordings_below, tracks_without_video
 from pipelines.tracks.tracks import MAX_LOST
 from pipelines.tracks.unused_files import by_reason, describe_unused, unused_track_files
@@ -33,8 +32,6 @@ MAX_DISTORTION = 0.5
 # Limits of `Survey.sides`. An axis differs if the keypoints that were on one side in 85 % of each
 # training recording are there in under 65 % of a new one. Along a horizontal axis, 50 % are.
 MIN_TRAINING_SIDE, MIN_NEW_SIDE = 0.7, 0.3
-# Stray points and filled gaps are reported if they last this long, in this many sampled frames.
-MIN_FAULT_SECONDS, MIN_FAULT_SAMPLES = 5.0, 3
 
 
 class TrainingTracks(NamedTuple):
@@ -234,52 +231,30 @@ def _false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[s
     names = steps.keypoints.names
     if not names or not {*names} <= {*survey.header.skeleton.names}:
         return
-    is_stray = has_only_stray_points(survey.of(names))
     fillings = {
         "is exactly constant": survey.is_constant(names),
         "changes exactly linearly": survey.is_interpolated(names),
     }
-    is_empty = np.asarray(np.isnan(survey.of(names)[..., 0]).all(axis=2))
-    effect = "counts as missing" if steps.drops_stray_points else "may get false events"
+    is_dropped = steps.drops_stray_runs or steps.drops_stray_points
+    effect = "counts as missing" if is_dropped else "may get false events"
     for index, subject in enumerate(survey.header.subjects):
         animal = subject or "the animal"
-        if time := _describe_long_runs(is_stray[index], survey, video, is_empty[index]):
+        if runs := find_stray_runs(survey, video, names, index):
+            time = _describe_runs(runs, survey, video)
             yield f"{animal} has too few keypoints for a pose {time}, and {effect} there"
         for symptom, is_filled in fillings.items():
-            if time := _describe_long_runs(is_filled[index], survey, video):
+            if runs := find_long_runs(is_filled[index], survey, video):
+                time = _describe_runs(runs, survey, video)
                 yield (
                     f"the pose of {animal} {symptom} {time}. If the tracker filled gaps, events "
                     "there are wrong: export the tracks without filling long gaps"
                 )
 
 
-def _describe_long_runs(
-    is_flagged: BoolArray, survey: Survey, video: Path, is_empty: BoolArray | None = None
-) -> str:
-    """Return the duration and start of the long runs of sampled frames; "" if there are none.
-
-    Empty frames continue a run for as long as gaps are interpolated.
-    """
-    if is_flagged.sum() < MIN_FAULT_SAMPLES:
-        return ""
-    from pipelines.tracks.aligned_tracks import MAX_GAP_SECONDS, is_in_short_gap  # slow to load
-    from pipelines.tracks.recording_times import recording_length
-
-    try:
-        _, fps = recording_length(video, is_header_only=True)
-    except RECORDING_ERRORS:
-        return ""  # The extraction reports it.
-    sample_seconds = survey.header.point_stride * (survey.header.alignment.stride or 1) / fps
-    if is_empty is not None:
-        max_gap = math.ceil(MAX_GAP_SECONDS / sample_seconds)
-        is_flagged = is_flagged | (is_empty & is_in_short_gap(is_flagged, max_gap))
-    firsts, ends = np.flatnonzero(np.diff(is_flagged, prepend=False, append=False)).reshape(-1, 2).T
-    durations = (ends - firsts) * sample_seconds
-    is_long = (ends - firsts >= MIN_FAULT_SAMPLES) & (durations >= MIN_FAULT_SECONDS)
-    if not is_long.any():
-        return ""
-    start = firsts[is_long][0] * sample_seconds
-    return f"for {durations[is_long].sum():.0f} s, first at {start:.0f} s"
+def _describe_runs(runs: Sequence[Run], survey: Survey, video: Path) -> str:
+    sample_seconds = read_sample_seconds(survey, video)
+    seconds = sum(end - first for first, end in runs) * sample_seconds
+    return f"for {seconds:.0f} s, first at {runs[0][0] * sample_seconds:.0f} s"
 
 
 def _stuck(names: Sequence[str]) -> str:

@@ -20,6 +20,7 @@ from pipelines.tracks.keypoints import (
 )
 from pipelines.tracks.recording_times import recording_times
 from pipelines.tracks.settings_review import review_settings
+from pipelines.tracks.stray_points import drop_stray_runs
 from pipelines.tracks.track_alignment import settings_hint
 from pipelines.tracks.track_check import Change, sample_changes, share_on_motion
 from pipelines.tracks.track_reading import read_tracks
@@ -69,16 +70,15 @@ def read_aligned_tracks(
     keypoints: Skeleton = NO_KEYPOINTS,
     landmarks: Collection[str] = (),
     drops_stray_points: bool = False,
+    drops_stray_runs: bool = False,
 ) -> AlignedTracks:
     """Read tracks; raise a DatasetError if they can't belong to this video, warn if in doubt."""
     tracks, times = read_tracks(path, video, None, keypoints, landmarks), recording_times(video)
     size, remarks = _frame_size(video), [*tracks.remarks, *review_settings(video)]
     frames = _frames_of_video(tracks, path, video)
-    if not np.isfinite(tracks.boxes[:, frames]).all(axis=2).any():
-        raise DatasetError(
-            f"{path}: expected the positions of animals, found none in any frame. Likelihoods "
-            f"below {MIN_LIKELIHOOD} and positions such as (0, 0) count as missing"
-        )
+    _check_has_positions(tracks.boxes[:, frames], path)
+    if drops_stray_runs and tracks.points is not None:
+        drop_stray_runs(tracks.points, tracks.point_stride, keypoints.names, path, video)
     stride = tracks.alignment.stride
     if is_track_file(video):
         body = body_length(tracks.boxes, size)
@@ -184,7 +184,7 @@ def _poses(
 
 
 def _is_absent(track: FloatArray, max_frames: int) -> BoolArray:
-    """Flag the long gaps between the poses of a track (F, keypoints, axes).
+    """Legacy (0.11): flag the long gaps between the poses of a track (F, keypoints, axes).
 
     In a short gap, a single point is probably a part of the occluded animal.
     """
@@ -257,6 +257,14 @@ def _in_every_frame(
     spread[:, first::stride] = boxes
     max_gap = max(round(MAX_GAP_SECONDS * times.fps), stride - 1)
     return np.stack([_without_gaps(track, max_gap) for track in spread])
+
+
+def _check_has_positions(boxes: FloatArray, path: Path) -> None:
+    if not np.isfinite(boxes).all(axis=2).any():
+        raise DatasetError(
+            f"{path}: expected the positions of animals, found none in any frame. Likelihoods "
+            f"below {MIN_LIKELIHOOD} and positions such as (0, 0) count as missing"
+        )
 
 
 def _check_length(num_tracked: int, times: FrameTimes, path: Path, video: Path) -> None:

@@ -112,9 +112,12 @@ def read_crops(
     keypoints: Skeleton = NO_KEYPOINTS,
     landmarks: Collection[str] = (),
     drops_stray_points: bool = False,
+    drops_stray_runs: bool = False,
 ) -> list[TrackCrop]:
     """Return one crop per animal (or only for `subjects`), or a single crop around all animals."""
-    tracks = read_aligned_tracks(tracks_path, video, keypoints, landmarks, drops_stray_points)
+    tracks = read_aligned_tracks(
+        tracks_path, video, keypoints, landmarks, drops_stray_points, drops_stray_runs
+    )
     for remark in tracks.remarks:
         log.warning("%s", remark)
     names, boxes, frame_size = tracks.subjects, tracks.boxes, tracks.frame_size

@@ -41,6 +41,11 @@ class Survey(NamedTuple):
     points: FloatArray  # (A, N, P, D) of `header.skeleton`; N is 0 if the file has an error
     num_frames: int = 0
 
+    @property
+    def sample_frames(self) -> int:
+        """The number of the recording's frames from one sample to the next."""
+        return self.header.point_stride * (self.header.alignment.stride or 1)
+
     def of(self, names: Sequence[str]) -> FloatArray:
         return self.points[:, :, [*map(self.header.skeleton.names.index, names)]]
 

@@ -14,6 +14,7 @@ from pipelines.features.step_settings import choose_step_settings
 from pipelines.features.step_source import StepSource
 from pipelines.features.track_use import review_tracks, training_tracks
 from pipelines.settings.datasets import CsvOptions
+from pipelines.tracks import keypoint_survey
 from pipelines.tracks.jitter import estimate_jitter, is_far_smoother
 from pipelines.tracks.keypoints import BURST_FRAMES, has_only_stray_points
 from pipelines.tracks.track_reading import read_tracks
@@ -157,11 +158,12 @@ def test_how_many_keypoints_make_a_pose(num_keypoints, stray):
 
 
 @pytest.mark.parametrize("is_older_model", [False, True])
-@pytest.mark.parametrize("parts", [[3], [0, 1, 2], [0, -1, -1, 2, -1, 3]])  # by frame; -1 is none
+# The keypoint of each frame; -1 is none.
+@pytest.mark.parametrize("parts", [[3], [0, 1, 2], [0, -1, -1, 2, -1, 3]])
 def test_a_stray_keypoint_is_no_animal(tmp_path, model, is_older_model, parts):
     (steps, training), points, path = model, poses(), tmp_path / "new.csv"
     if is_older_model:
-        steps = msgspec.structs.replace(steps, drops_stray_points=False)
+        steps = msgspec.structs.replace(steps, drops_stray_runs=False)
     points[:120][np.resize(parts, (120, 1)) != np.arange(4)] = np.nan
     points[200:205, :3] = np.nan  # The short gap is interpolated.
 
@@ -170,6 +172,52 @@ def test_a_stray_keypoint_is_no_animal(tmp_path, model, is_older_model, parts):
     ((features,),) = read_step_features(path, steps, crops)
     assert absent_steps(features).sum() * steps.step_seconds == (0 if is_older_model else 12)
     assert np.allclose(crops[0].poses.points[0, 200:205, 3], points[200:205, 3])
+
+
+def count_empty_frames(path, steps):
+    (crop,) = crops_of(StepSource.of(path, path, "each", steps))
+    return np.isnan(crop.poses.points).all(axis=(0, 2, 3)).sum()
+
+
+@pytest.mark.parametrize(
+    ("num_hidden", "max_points", "is_dropped"),
+    [(49, 9999, False), (50, 9999, True), (60, 60, False), (150, 60, True)],
+)
+def test_only_reported_keypoints_are_dropped(
+    tmp_path, monkeypatch, model, num_hidden, max_points, is_dropped
+):
+    monkeypatch.setattr(keypoint_survey, "MAX_SAMPLED_POINTS", max_points)
+    points, path = poses(), tmp_path / "new.csv"
+    points[101 : 101 + num_hidden, :3] = np.nan
+    of_0_11 = msgspec.structs.replace(model[0], drops_stray_points=True, drops_stray_runs=False)
+
+    assert ("missing" in remarks_on(points, tmp_path, *model)) == is_dropped
+    assert count_empty_frames(path, model[0]) == is_dropped * num_hidden
+    assert count_empty_frames(path, of_0_11) == num_hidden
+
+
+def test_a_rare_flicker_in_an_empty_cage_is_no_animal(tmp_path, model):
+    points = poses()
+    points[:120] = np.nan
+    points[:120:25, 0] = 500
+
+    assert "12 s" in remarks_on(points, tmp_path, *model)
+    assert count_empty_frames(tmp_path / "new.csv", model[0]) == 120
+
+
+@pytest.mark.parametrize(
+    ("columns", "bout", "num_dropped"),
+    [("start,end", "4,7", 0), ("start_frame,end_frame", "40,70", 0), ("start,end", "6.9,12", 80)],
+)
+def test_the_poses_of_annotated_bouts_are_kept(tmp_path, columns, bout, num_dropped):
+    points = poses()
+    points[40:70, :3] = points[200:280, :3] = np.nan
+    path = write(tmp_path / "m0.csv", points)
+    (tmp_path / "annotations.csv").write_text(f"video,{columns},label\nm0,{bout},dip\n")
+
+    steps = choose_step_settings(tmp_path, annotated_recordings(CsvOptions(root=str(tmp_path))))
+
+    assert count_empty_frames(path, steps) == num_dropped
 
 
 def test_an_animal_that_enters_a_shelter_leaves_no_stray_points(tmp_path, model):

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.bouts import BoutCriterion
 from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Observation
@@ -33,7 +34,7 @@ def describe_methods(recordings: Sequence[ScoredRecording], criterion: BoutCrite
         f"A person reviewed {reviewed / 60:.1f} minutes ({percent:.0f} %) for false positives and "
         "false negatives, with the detections shown.",
         *_describe_blinding(observations),
-        _describe_decisions(observations),
+        _describe_decisions(detected),
     ]
     if is_partial:
         sentences.append("The statistics include the unreviewed time and its detections.")
@@ -61,18 +62,33 @@ def _describe_blinding(observations: Sequence[Observation]) -> Iterator[str]:
         yield f"The review was blind{scope}: file names were hidden, and the order was shuffled."
 
 
-def _describe_decisions(observations: Sequence[Observation]) -> str:
+def _list_decisions(part: Observation) -> Iterator[tuple[Event, str]]:
+    """Yield a review's decisions, with "manual" for each event of a class that the model lacks."""
+    if not part.review:
+        yield from ((event, "unchecked") for event in part.events)
+        return
+    manual = {event for event in part.events if event.label in part.scheme.added}
+    for event, decision in part.review.decisions or ():
+        if decision == "added" and event.label in part.scheme.added:
+            continue
+        manual.discard(event)  # An earlier round's model detected it.
+        if within([event], part.intervals, is_closed=True):
+            yield event, decision
+    yield from ((event, "manual") for event in manual)
+
+
+def _describe_decisions(recordings: Sequence[ScoredRecording]) -> str:
     decisions = set[tuple[str, Event, str]]()
-    for part in observations:
-        if not part.review:
-            decisions |= {(part.video, event, "unchecked") for event in part.events}
-        elif part.review.decisions is None:
-            return "The original detections are not available, so changes were not counted."
-        else:
-            for event, decision in part.review.decisions:
-                if within([event], part.intervals, is_closed=True):
-                    is_manual = decision == "added" and event.label in part.scheme.added
-                    decisions.add((part.video, event, "manual" if is_manual else decision))
+    for recording in recordings:
+        subjects = {"", *map(class_key, recording.observed.subjects)}
+        for part in list_detected([recording]):
+            if part.review and part.review.decisions is None:
+                return "The original detections are not available, so changes were not counted."
+            decisions.update(
+                (part.video, event, decision)
+                for event, decision in _list_decisions(part)
+                if class_key(event.subject) in subjects
+            )
     counts = Counter(decision for *_, decision in decisions)
     manual_labels = sorted(
         {event.label for _, event, decision in decisions if decision == "manual"}

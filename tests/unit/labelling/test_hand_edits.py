@@ -36,6 +36,17 @@ def test_an_excluded_animal_stays_so_in_the_next_round(newcomers):
 
     counts = budget.groupby("subject")["events"].sum().to_dict()
     assert counts == {"cock": 2} | dict.fromkeys(newcomers, 1)
+    assert "deleted 0" in budget.attrs["methods"]
+
+
+def test_the_methods_count_a_late_class_beside_a_shortened_detection():
+    review = review_birds("events", ("hen",), start=1)
+    dig = {"start": 1.7, "end": 3, "label": "dig", "subject": "hen", "review_status": "added"}
+    mark = {"start": 0, "end": 20, "label": "nothing", "review_status": "reviewed"}
+    rows = pd.DataFrame([dig, mark]).assign(video=VIDEO)
+    pd.concat([pd.read_csv(review).assign(end=1.5), rows]).to_csv(review, index=False)
+
+    assert "annotated 1 event" in time_budget(review).attrs["methods"]
 
 
 @pytest.mark.parametrize(("label", "is_warned"), [("stand", True), ("Rear", False)])

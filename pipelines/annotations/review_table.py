@@ -8,7 +8,8 @@
 | nothing | dismissed | a likely miss that was rejected |
 
 In annotations, a mark needs no status. Any mark counts for exactly the classes in its column
-`reviewed_classes`, or for all if that is empty.
+`reviewed_classes`, or for all if that is empty. A mark of no length lists the classes that a
+recording was annotated for, without declaring any time complete.
 
 The copy for training has no confidences and no sidecar, and only its marks are observed. The status
 `observed` restricts annotations likewise.
@@ -206,11 +207,15 @@ def limit_to_marks(
     marks = [(event.subject, _read_mark(path, event, row)) for event, row in background]
     all_marks = [mark for _, mark in marks]
     if statuses.isdisjoint([REVIEWED, OBSERVED]):
-        all_marks += [
-            _read_mark(path, event, row)
-            for event, row in zip(observation.events, rows, strict=True)
-            if _lists_subject(event) and row.values.get(CLASSES)  # so it does more than list it
-        ]
+        events = []
+        for event, row in zip(observation.events, rows, strict=True):
+            has_list = event.label.casefold() == NOTHING and bool(row.values.get(CLASSES))
+            is_empty_mark = has_list and event.start == event.end
+            if is_empty_mark or (has_list and _lists_subject(event)):
+                all_marks.append(_read_mark(path, event, row))
+            if not is_empty_mark:  # It is no background for training.
+                events.append(event)
+        observation = observation._replace(events=events)
         return _limit_classes(path, observation, Review(all_marks), classes)
     by_subject = {
         subject: [mark for name, mark in marks if class_key(name) in ("", class_key(subject))]
@@ -261,11 +266,14 @@ def _limit_classes(
     """
     if all(mark.classes is None for mark in review.marks):
         return Annotations([observation])
-    unmarked = without(observation.intervals, review.intervals)
+    empty_marks = [mark for mark in review.marks if mark.start == mark.end]
+    marked = Review([mark for mark in review.marks if mark.start < mark.end])
+    unmarked = without(observation.intervals, marked.intervals)
     in_unmarked = {class_key(event.label) for event in within(observation.events, unmarked)}
     spans, remarks = {}, list[str]()
     for label in sorted(classes):
-        if (time := review.time(label)) != review.intervals:
+        time = marked.time(label)
+        if time != marked.intervals or not all(mark.covers(label) for mark in empty_marks):
             spans[label] = merged(time + unmarked) if class_key(label) in in_unmarked else time
             events = [event for event in observation.events if event.label == label]
             remarks += _report_outside(path, observation.video, events, spans[label])

@@ -12,7 +12,7 @@ from werkzeug.wrappers import Response
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.cells import UNCLEAR, is_missing
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.data.own.class_shortcuts import ClassKeys
+from pipelines.data.own.class_shortcuts import ClassKeys, follow_table
 from pipelines.io.colours import assign_colours
 from pipelines.io.csv_rows import clean_cell
 from pipelines.labelling.blinding import record_blinding
@@ -123,6 +123,7 @@ class Editor:
                 record_blinding(item)
                 self._edited_indices.add(index)
             item.table.edit(item.path, edit.removed, edit.added)
+            self._read_keys(is_own_edit=True)
         return as_json(True)
 
     def _save_progress(self, index: int, sent: bytes) -> Response:
@@ -142,9 +143,12 @@ class Editor:
             if classes is not None
         ]
 
-    def _read_keys(self) -> ClassKeys:
+    def _read_keys(self, is_own_edit: bool = False) -> ClassKeys:
         names = self._list_used_classes().union(*(classes for _, classes in self._list_marks()))
-        return ClassKeys(self._tables[0].path, [NOTHING], names, self._recent_keys)
+        table = self._tables[0]
+        in_table = table.list_classes().union(*(listed or () for _, listed in table.list_marks()))
+        follow_table(table.path, in_table, is_own_edit)
+        return ClassKeys(table.path, [NOTHING], names, self._recent_keys)
 
     def _list_classes(self) -> Response:
         with self._lock:
@@ -160,7 +164,7 @@ class Editor:
                     "colour": colours.get(name, "#8a919c"),
                     "isPoint": keys.declared.get(name, name in self._playlist.point_classes),
                     "isRemovable": name not in self._playlist.classes,
-                    "numMarkedWithout": len(
+                    "numAnnotatedWithout": len(
                         {video for video, listed in marks if name not in listed}
                     ),
                 }
@@ -189,6 +193,9 @@ class Editor:
             elif name not in classes:
                 # Otherwise a mark without a list would hold for the new class too.
                 self._edit_marks(lambda listed: classes if listed is None else listed)
+                if not self._playlist.is_review:
+                    for table in self._tables:
+                        table.add_class_lists(classes)
             keys.declare(name, change.is_point)
         return self._list_classes()
 

@@ -26,14 +26,6 @@ function findAdjacent(state, bout, side) {
   return both.every(fits) ? adjacent : undefined;
 }
 
-// Return the bout whose side a key means. If rear follows groom at 8 s and lasts until 18 s, an
-// end at 9 s is groom's.
-export function chooseBout(state, target, side) {
-  const distance = (time) => Math.abs(state.time - time);
-  if (state.selected || distance(target[side]) <= distance(target[OPPOSITE[side]])) return target;
-  return findAdjacent(state, target, OPPOSITE[side]) ?? target;
-}
-
 // Move a bout's side to the playhead with the adjacent bout's, and return both, if there are two.
 export function moveSharedBoundary(draft, bout, side) {
   const adjacent = findAdjacent(draft, bout, side);
@@ -45,6 +37,7 @@ export function moveSharedBoundary(draft, bout, side) {
   let follower = moved(draft, adjacent, OPPOSITE[side]);
   if (!recordingOf(draft).table.pending.has(adjacent)) follower = correct(draft, follower);
   edit(draft, [bout, adjacent], [changed, follower]);
-  draft.lastBoundary = { bout: changed, side };
+  const formerEnd = lastBoundary?.bout === bout ? lastBoundary.formerEnd : bout.end;
+  draft.lastBoundary = { bout: changed, side, formerEnd };
   return [changed, follower];
 }

@@ -1,5 +1,5 @@
 // Show the editor's state in its lists, buttons, captions and messages.
-import { isWithin, totalSeconds } from "./editor_intervals.mjs";
+import { isWithin, roundTime, totalSeconds } from "./editor_intervals.mjs";
 import { MAX_WATCHED_SPEED } from "./editor_playback.mjs";
 import {
   BACKGROUND,
@@ -81,8 +81,9 @@ export class Controls {
 
   // Name the running events of all animals on the video, where the reviewer looks.
   #drawCaptions(state, target) {
+    const time = roundTime(state.time);
     const isRunning = ({ start, end }) =>
-      isWithin(state.time, { start, end: Math.max(end, start + MIN_CAPTION_SECONDS) });
+      isWithin(time, { start, end: Math.max(end, start + MIN_CAPTION_SECONDS) });
     const captions = new Map();
     for (const event of recordingOf(state).table.events.filter(isRunning)) {
       const name = nameOf(state, event);

@@ -49,7 +49,7 @@ export class Page {
         this.#apply(...action);
       }
       const name = this.state.toListInMarks;
-      if (name) await this.#postClass("absent", { name }, `The marks now list '${name}'.`);
+      if (name) await this.#postClass("absent", { name }, `'${name}' counts as absent there.`);
     });
 
   // Declare a class; with null, remove it.

@@ -1,6 +1,6 @@
 // What each key and gesture does. `update` is the only transition, and is pure: neither this module
 // nor its imports use the page, the clock or the server.
-import { chooseBout, moveSharedBoundary } from "./editor_boundaries.mjs";
+import { moveSharedBoundary } from "./editor_boundaries.mjs";
 import {
   acceptDetection,
   correct,
@@ -196,8 +196,7 @@ function moveBoundary(draft, entry, side) {
 }
 
 // Unlike a drag, a key takes a touching bout along.
-function setBoundary(draft, target, side) {
-  const bout = chooseBout(draft, target, side);
+function setBoundary(draft, bout, side) {
   const isSelected = bout === draft.selected;
   const both = moveSharedBoundary(draft, bout, side);
   if (!both) return moveBoundary(draft, bout, side);
@@ -205,14 +204,16 @@ function setBoundary(draft, target, side) {
   notify(draft, `Now ${both.map((event) => describe(draft, event)).join(", and ")}.`);
 }
 
-// Move the start of the running detection, or else of the coming one, which begins too late.
+// A bout can't start after its end, so between detections the key starts the coming one.
 function setStart(draft) {
-  const events = draft.isReview && !draft.selected ? listNearEvents(draft) : [];
+  const time = roundTime(draft.time);
   const target = findTarget(draft);
+  if (target && time <= roundTime(target.end)) return setBoundary(draft, target, "start");
+  const events = draft.isReview && !draft.selected ? listNearEvents(draft) : [];
   const [coming] = events
-    .filter(({ end }) => end >= draft.time)
+    .filter(({ end }) => end >= time)
     .sort((first, second) => first.start - second.start);
-  const entry = target && isWithin(draft.time, target) ? target : (coming ?? target);
+  const entry = coming ?? target;
   if (entry) setBoundary(draft, entry, "start");
 }
 
@@ -288,14 +289,14 @@ function setClasses(draft, classes, message) {
   if (!added) return;
   draft.recordings = draft.recordings.map((recording) => ({ ...recording, watched: [] }));
   draft.playedFrom = undefined;
-  if (!added.numMarkedWithout) return;
+  if (!added.numAnnotatedWithout) return;
   pause(draft);
   draft.question = { newClass: added.name };
   notify(
     draft,
-    `You have marked time in ${count(added.numMarkedWithout, "recording")}. Do you know that ` +
-      `'${added.name}' never occurs in that time? Y counts it as absent there. ` +
-      "N leaves that time to be watched and marked again.",
+    `You have annotated or marked time in ${count(added.numAnnotatedWithout, "recording")}. ` +
+      `Do you know that '${added.name}' never occurs in that time? Y counts it as absent there. ` +
+      "N leaves that time to be watched again and marked.",
   );
 }
 

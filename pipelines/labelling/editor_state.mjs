@@ -3,7 +3,7 @@
 // An entry is a row of the table, {start, end, label, subject, cells}: an event, or a mark, which
 // declares an interval complete for the classes that it lists. A likely miss is no row, and has a
 // score. annotations/review_table.py defines the rows.
-import { contains, isWithin, subtract, union } from "./editor_intervals.mjs";
+import { contains, isWithin, roundTime, subtract, union } from "./editor_intervals.mjs";
 
 export const BACKGROUND = "nothing";
 export const STATUS = "review_status";
@@ -62,7 +62,7 @@ export function createState({ isReview, maxDoublings }, recordings, classes) {
     question: undefined,
     lastEdit: undefined, // {number, removed, added, selected, previous}, for undo
     undone: [], // such edits, for redo
-    lastBoundary: undefined, // {bout, side}: the shared boundary that a key has set last
+    lastBoundary: undefined, // {bout, side, formerEnd}: the shared boundary that a key has set last
     isStopped: false, // An edit could not be saved.
 
     // What the last transition asks of the page:
@@ -169,7 +169,7 @@ export function listSubjects(state) {
 export function listNearEvents(state) {
   return recordingOf(state).table.events.filter(
     (event) =>
-      isWithin(state.time, event, NEAR_SECONDS) &&
+      isWithin(roundTime(state.time), event, NEAR_SECONDS) &&
       (!event.subject || isSameName(event.subject, state.subject)),
   );
 }
@@ -178,13 +178,17 @@ export function listNearEvents(state) {
 // event that began last, or else the one that has just ended.
 export function findTarget(state) {
   if (state.selected || !state.isReview) return state.selected;
-  const lastShown = (event) => Math.min(event.end, state.time);
+  const time = roundTime(state.time); // as in the rows that keys write
+  const lastShown = (event) => Math.min(roundTime(event.end), time);
   const events = listNearEvents(state)
-    .filter((event) => event.start <= state.time)
+    .filter((event) => roundTime(event.start) <= time)
     .sort((first, second) => lastShown(first) - lastShown(second) || first.start - second.start);
+  // A neighbour that has followed a bout's end does not take the outline from it.
+  const { bout, formerEnd } = state.lastBoundary ?? {};
+  if (events.includes(bout) && bout.end <= time && time < formerEnd) return bout;
   // A key that comes just after an event began was meant for the one before.
   const delay = isPlaying(state) ? REACTION_SECONDS * state.speed : 0;
-  return events.filter((event) => event.start <= state.time - delay).at(-1) ?? events.at(-1);
+  return events.filter((event) => roundTime(event.start) <= time - delay).at(-1) ?? events.at(-1);
 }
 
 // Return whether a class's key changes the selected event, instead of adding one.

@@ -109,6 +109,18 @@ class EventTable:
 
         update_file(self.path, rewrite)
 
+    def add_class_lists(self, classes: frozenset[str]) -> None:
+        """Give each recording with events but no mark an empty one, which lists its classes."""
+
+        def rewrite() -> None:
+            marked = {video for video, _ in self.list_marks()}
+            annotated = {values["video"] for entry, values in self._rows if entry.label != NOTHING}
+            mark = Entry(0, 0, NOTHING, cells={CLASSES: encode_classes(classes)})
+            if rows := [(mark, self._format(mark, video)) for video in sorted(annotated - marked)]:
+                self._write([*self._rows, *rows], [CLASSES])
+
+        update_file(self.path, rewrite)
+
     def _read_classes(self, values: Values) -> MarkClasses:
         return decode_classes(values.get(CLASSES, ""), str(self.path))
 
@@ -226,8 +238,9 @@ def read_rows(path: Path, table: Table) -> list[Row]:
 
 
 def _is_mark(entry: Entry) -> bool:
-    is_dismissal = entry.cells.get(STATUS, "").casefold() == DISMISSED
-    return entry.label == NOTHING and entry.start < entry.end and not is_dismissal
+    if entry.label != NOTHING or entry.cells.get(STATUS, "").casefold() == DISMISSED:
+        return False
+    return entry.start < entry.end or bool(entry.cells.get(CLASSES))
 
 
 def _with_cells(row: Row, cells: Values) -> Row:

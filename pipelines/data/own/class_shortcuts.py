@@ -21,6 +21,7 @@ class _Stored(msgspec.Struct):
     classes: list[str] = []  # class names; the i-th has the shortcut KEYS[i]
     different: list[tuple[str, str]] = []
     declared: dict[str, bool] = {}  # added in the editor -> whether its events are points
+    in_table: list[str] = []  # the declared classes that the table had when it was last read
 
 
 class ClassKeys:
@@ -36,7 +37,7 @@ class ClassKeys:
         labels: Iterable[str] = (),
         recent: Path | None = None,
     ) -> None:
-        self._path = table.with_name(f".{table.name}.keys")
+        self._path = _keys_path(table)
         self._usual = usual
         self._inherited = _read(recent).classes if recent else []
         self.use(labels)
@@ -90,6 +91,24 @@ class ClassKeys:
 
     def _write(self) -> None:
         write_bytes(self._path, msgspec.json.encode(self._stored))
+
+
+def follow_table(table: Path, classes: set[str], is_own_edit: bool) -> None:
+    """Forget the declared classes that were renamed or removed outside the editor."""
+    stored = _read(_keys_path(table))
+    in_table = sorted(classes.intersection(stored.declared))
+    if in_table == stored.in_table:
+        return
+    if not is_own_edit:
+        for name in {*stored.in_table} - classes:
+            stored.declared.pop(name, None)
+    stored.in_table = in_table
+    with suppress(OSError, MachineError):  # A read-only study can still be played.
+        write_bytes(_keys_path(table), msgspec.json.encode(stored))
+
+
+def _keys_path(table: Path) -> Path:
+    return table.with_name(f".{table.name}.keys")
 
 
 def _read(path: Path) -> _Stored:

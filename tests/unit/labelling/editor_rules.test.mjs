@@ -182,25 +182,31 @@ test("a new class's detection is pending inside an earlier round's mark", () => 
 });
 
 for (const [steps, ...rows] of [
-  [[9, "Shift-O"], "2 9 groom corrected", "9 18 rear"],
+  [[9, "Shift-O"], "2 8 groom", "8 9 rear corrected"],
   [[7, "Shift-O"], "2 7 groom corrected", "7 18 rear"],
   [[9, "Shift-I"], "2 9 groom", "9 18 rear corrected"],
-  [[7, "Shift-I"], "2 7 groom", "7 18 rear corrected"],
-  [[7, "Shift-O", 8.5, "Shift-O"], "2 8.5 groom corrected", "8.5 18 rear"],
+  [[7, "Shift-I"], "7 8 groom corrected", "8 18 rear"],
+  [[7, "Shift-O", 7.5, "Shift-O"], "2 7.5 groom corrected", "7.5 18 rear"],
+  [[7, " ", "Shift-O", "Delete"], "7 18 rear"],
+  [[8.5, "Shift-I", 9.5, "Shift-O"], "2 8.5 groom", "8.5 9.5 rear corrected"],
   [[7, "Shift-O", 8.5, "Shift-I"], "2 7 groom corrected", "8.5 18 rear corrected"],
   [[5, "Shift-O"], "2 5 groom corrected", "8 18 rear"],
   [[11, "Shift-O"], "2 8 groom", "8 11 rear corrected"],
-  [[9, "Shift-O", "Control-z"], "2 8 groom", "8 18 rear"],
+  [[7, "Shift-O", "Control-z"], "2 8 groom", "8 18 rear"],
 ]) {
   test(`bouts that touch at 8 s: ${steps}`, () => {
     assertRows(perform(review("2 8 groom", "8 18 rear"), " ", ...steps), ...rows);
   });
 }
 
-test("a short bout's own end is nearer than the shared boundary", () => {
-  const editor = perform(review("2 8 groom", "8 9.5 rear"), " ", 9, "Shift-O");
-  assertRows(editor, "2 8 groom", "8 9 rear corrected");
-});
+for (const steps of [".", "..", "..."]) {
+  test(`the second half is outlined after a split at frame ${steps.length}`, () => {
+    const recording = { entries: [detection(0, 9, "rear")], media: { ...media, fps: 30 } };
+    const editor = new HeadlessEditor(true, [recording], CLASSES);
+    const [kept] = perform(editor, ...steps, "Shift-S", "Delete").view.entries;
+    assert.equal(kept.start, 0);
+  });
+}
 
 test("two animals share no boundary", () => {
   const editor = perform(review("2 8 groom hen", "8 18 rear cock"), " ", 9, "Shift-O");

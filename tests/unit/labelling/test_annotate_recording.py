@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from werkzeug.exceptions import BadRequest
 
+from pipelines import time_budget
 from pipelines.annotations.timed_events import Event
 from pipelines.cli import label
 from pipelines.data.generate_demo import write_video
@@ -212,6 +213,9 @@ def test_every_new_class_gets_an_answer(editor):
     assert page.browser.ask("editor.state.classes.map(({name}) => name)") == ["nothing", "hug"]
 
 
+DIG = {"start": 3, "end": 4, "label": "dig"}
+
+
 def post(route, content, **arguments):
     handlers = Editor(open_annotations(VIDEO, OPTIONS), "day").list_handlers()
     return handlers[f"POST {route}"](sent=json.dumps(content).encode(), **arguments).json
@@ -227,7 +231,7 @@ def test_a_change_of_classes_reaches_the_marks_of_recordings_that_are_not_open()
 
     post("class", {"name": "sit", "is_point": True})
     assert marked_classes() == [None]
-    assert post("class", {"name": "eat"})[-1]["numMarkedWithout"] == 1
+    assert post("class", {"name": "eat"})[-1]["numAnnotatedWithout"] == 1
     assert marked_classes() == [{"sit"}]
     post("absent", {"name": "eat"})
     assert marked_classes() == [{"sit", "eat"}]
@@ -235,6 +239,35 @@ def test_a_change_of_classes_reaches_the_marks_of_recordings_that_are_not_open()
     assert marked_classes() == [{"sit"}]
     with pytest.raises(BadRequest, match="sit"):
         post("class", {"name": "sit", "is_point": None})
+
+
+@pytest.mark.parametrize("is_absent", [False, True])
+def test_a_late_class_has_zeros_without_marks_only_after_a_yes(is_absent):
+    write_clip(Path("cam1/night.avi"), "down", 5)
+    TABLE.write_text(f"video,start,end,label\nnight.avi,1,2,sit\n{VIDEO.name},1,2,sit\n")
+
+    assert post("class", {"name": "dig"})[-1]["numAnnotatedWithout"] == 2
+    if is_absent:
+        post("absent", {"name": "dig"})
+    post("edit/<int:index>", {"removed": [], "added": [DIG]}, index=0)
+
+    totals = time_budget(TABLE).groupby("label")["total"].agg(list).to_dict()
+    assert totals == {"sit": [1, 1], "dig": [1, 0] if is_absent else [1]}
+    day, night = annotated_recordings(CsvOptions(root="cam1"))
+    assert day.marked == night.marked == day.unobserved == ()
+    assert bool(night.unobserved) != is_absent
+
+
+def test_a_typed_class_outlasts_its_events_but_not_a_renaming():
+    post("class", {"name": "dig"})
+    post("edit/<int:index>", {"removed": [], "added": [DIG]}, index=0)
+    post("edit/<int:index>", {"removed": [DIG], "added": []}, index=0)
+    assert "dig" in {row["name"] for row in post("class", {"name": "eat"})}
+
+    post("edit/<int:index>", {"removed": [], "added": [DIG]}, index=0)
+    TABLE.write_text(TABLE.read_text().replace("dig", "bury"))
+
+    assert {row["name"] for row in post("class", {"name": "eat"})} == {"nothing", "bury", "eat"}
 
 
 @pytest.mark.slow

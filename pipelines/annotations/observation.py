@@ -155,6 +155,12 @@ class Observation(NamedTuple):
         return {event.subject for event in self.events if event.label != NOTHING}
 
     @property
+    def stated_subjects(self) -> set[str]:
+        """The names that have events, or that the file lists."""
+        listed_subjects = () if self.has_guessed_subjects else self.subjects
+        return self.coded_subjects.union(listed_subjects) - {""}
+
+    @property
     def session_subjects(self) -> set[str]:
         """The subjects with events in this video or another chapter."""
         return self.coded_subjects | {event.subject for event in self.chapter.extents}

@@ -32,7 +32,7 @@ from pipelines.observations.criterion import apply_criterion, choose_criterion
 from pipelines.observations.reading import BudgetInput, read_observations
 from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.time_budget import COLUMNS, Budget, budget_bytes
-from pipelines.observations.variables import VariableTable, collect_variables, find_variable
+from pipelines.observations.variables import VariableTable, find_variable
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 from pipelines.studies.study_videos import match_given_videos
 from pipelines.web_pages import svg
@@ -58,6 +58,7 @@ def time_budget(
     variables: pd.DataFrame | str | Path | None = None,
     by: str = "",
     recordings: Names = (),
+    independent: str = "",
 ) -> pd.DataFrame:
     """Compute the count, duration and latency of each behaviour, as `motion budget` does.
 
@@ -80,6 +81,8 @@ def time_budget(
             columns, such as `treatment`, are added to the result.
         by: The variable to plot the animals by, in the report or in place of the SVG's ethogram.
         recordings: Names of the recordings to include. Defaults to all.
+        independent: The column of the [independent units](totals.md#independent-animals): `video`,
+            `subject`, `group` or a variable. Recordings that share a value are one unit.
 
     Returns:
         A row per recording, subject, class and time bin; bin 0 is the whole recording. Recordings
@@ -106,7 +109,7 @@ def time_budget(
     names = list_names(recordings)
     study = read_observations(source, zeros, lambda videos: _select_recordings(videos, names, out))
     warn_of_skipped(study.skipped)
-    budget = _assemble(study, criterion, make_variable_file(variables))
+    budget = _assemble(study, criterion, make_variable_file(variables), independent)
     by = find_variable(budget.variables, by) or by
     if by and by not in budget.variables:
         raise ConfigError(
@@ -122,10 +125,9 @@ def time_budget(
         log.log(
             logging.WARNING if caveats.warnings or caveats.validities else logging.INFO, "%s", note
         )
-    for note in budget.find_units().notes if by else ():
-        log.warning("%s", note)
-        notes.append(note)
-    if methods := describe_methods(budget.recordings, budget.criterion):
+    methods = describe_methods(budget)
+    notes += warn_of_assumed_units(budget, is_used=bool(methods))
+    if methods:
         log.info("Methods: %s", methods)
     notes += caveats.validation
     rows, columns = budget.tabulate(bin_seconds)
@@ -149,21 +151,26 @@ def time_budget(
 
 
 def _assemble(
-    study: BudgetInput, criterion: BoutCriterion, variables: EventFile | None
+    study: BudgetInput, criterion: BoutCriterion, variables: EventFile | None, independent: str
 ) -> StudyBudget:
     by_video = {recording.video: recording for recording in study.recordings}
     observations = chain(*(recording.observations for recording in study.recordings))
     criterion = choose_criterion(criterion, observations)
     recordings = [apply_criterion(by_video[video], criterion) for video in study.selected]
     table = VariableTable(variables, [*by_video]) if variables else None
-    return StudyBudget(
-        recordings,
-        study.classes,
-        criterion,
-        collect_variables(recordings, table),
-        table.warn_of_unobserved(study.recordings) if table else (),
-        table.subject_variable if table else "",
-    )
+    warnings = table.warn_of_unobserved(study.recordings) if table else []
+    budget = StudyBudget(recordings, study.classes, criterion, warnings=warnings)
+    return budget.with_variables(table, independent)
+
+
+def warn_of_assumed_units(budget: StudyBudget, is_used: bool = False) -> list[str]:
+    """Say what was assumed if n is used, or if there are variables to plot by."""
+    if not (is_used or budget.variables):
+        return []
+    if not (note := budget.find_units().describe_assumption()):
+        return []
+    log.warning("%s", note)
+    return [note]
 
 
 def _select_recordings(videos: list[str], names: Sequence[str], out: Path | None) -> list[str]:

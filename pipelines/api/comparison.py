@@ -23,7 +23,7 @@ from pipelines.api.arguments import (
     output_path,
 )
 from pipelines.api.budgets import Events, as_records, check_table, name_events
-from pipelines.api.event_frames import make_source
+from pipelines.api.event_frames import make_source, make_variable_file
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import ConfigError, listed
@@ -57,6 +57,8 @@ def agreement(
     second_tiers: Names = (),
     min_gap: float = 0.0,
     min_bout: float = 0.0,
+    variables: pd.DataFrame | str | Path | None = None,
+    independent: str = "",
 ) -> pd.DataFrame:
     """Measure the agreement of two observers, or of one and a model, as `motion compare` does.
 
@@ -75,6 +77,8 @@ def agreement(
         second_tiers: The same for `second`.
         min_gap: As in `time_budget`, on both sides. Defaults to the criterion of a search.
         min_bout: Likewise.
+        variables: A table of variables, as in `time_budget`, with more columns for `independent`.
+        independent: The column of the independent units, as in `time_budget`.
 
     Returns:
         A row per class, and a last row "all classes", with the columns `label`, `kappa`, `time_f1`,
@@ -105,12 +109,16 @@ def agreement(
     pairs, skipped, assumptions, observations, on_reviews, units = read_pairs(
         first_source._replace(selection=first_selection, videos=moved_videos),
         second_source._replace(selection=second_selection, videos=moved_videos),
+        make_variable_file(variables),
+        independent,
     )
     warn_of_skipped(skipped)
     criterion = choose_criterion(criterion, observations)
     pairs = [pair.apply_criterion(criterion) for pair in pairs]
     paired = pair_totals(pairs)
-    notes = [*on_reviews, *_list_notes(observations, criterion), *units.notes]
+    notes = [*on_reviews, *_list_notes(observations, criterion)]
+    if units.alternatives:
+        notes.append(units.describe_assumption())
     for note in notes:
         log.warning("%s", note)
     table = pd.DataFrame([row._replace(label=row.label or "all classes") for row in compare(pairs)])

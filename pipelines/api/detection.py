@@ -20,7 +20,7 @@ from pipelines.api.arguments import (
     make_criterion,
     output_path,
 )
-from pipelines.api.budgets import budget_beside, check_budget_files
+from pipelines.api.budgets import budget_beside, check_budget_files, warn_of_assumed_units
 from pipelines.api.event_frames import events_frame, make_variable_file
 from pipelines.events.detections import Detections, Searched
 from pipelines.events.detector import DetectedEvent
@@ -40,9 +40,10 @@ from pipelines.inference.search_recording import describe_search
 from pipelines.io.errors import ConfigError, option
 from pipelines.io.unfinished import Unfinished
 from pipelines.io.written_files import check_replaceable, write_files
+from pipelines.observations.independence import SUBJECT, check_column
 from pipelines.observations.labelled_video import check_labelled_video, write_labelled_video
 from pipelines.observations.time_budget import budget_bytes
-from pipelines.observations.variables import VariableTable, collect_variables
+from pipelines.observations.variables import VariableTable
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
 from pipelines.tracks.track_files import find_track_files
 from pipelines.web_pages.build_new_recordings_page import detections_report
@@ -61,6 +62,7 @@ def find_events(
     min_gap: float = 0.0,
     min_bout: float = 0.0,
     variables: pd.DataFrame | str | Path | None = None,
+    independent: str = "",
 ) -> pd.DataFrame:
     """Detect events in recordings, as `motion find` does.
 
@@ -77,6 +79,7 @@ def find_events(
         min_gap: Join the events of a behaviour across gaps below this many seconds.
         min_bout: Then drop bouts below this many seconds.
         variables: A table of variables for the time budget beside `out`, as in `time_budget`.
+        independent: The column of that budget's independent units, as in `time_budget`.
 
     Returns:
         A row per event, with the columns `video`, `start`, `end`, `label`, `probability` and, for
@@ -92,10 +95,9 @@ def find_events(
     check_number("bin_seconds", bin_seconds, MIN_BIN_SECONDS)
     criterion, out = make_criterion(min_gap, min_bout), output_path(out, [*ENDINGS, ".mp4"])
     variable_file = make_variable_file(variables)
-    if variable_file and (not out or out.suffix == ".mp4"):
-        raise ConfigError(
-            f"{option('variables')} is for the time budget; give an event file in {option('out')}"
-        )
+    if (variable_file or independent) and (not out or out.suffix == ".mp4"):
+        name = option("variables" if variable_file else "independent")
+        raise ConfigError(f"{name} is for the time budget; give an event file in {option('out')}")
     videos, folder = checked_paths(videos), None
     if not isinstance(model, Model):
         folder, model = Path(model), load_model(model, "cpu")
@@ -104,6 +106,7 @@ def find_events(
     recordings = _without_links(listed_videos(videos, "instead" if uses_video else "also"))
     search = describe_search(model, recordings, sensitivity, criterion)
     variable_table = VariableTable(variable_file, recordings) if variable_file else None
+    _check_independent(independent, model, variable_table)
     paths = event_paths(out, recordings) if out else {}
     if out:
         _check_outputs(out, paths, search.identity)
@@ -122,13 +125,25 @@ def find_events(
         for note in (*detections.track_use(), *detections.notes()):
             log.warning("%s", note)
         files = (
-            _write(out, paths, detections, search.identity, bin_seconds, variable_table)
+            _write(
+                out, paths, detections, search.identity, bin_seconds, variable_table, independent
+            )
             if out
             else []
         )
     events = events_frame(detections)
     events.attrs["files"] = [*map(str, files)]
     return events
+
+
+def _check_independent(independent: str, model: Model, table: VariableTable | None) -> None:
+    """Refuse, before the search, a column that its budget will not have."""
+    columns = [*table.list_levels()] if table else []
+    if table and table.subject_variable in columns:
+        columns.append(SUBJECT)
+    if any(isinstance(member, Events) and member.cutting == "each" for member in model.members):
+        columns.append(SUBJECT)
+    check_column(independent, columns)
 
 
 def _without_links(videos: Sequence[str]) -> list[str]:
@@ -200,22 +215,21 @@ def _write(
     search: str,
     bin_seconds: float,
     variable_table: VariableTable | None,
+    independent: str,
 ) -> Iterable[Path]:
     """Write the events, their time budget and its report; or else a labelled video."""
     if out.suffix == ".mp4":
         write_labelled_video(out, detections.to_budget().recordings[0], detections.classes)
         return [out]
     table, budget = budget_beside(out), detections.to_budget()
-    variables = collect_variables(budget.recordings, variable_table)
     warnings = variable_table.warn_of_unobserved(budget.recordings) if variable_table else []
-    subject_variable = variable_table.subject_variable if variable_table else ""
+    budget = budget._replace(warnings=warnings).with_variables(variable_table, independent)
+    warn_of_assumed_units(budget)
     for sentence in [*warnings, *budget.list_caveats().validation]:
         log.warning("%s", sentence)
     files = event_files(out, detections, paths) | {
-        table: budget_bytes(*budget._replace(variables=variables).tabulate(bin_seconds)),
-        table.with_suffix(".html"): detections_report(
-            table.stem, detections, variables, out, warnings, subject_variable
-        ).encode(),
+        table: budget_bytes(*budget.tabulate(bin_seconds)),
+        table.with_suffix(".html"): detections_report(table.stem, detections, out, budget).encode(),
     }
     # A file may have been corrected during the search, and a skipped recording may be in it.
     paths = {one.video: paths[one.video] for one in detections.recordings}

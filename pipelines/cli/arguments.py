@@ -26,6 +26,17 @@ def seconds(text: str, may_be_zero: bool = False) -> float:
     return float(match[1]) * SECONDS[match[2]]
 
 
+def add_independent(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--independent",
+        default="",
+        metavar="COLUMN",
+        help="recordings that share a value of this column are one independent unit: video, "
+        "subject, group or a variable (default: group, else subject if that leaves several units, "
+        "else video)",
+    )
+
+
 def add_tiers(parser: argparse.ArgumentParser, default: str, option: str = "--tiers") -> None:
     parser.add_argument(
         option,

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from pipelines.cli.arguments import (
     add_backbone_option,
+    add_independent,
     add_machine_options,
     add_tiers,
     load_given_model,
@@ -80,6 +81,7 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
     add_tiers(compare, "--tiers", "--first-tiers")
     add_tiers(compare, "--tiers", "--second-tiers")
     _add_criterion(compare)
+    _add_variables(compare)
     compare.add_argument(
         "-o",
         "--out",
@@ -148,8 +150,9 @@ def _add_variables(parser: argparse.ArgumentParser) -> None:
         type=Path,
         metavar="TABLE",
         help="table with the column video or subject; its other columns, such as treatment, are "
-        "added to the time budget",
+        "variables of the study",
     )
+    add_independent(parser)
 
 
 def _add_observations(parser: argparse.ArgumentParser, option: str) -> None:
@@ -214,6 +217,7 @@ def _find(args: argparse.Namespace) -> None:
         min_gap=args.min_gap,
         min_bout=args.min_bout,
         variables=args.variables,
+        independent=args.independent,
     )
     for path in events.attrs["files"]:
         print_line(path)
@@ -227,9 +231,13 @@ def _budget(args: argparse.Namespace) -> None:
     if out.suffix != ".csv":
         warn_of_unused(f"on an {out.suffix} file", bin=args.bin)
     if out.suffix == ".mp4":
-        warn_of_unused("on an .mp4 file", by=args.by, variables=args.variables)
+        warn_of_unused(
+            "on an .mp4 file", by=args.by, variables=args.variables, independent=args.independent
+        )
     elif out.suffix == ".svg" and not args.by:
-        warn_of_unused("on the ethogram; add --by", variables=args.variables)
+        warn_of_unused(
+            "on the ethogram; add --by", variables=args.variables, independent=args.independent
+        )
     time_budget(
         args.events,
         out,
@@ -244,6 +252,7 @@ def _budget(args: argparse.Namespace) -> None:
         min_bout=args.min_bout,
         variables=args.variables,
         by=args.by,
+        independent=args.independent,
         recordings=args.recordings,
     )
     print_line(str(out))
@@ -283,6 +292,8 @@ def _compare(args: argparse.Namespace) -> None:
         second_tiers=args.second_tiers,
         min_gap=args.min_gap,
         min_bout=args.min_bout,
+        variables=args.variables,
+        independent=args.independent,
     )
     _print_table([TITLES, *agreement_cells(table)])
     minutes = table.attrs["seconds"] / 60

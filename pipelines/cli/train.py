@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pipelines.cli.arguments import add_machine_options, add_tiers
+from pipelines.cli.arguments import add_independent, add_machine_options, add_tiers
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.provenance import project_folder
@@ -58,6 +58,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         "the extra [train])",
     )
     add_tiers(parser, "those of the last run, or else all")
+    add_independent(parser)
     parser.add_argument("--name", help="name of the results (default: the folder's name)")
     parser.add_argument(
         "--force", action="store_true", help="train again even if the results are up to date"
@@ -67,7 +68,13 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 
 def _train(args: argparse.Namespace) -> None:
     _, options = write_settings(
-        args.clips, args.unlabelled, args.name, args.student, args.network, args.tiers
+        args.clips,
+        args.unlabelled,
+        args.name,
+        args.student,
+        args.network,
+        args.tiers,
+        args.independent,
     )
     options += ["--cores", str(num_processors())] if args.cores else []
     options += launch.RETRAIN if args.force else []
@@ -81,6 +88,7 @@ def train(
     student: bool = False,
     network: bool = False,
     tiers: str | Sequence[str] = (),
+    independent: str = "",
 ) -> "Model":
     """Train a model on a folder of videos, evaluate it, and load it.
 
@@ -96,6 +104,8 @@ def train(
         network: For recordings, also train the video network. It joins the detector if
             cross-validation favours that, and alone is the fast model `results/NAME_fast`.
         tiers: Names of the ELAN tiers to read; * is a wildcard. They are saved in `NAME.yaml`.
+        independent: For recordings, the column of the independent units, as in `time_budget`. It is
+            saved too, and changing it trains nothing again.
 
     Raises:
         ConfigError: If a folder or a required package is missing.
@@ -108,7 +118,13 @@ def train(
     """
     tiers = [tiers] if isinstance(tiers, str) else tiers
     name, options = write_settings(
-        Path(clips), Path(unlabelled) if unlabelled else None, name, student, network, tiers
+        Path(clips),
+        Path(unlabelled) if unlabelled else None,
+        name,
+        student,
+        network,
+        tiers,
+        independent,
     )
     _run(launch.command(options))
     from pipelines.inference.model_folder import load_model
@@ -118,19 +134,22 @@ def train(
 
 def read_dataset_options(folder: Path, tiers: Sequence[str] = (), table: str = "") -> "CsvOptions":
     """Return a folder's saved dataset options, with `tiers` and `table` as overrides."""
-    from pipelines.settings.checks import converted
-    from pipelines.settings.datasets import CsvOptions
-
     root, _, dataset = configured_folders(folder)
     if not root.samefile(folder):  # It has the unlabelled clips of that dataset.
         root, dataset = folder, {}
-    settings = {key: dataset[key] for key in dataset.keys() & {*CsvOptions.__struct_fields__}}
-    settings["root"] = str(root)
     if tiers:
-        settings["tiers"] = [*tiers]
+        dataset = dataset | {"tiers": [*tiers]}
     if table:
-        settings["annotations"] = table
-    return converted(settings, CsvOptions, f"the dataset of {folder}")
+        dataset = dataset | {"annotations": table}
+    return _convert_options(dataset, root)
+
+
+def _convert_options(dataset: Section, root: Path) -> "CsvOptions":
+    from pipelines.settings.checks import converted
+    from pipelines.settings.datasets import CsvOptions
+
+    settings = {key: dataset[key] for key in dataset.keys() & {*CsvOptions.__struct_fields__}}
+    return converted(settings | {"root": str(root)}, CsvOptions, f"the dataset of {root}")
 
 
 def configured_folders(folder: Path) -> tuple[Path, Path | None, Section]:
@@ -164,6 +183,7 @@ def write_settings(
     student: bool = False,
     network: bool = False,
     tiers: Sequence[str] = (),
+    independent: str = "",
 ) -> tuple[str, list[str]]:
     """Create or extend the configuration file `NAME.yaml`, keeping its existing settings.
 
@@ -194,6 +214,9 @@ def write_settings(
         settings = merged(settings, {"datasets": {name: {"tiers": [*tiers]}}})
     if unlabelled or student or network or tiers:
         _check_options(settings["datasets"][name], bool(unlabelled), student, network, tiers)
+    if independent:
+        _check_independent(settings["datasets"][name], independent)
+        settings = merged(settings, {"targets": {name: {"independent": independent}}})
     source = settings.get("targets", {}).get(name, {}).get("source") or [name]
     if unlabelled:
         pool = f"{name}{POOL}"
@@ -251,6 +274,20 @@ def _check_options(
         )
     if network and is_track_file(recordings[0].path):
         raise ConfigError(f"{root}: --network expects videos, found only track files; omit it")
+
+
+def _check_independent(dataset: Section, independent: str) -> None:
+    from pipelines.data.own.csv_adapter import annotated
+    from pipelines.observations.dataset_columns import check_dataset_column
+
+    root = Path(dataset["root"]).expanduser()
+    study = annotated(_convert_options(dataset, root))
+    if not study.recordings:
+        raise ConfigError(
+            f"{root}: --independent expects recordings with annotated events, found none; omit it. "
+            "For clips, use the column group"
+        )
+    check_dataset_column(independent, study, "--independent")
 
 
 def check_folders(*folders: Path | None) -> None:

@@ -48,7 +48,7 @@ from pipelines.io.parquet import read_rows, read_stamp, write_rows
 from pipelines.io.progress import Progress
 from pipelines.io.scores import score_text
 from pipelines.observations.compare_observers import Pair
-from pipelines.observations.independence import Units
+from pipelines.observations.independence import Cell, Units
 from pipelines.observations.metrics import Agreement, Tally, agreement, by_group, tally
 from pipelines.observations.validation import Validation
 from pipelines.video.frame_size import short_side_px
@@ -91,8 +91,26 @@ def classes_of(tested: Sequence[Tested]) -> list[str]:
     return sorted({event.label for one in tested for event in one.true})
 
 
-def units_of(tested: Sequence[Tested]) -> Units:
-    return Validation(pairs_of(tested)).find_units()
+def units_of(tested: Sequence[Tested], cells: Sequence[Cell] = (), independent: str = "") -> Units:
+    return Validation(pairs_of(tested)).find_units(cells, independent)
+
+
+def describe_leakage(tested: Sequence[Tested], units: Units) -> str:
+    """Warn if `held_out_folds` does not keep each unit's recordings together; or return ""."""
+    has_groups = len({recording.group for recording in tested if recording.true}) > 1
+    parts = {
+        (units.by_video[recording.path], recording.group if has_groups else recording.path)
+        for recording in tested
+    }
+    if len(parts) == units.number:
+        return ""
+    remedy = f"Give each {units.kind} one value in the annotations' column `group`"
+    if units.number == 1:
+        remedy = "Annotate others, with their own values in the column `group`"
+    return (
+        f"Cross-validation splits the recordings of one {units.kind} between folds, so the scores "
+        f"are optimistic for new ones. {remedy}."
+    )
 
 
 def tallies_of(tested: Sequence[Tested], units: Units | None = None) -> list[Tally]:

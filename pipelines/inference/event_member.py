@@ -35,6 +35,9 @@ class EventsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=
     cutting: CropMode = "whole"  # cropping mode; other values need tracks for each recording
     encoder: str = ""  # source of the appearance encoder's weights; empty for motion only
     num_heads: int = 0  # attention heads of the appearance encoder
+    # Each training recording and its independent unit; if empty, the default units. They are not
+    # with the weights, whose checksum tells a review which model made its detections.
+    units: tuple[tuple[str, str], ...] = ()
 
 
 class Events(Member):
@@ -49,6 +52,7 @@ class Events(Member):
             replace(config, frame_size=EventsConfig().frame_size, step_seconds=self._step_seconds),
         )
         self.validation_json = bytes(arrays.get(VALIDATION, b"{}"))
+        self.units = dict(config.units)
         self.cutting = config.cutting
         encoder = ImageEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
         self.encoder = encoder if config.encoder else None

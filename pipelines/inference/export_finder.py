@@ -17,12 +17,14 @@ from pipelines.events.feature_sets import PLACES
 from pipelines.events.learn_events import (
     Tested,
     count_minutes,
+    describe_leakage,
     read_reviewed,
     read_skipped_recordings,
     read_tested,
     read_track_use,
     read_validation,
     tallies_of,
+    units_of,
 )
 from pipelines.inference.event_member import VALIDATION, EventsConfig
 from pipelines.inference.methods_paragraph import describe_detector
@@ -31,6 +33,7 @@ from pipelines.inference.model_folder import write_model
 from pipelines.inference.trained_run import as_text
 from pipelines.io.command import Arguments, Output, run
 from pipelines.io.scores import score_text
+from pipelines.observations.independence import Cell, Units
 from pipelines.observations.metrics import MIN_IOU, agreement
 from pipelines.observations.validation import describe_validation
 
@@ -45,6 +48,8 @@ class ExportFinder(Arguments):
     finder: Path
     tested: Path
     model: Output
+    cells: tuple[Cell, ...] = ()  # the subjects and variables that `tested` lacks
+    independent: str = ""  # the column of the independent units
 
 
 def main(args: ExportFinder) -> None:
@@ -58,23 +63,31 @@ def main(args: ExportFinder) -> None:
     arrays = safetensors.numpy.load(args.finder.read_bytes())
     detector = EventDetector.restore(arrays, classes)
     settings["step_seconds"] = detector.step_settings.step_seconds
+    units = units_of(tested, args.cells, args.independent)
+    settings["units"] = [*units.by_video.items()]
     member = msgspec.convert(settings, EventsConfig, strict=False)
     lengths = [event.end - event.start for one in tested for event in one.true]
     config = ModelConfig((*classes, NOTHING), max(1.0, median(lengths)), (member,))
     facts = skipped_notes(read_skipped_recordings(args.tested))
     facts += _facts(detector, member, metadata.get("licence", ""))
+    if leakage := describe_leakage(tested, units):
+        facts.append(leakage)
     card = _card(
         args.model.name,
         tested,
+        units,
         "".join(f"- {fact}\n" for fact in facts),
         detector.step_settings.uses_video and not detector.is_fast,
     )
     validation = read_validation(args.tested)
-    validities = validation.summarise()
+    validities = validation.summarise(units=units)
     card += "\n## Totals\n\n" + "".join(
         f"- {as_text(line)}\n" for line in describe_validation(validities)
     )
-    methods = [describe_detector(detector, member), *_describe_evaluation(tested, validities)]
+    methods = [
+        describe_detector(detector, member),
+        *_describe_evaluation(tested, units, validities),
+    ]
     if reviewed := read_reviewed(args.tested):
         methods.append(
             f"In {len(reviewed)} of the recordings, the annotations were reviewed detections of an "
@@ -87,7 +100,9 @@ def main(args: ExportFinder) -> None:
     write_model(args.model, config, {f"0.{name}": array for name, array in arrays.items()}, card)
 
 
-def _describe_evaluation(tested: Sequence[Tested], validities: Sequence[Validity]) -> Iterator[str]:
+def _describe_evaluation(
+    tested: Sequence[Tested], units: Units, validities: Sequence[Validity]
+) -> Iterator[str]:
     num_events = sum(len(recording.true) for recording in tested)
     num_groups = len({recording.group for recording in tested})
     has_groups = len({recording.group for recording in tested if recording.true}) > 1
@@ -98,9 +113,10 @@ def _describe_evaluation(tested: Sequence[Tested], validities: Sequence[Validity
         f"The model was trained on {num_events} annotated events in {len(tested)} recordings, and "
         f"evaluated by cross-validation that held out {held_out}."
     )
+    yield units.describe()
     time_f1, event_f1, *_ = (
         "{} % (95 % confidence interval: {} to {} %)".format(*map(score_text, measured))
-        for measured in agreement(tallies_of(tested))
+        for measured in agreement(tallies_of(tested, units))
     )
     yield f"F1 was {time_f1} by time, and {event_f1} by event, at a temporal IoU of {MIN_IOU}."
     for measure, name in (("total", "Total durations"), ("events", "Bout counts")):
@@ -143,11 +159,13 @@ def _facts(finder: EventDetector, member: EventsConfig, licence: str) -> Iterato
         yield f"**Contains** the weights of {member.encoder} ({terms})."
 
 
-def _card(name: str, tested: Sequence[Tested], facts: str, classifies_clips: bool) -> str:
+def _card(
+    name: str, tested: Sequence[Tested], units: Units, facts: str, classifies_clips: bool
+) -> str:
     counts = Counter(event.label for one in tested for event in one.true)
     class_counts = ", ".join(f"{label} {count}" for label, count in sorted(counts.items()))
     minutes = count_minutes(tested)
-    *_, (recall, low, high), precision, false_positive_time = agreement(tallies_of(tested))
+    *_, (recall, low, high), precision, false_positive_time = agreement(tallies_of(tested, units))
     precision_note = ""
     if any(one.annotated for one in tested):
         precision_note = f"""\

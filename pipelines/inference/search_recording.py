@@ -17,6 +17,7 @@ from pipelines.inference.model_folder import load_model
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import RECORDING_ERRORS, ContractError, check_still_there
+from pipelines.observations.independence import Units
 from pipelines.observations.validation import Validation
 from pipelines.tracks.track_reading import read_tracks
 
@@ -59,6 +60,13 @@ def validation_of(model: Model) -> Validation:
     return Validation()
 
 
+def _read_units(model: Model) -> Units | None:
+    for member in model.members:
+        if isinstance(member, Events) and member.units:
+            return Units("unit", member.units)
+    return None
+
+
 def describe_search(
     model: Model,
     videos: Sequence[str],
@@ -72,7 +80,7 @@ def describe_search(
         model.config.weights_sha256,
         float(sensitivity),
         criterion,
-        validation.summarise(criterion),
+        validation.summarise(criterion, _read_units(model)),
         training_recordings={
             video: digest
             for video, digest in digests.items()

@@ -13,11 +13,16 @@ from pipelines.observations.caveats import (
     list_caveats,
     list_detected,
 )
-from pipelines.observations.independence import Units, find_units
+from pipelines.observations.independence import Units, check_column, find_units, list_columns
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import COLUMNS, budget_rows, time_budget
 from pipelines.observations.totals import MEASURES
-from pipelines.observations.variables import ByVariable, find_variable
+from pipelines.observations.variables import (
+    ByVariable,
+    VariableTable,
+    collect_variables,
+    list_cells,
+)
 
 REVIEWED = "reviewed"
 MAX_VALIDATION_LINES = 3  # in the terminal
@@ -29,7 +34,8 @@ class StudyBudget(NamedTuple):
     criterion: BoutCriterion = NO_CRITERION
     variables: ByVariable = MappingProxyType({})
     warnings: Sequence[str] = ()  # about the variables
-    subject_variable: str = ""  # as in `VariableTable`
+    table: VariableTable | None = None
+    independent: str = ""  # the column of the independent units, if the user chose one
 
     @property
     def colours(self) -> dict[str, str]:
@@ -39,20 +45,14 @@ class StudyBudget(NamedTuple):
         }
         return assign_colours(self.classes, model_classes)
 
+    def with_variables(self, table: VariableTable | None, independent: str) -> "StudyBudget":
+        check_column(independent, list_columns(list_cells(self.recordings, table)))
+        variables = collect_variables(self.recordings, table)
+        return self._replace(variables=variables, table=table, independent=independent)
+
     def find_units(self) -> Units:
-        groups = self.variables.get(find_variable(self.variables, "group") or "", {})
-        names = self.variables.get(self.subject_variable, {})
-        return find_units(
-            [
-                (
-                    recording.video,
-                    names.get((recording.video, subject)) or recording.name_if_stated(subject),
-                    groups.get((recording.video, subject), ""),
-                )
-                for recording in self.recordings
-                for subject in recording.observed.subjects
-            ]
-        )
+        videos = [recording.video for recording in self.recordings]
+        return find_units(videos, list_cells(self.recordings, self.table), self.independent)
 
     def list_caveats(self) -> Caveats:
         caveats = list_caveats(self.recordings, self.criterion)

@@ -22,12 +22,21 @@ from pipelines.annotations.observed_table import (
     Source,
     list_subjects,
 )
+from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import Skipped, skipped_notes, whole_recordings
 from pipelines.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError, DatasetError, listed, option
 from pipelines.observations import metrics
 from pipelines.observations.chapters import Sides, joined_chapters
-from pipelines.observations.independence import Animal, Units, find_units
+from pipelines.observations.independence import (
+    SUBJECT,
+    Cell,
+    Units,
+    check_column,
+    count_subject_units,
+    find_units,
+    list_columns,
+)
 from pipelines.observations.reading import ADD_EMPTY, report_duration
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.subjects import (
@@ -37,7 +46,7 @@ from pipelines.observations.subjects import (
     report_marker_subjects,
     score_animals,
 )
-from pipelines.observations.variables import read_group
+from pipelines.observations.variables import VariableTable, list_cells
 from pipelines.studies.study import Study, StudySource, read_studies
 from pipelines.studies.study_recordings import reconcile, unify_spellings
 from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline
@@ -157,7 +166,12 @@ class ComparisonInput(NamedTuple):
     units: Units
 
 
-def read_pairs(first: StudySource, second: StudySource) -> ComparisonInput:
+def read_pairs(
+    first: StudySource,
+    second: StudySource,
+    variables: EventFile | None = None,
+    independent: str = "",
+) -> ComparisonInput:
     """Pair the recordings that both studies name, list the others, and warn of what was assumed."""
     studies, files = read_studies([first, second]), f"{first.path} and {second.path}"
     with reporting_assumptions([*studies[0].assumptions, *studies[1].assumptions]) as assumptions:
@@ -185,7 +199,7 @@ def read_pairs(first: StudySource, second: StudySource) -> ComparisonInput:
             ]
             recordings.append((both[0].name, _place_sides(sides, duration, assumptions)))
         scored = [*_score_sides(joined_chapters(recordings), assumptions)]
-    units = find_units(_list_animals(scored, 0), _list_animals(scored, 1))
+    units = _find_units(scored, variables, independent)
     scored, notes = _keep_reviewed(scored)
     pairs, left_out = _pairs(scored)
     _warn_of_left_out(pairs, left_out)
@@ -317,12 +331,33 @@ def _score_sides(
         yield _ScoredSides(name, scored, False)
 
 
-def _list_animals(recordings: Sequence[_ScoredSides], side_index: int) -> list[Animal]:
-    return [
-        (name, sides[side_index].name_if_stated(subject), read_group(sides[side_index], subject))
-        for name, sides, _ in recordings
-        for subject in sides[side_index].observed.subjects or [""]
-    ]
+def _find_units(
+    recordings: Sequence[_ScoredSides], variables: EventFile | None, independent: str
+) -> Units:
+    videos = [recording.name for recording in recordings]
+    table = VariableTable(variables, videos) if variables else None
+    first, second = (
+        [*list_cells([sides[index]._replace(video=name) for name, sides, _ in recordings], table)]
+        for index in (0, 1)
+    )
+    cells = _join_sides(first, second)
+    check_column(independent, list_columns(cells))
+    for variable in table.list_levels() if table else ():
+        given = {video for video, column, _ in cells if column == variable}
+        if given and (lacking := sorted({*videos} - given)):
+            log.warning(f"No value of {variable} for {listed(lacking, 5)}")
+    return find_units(videos, cells, independent)
+
+
+def _join_sides(first: list[Cell], second: list[Cell]) -> list[Cell]:
+    """Without a subject in common, as with mouse1 against track_0, keep the more distinct names."""
+    first_names, second_names = (
+        {value for _, column, value in side if column == SUBJECT} - {""} for side in (first, second)
+    )
+    if first_names & second_names:
+        return first + second
+    coarser, finer = sorted([second, first], key=count_subject_units)
+    return finer + [cell for cell in coarser if cell[1] != SUBJECT]
 
 
 def _share_subjects(name: str, sides: Sequence[Sequence[Observation]], markers: set[str]) -> bool:

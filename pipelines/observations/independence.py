@@ -1,102 +1,124 @@
 """The independent units of a study, whose number sets the width of a confidence interval.
 
-They are decided once, from all its recordings. A behaviour or a treatment then counts the units of
-its own recordings.
+Recordings that share a value of one column are one unit. The units are decided once, from all
+recordings. A behaviour or a treatment then counts the units of its own recordings.
 """
 
-import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
 from itertools import chain
 from typing import NamedTuple
 
-from pipelines.io.errors import listed
+from pipelines.io.errors import ConfigError, listed, option
 
-# A video, with one of its subjects and one of its groups; either may be "". The subject is None if
-# it has no events there and is not listed.
-Animal = tuple[str, str | None, str]
-# Subjects that identify no animal. The last two are the defaults of SLEAP and DeepLabCut.
-ROLE = re.compile(r"male|female|resident|intruder|track_\d+|individual\d+", re.IGNORECASE)
+VIDEO, SUBJECT, GROUP = "video", "subject", "group"
+Cell = tuple[str, str, str]  # a video, a column, and one of its values there; "" is no value
+Column = Mapping[str, set[str]]  # the videos of each value
 
 
 class Units(NamedTuple):
-    kind: str  # group, animal or recording
+    kind: str  # recording, animal, group, or a variable
     by_video: Mapping[str, str]  # A unit is named after its first video.
-    notes: Sequence[str]  # on the subjects and groups that recur
+    column: str = VIDEO
+    alternatives: Mapping[str, int] = {}  # if the column was assumed: those with another number
+
+    @property
+    def number(self) -> int:
+        return len({*self.by_video.values()})
+
+    def describe(self) -> str:
+        return f"The independent unit was the {self.kind} (n = {self.number})."
+
+    def describe_assumption(self) -> str:
+        """Return "" if the user chose the column, or if the choice makes no difference."""
+        if not self.alternatives:
+            return ""
+        others = ", ".join(f"{name} gives {number}" for name, number in self.alternatives.items())
+        return (
+            f"Assumed {count_units(self.number, 'independent unit')}, by {self.column}; {others}. "
+            f"Choose the column with {option('independent')}."
+        )
 
 
-def find_units(*sides: Sequence[Animal]) -> Units:
-    """Join the recordings that have a group, or a subject on either side, in common.
+def find_units(videos: Iterable[str], cells: Iterable[Cell], independent: str = "") -> Units:
+    """Join the recordings that share a value of the column `independent`, whose case is ignored.
 
-    >>> find_units([("day1", "m1", ""), ("day2", "m1", ""), ("day3", "m2", "")])[:2]
-    ('animal', {'day1': 'day1', 'day2': 'day1', 'day3': 'day3'})
-
-    A role joins none: a subject that all recordings have, or a name in `ROLE`. No name becomes a
-    role because of another, so a further subject, group or side can only join units.
-
-    >>> find_units([("nest1", "hen", ""), ("nest2", "hen", "")])[:2]
-    ('recording', {'nest1': 'nest1', 'nest2': 'nest2'})
+    >>> cells = [("a", "subject", "m1"), ("b", "subject", "m1"), ("c", "subject", "m2")]
+    >>> find_units("abc", cells)[:3]
+    ('animal', {'a': 'a', 'b': 'a', 'c': 'c'}, 'subject')
+    >>> find_units("abc", cells, "video").number
+    3
     """
-    videos = sorted({video for video, _, _ in chain(*sides)})
-    groups = _list_videos((video, group) for video, _, group in chain(*sides))
-    roles, animals = set[str](), set[tuple[str, str]]()
-    for side in sides:
-        with_animals = {video for video, subject, _ in side if subject is not None}
-        for subject, of_subject in _list_videos(animal[:2] for animal in side).items():
-            if of_subject != with_animals and not ROLE.fullmatch(subject):
-                animals.update((video, subject) for video in of_subject)
-            elif len(of_subject) > 1:
-                roles.add(subject)
-    by_subject = _list_videos(animals)
-    subjects, links = _list_recurring(by_subject), by_subject.values()
-    by_group, units = _join(groups.values(), videos), _join([*groups.values(), *links], videos)
-    notes = []
-    # In training, a recording's group defaults to its name.
-    identified = {video for video, _, group in chain(*sides) if group not in ("", video)}
-    with_roles = {video for video, subject, _ in chain(*sides) if subject in roles}
-    if with_roles - identified:
-        notes.append(
-            f"A role ({listed(sorted(roles), 3)}) joins no recordings into an independent unit. If "
-            "it is the same animal in several, the intervals may be too narrow: name the animals "
-            "in a column `group`."
+    videos = {*videos}
+    columns = _index_columns(cell for cell in cells if cell[0] in videos)
+    by_column = {name: _make_units(videos, name, column) for name, column in columns.items()}
+    if independent:
+        spellings = {name.casefold(): name for name in columns}
+        return by_column[spellings.get(independent.casefold(), VIDEO)]
+    units = by_column[_choose_default(columns)]
+    alternatives = {
+        name: other.number for name, other in by_column.items() if other.number != units.number
+    }
+    return units._replace(alternatives=alternatives)
+
+
+def list_columns(cells: Iterable[Cell]) -> set[str]:
+    return {column for _, column, value in cells if value}
+
+
+def check_column(independent: str, columns: Iterable[str], setting: str = "") -> None:
+    names = sorted({VIDEO, *columns})
+    if independent and independent.casefold() not in map(str.casefold, names):
+        raise ConfigError(
+            f"{setting or option('independent')}: expected a column of the study "
+            f"({listed(names, 20)}), found {independent}. Choose one of these, or add that column, "
+            "with one value for each recording or animal"
         )
-    if shared_groups := _list_recurring(groups):
-        notes.append(
-            f"The recordings of a group ({listed(sorted(shared_groups), 3)}) count as one "
-            "independent unit. If the column `group` has treatments instead of animals or cages, "
-            "rename it."
-        )
-    if units != by_group:
-        despite_groups = ", even if their `group` differs" if identified else ""
-        notes.append(
-            f"The recordings of a subject ({listed(sorted(subjects), 3)}) count as one independent "
-            f"unit{despite_groups}. If they show different animals, give these different names, "
-            "such as cage1_left and cage2_left."
-        )
-    if len({*units.values()}) == len(videos):
-        return Units("recording", units, notes)
-    animals = {(video, subject) for video, subject in animals if subject in subjects}
-    is_one_animal = len(animals) == len({video for video, _ in animals})
-    return Units("animal" if is_one_animal and not shared_groups else "group", units, notes)
 
 
-def _list_videos(names: Iterable[tuple[str, str | None]]) -> dict[str, set[str]]:
-    """Return the videos of each subject or group."""
-    videos: dict[str, set[str]] = {}
-    for video, name in names:
-        if name:
-            videos.setdefault(name, set()).add(video)
-    return videos
+def count_subject_units(cells: Iterable[Cell]) -> int:
+    """Count the units by subject, without the recordings that have none."""
+    return _count_components(_index_columns(cells).get(SUBJECT, {}))
 
 
-def _list_recurring(videos_by_name: Mapping[str, set[str]]) -> set[str]:
-    return {name for name, videos in videos_by_name.items() if len(videos) > 1}
+def _index_columns(cells: Iterable[Cell]) -> dict[str, Column]:
+    spellings = {name: name for name in (VIDEO, SUBJECT, GROUP)}
+    columns = defaultdict[str, dict[str, set[str]]](dict)
+    for video, name, value in sorted(cells):
+        if value:
+            column = columns[spellings.setdefault(name.casefold(), name)]
+            column.setdefault(value, set()).add(video)
+    return {**columns, VIDEO: {}}
 
 
-def _join(links: Iterable[set[str]], videos: Iterable[str]) -> dict[str, str]:
-    """Map videos to the first of their connected component."""
+def _choose_default(columns: Mapping[str, Column]) -> str:
+    if GROUP in columns:
+        return GROUP
+    if _count_components(columns.get(SUBJECT, {})) > 1:
+        return SUBJECT
+    return VIDEO
+
+
+def _make_units(videos: Collection[str], name: str, column: Column) -> Units:
+    by_video = {video: video for video in sorted(videos)} | _join(column)
+    units = Units(name, by_video, name)
+    if units.number == len(videos):
+        return units._replace(kind="recording")
+    if name == SUBJECT:
+        are_alone = _count_components(column) == len(column)
+        return units._replace(kind="animal" if are_alone else "group")
+    return units
+
+
+def _count_components(column: Column) -> int:
+    return len({*_join(column).values()})
+
+
+def _join(column: Column) -> dict[str, str]:
+    """Map the videos that have a value to the first of their connected component."""
     # SciPy's DisjointSet would add a second of imports to each search and budget.
-    components = {video: frozenset([video]) for video in videos}
-    for linked in links:
+    components = {video: frozenset([video]) for video in chain(*column.values())}
+    for linked in column.values():
         merged = frozenset(chain(*{components[video] for video in linked}))
         components.update(dict.fromkeys(merged, merged))
     units = sorted(map(sorted, {*components.values()}))

@@ -4,12 +4,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.bouts import BoutCriterion
 from pipelines.annotations.intervals import within
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.io.provenance import NAME
 from pipelines.io.version import __version__
+from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.caveats import (
     list_detected,
     measure_review,
@@ -17,8 +17,9 @@ from pipelines.observations.caveats import (
 from pipelines.observations.scored_recording import ScoredRecording
 
 
-def describe_methods(recordings: Sequence[ScoredRecording], criterion: BoutCriterion) -> str:
+def describe_methods(budget: StudyBudget) -> str:
     """Return the paragraph, or "" if the budget has no review."""
+    recordings = budget.recordings
     detected = [recording for recording in recordings if list_detected([recording])]
     observations = list_detected(detected)
     if not any(observation.review for observation in observations):
@@ -29,6 +30,7 @@ def describe_methods(recordings: Sequence[ScoredRecording], criterion: BoutCrite
     sentences = [
         f"Behaviours were detected with {NAME} in {len(detected)} "
         f"recording{'s' if len(detected) > 1 else ''} ({total / 60:.1f} minutes).",
+        budget.find_units().describe(),
         f"The statistics were computed with its version {__version__}.",
         *_describe_models(observations),
         f"A person reviewed {reviewed / 60:.1f} minutes ({percent:.0f} %) for false positives and "
@@ -40,7 +42,7 @@ def describe_methods(recordings: Sequence[ScoredRecording], criterion: BoutCrite
         sentences.append("The statistics include the unreviewed time and its detections.")
     if num_annotated := len(recordings) - len(detected):
         sentences.append(f"Another {num_annotated} of the recordings had annotations instead.")
-    if description := criterion.describe():
+    if description := budget.criterion.describe():
         sentences.append(f"Bout criterion: {description}.")
     return " ".join(sentences)
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from pipelines.annotations.intervals import Span, seconds, shared, within
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.observed_table import ObservedTable, Source, tabulate_observed
-from pipelines.annotations.timed_events import NOTHING, Event
+from pipelines.annotations.timed_events import Event
 from pipelines.studies.precedence import collect_events
 
 # Times are rounded, so a review of a whole recording may end this much too early.
@@ -41,13 +41,10 @@ class ScoredRecording(NamedTuple):
             observations,
         )
 
-    def name_if_stated(self, subject: str) -> str | None:
-        """Return a subject that has events or is listed, but not one that only gets zeros."""
-        for part in self.observations:
-            is_listed = subject and subject in part.subjects and not part.has_guessed_subjects
-            if is_listed or any(e.subject == subject and e.label != NOTHING for e in part.events):
-                return subject
-        return None
+    def list_stated_subjects(self) -> set[str]:
+        """Return the subjects that have events or are listed, but not those that only get zeros."""
+        stated = set[str]().union(*(part.stated_subjects for part in self.observations))
+        return stated.intersection(self.observed.subjects)
 
     def clipped(
         self, spans: Mapping[str, Sequence[Span]], sources: Sequence[Source]

@@ -13,7 +13,7 @@ from pipelines.annotations.search_record import Verdict
 from pipelines.annotations.timed_events import Event
 from pipelines.evaluation.intervals import NORMAL_QUANTILE, estimate_icc, estimate_mean
 from pipelines.observations.compare_observers import Pair
-from pipelines.observations.independence import Units, count_units, find_units
+from pipelines.observations.independence import GROUP, SUBJECT, Units, count_units, find_units
 
 # The compared columns of a time budget, and their names in reports.
 MEASURES = {"total": "time", "events": "bouts", "mean_duration": "bout duration"}
@@ -64,7 +64,7 @@ class TotalAgreement(NamedTuple):
     icc_high: float
     verdict: Verdict = "not validated"
     n_independent: int = 0  # the number of units, which the intervals use
-    unit: str = ""  # group, animal or recording
+    unit: str = ""  # recording, animal, group, or a variable
     n_zero: int = 0  # the paired totals that are 0 on both sides
     slope: float = math.nan  # the share of a difference between animals that the second side keeps
 
@@ -115,7 +115,11 @@ def compare_totals(
 ) -> list[TotalAgreement]:
     """Return a row for each behaviour and measure. Without `units`, the totals are the study."""
     totals = [*totals]
-    units = units or find_units([total[:3] for total in totals])
+    units = units or find_units(
+        {total.video for total in totals},
+        [(total.video, SUBJECT, total.subject) for total in totals]
+        + [(total.video, GROUP, total.group) for total in totals],
+    )
     by_kind = defaultdict(list)
     for total in totals:
         by_kind[total.label, total.measure].append(total)

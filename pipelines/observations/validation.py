@@ -10,7 +10,7 @@ from pipelines.annotations.bouts import NO_CRITERION, BoutCriterion
 from pipelines.annotations.search_record import Validity
 from pipelines.observations import totals
 from pipelines.observations.compare_observers import Pair
-from pipelines.observations.independence import Units, find_units
+from pipelines.observations.independence import GROUP, SUBJECT, Cell, Units, find_units
 
 
 class Validation(msgspec.Struct, frozen=True):
@@ -19,17 +19,21 @@ class Validation(msgspec.Struct, frozen=True):
     pairs: Sequence[Pair] = ()  # Annotations and cross-validated detections of each animal.
     training_digests: Sequence[str] = ()  # Sampled hashes of the training recordings.
 
-    def find_units(self) -> Units:
-        """Return the independent units. Without tracks, only the annotations name the animals."""
-        return find_units(
-            [
-                (pair.video, subject, pair.group)
-                for pair in self.pairs
-                for subject in {pair.subject or None, *(event.subject for event in pair.first)}
-            ]
-        )
+    def find_units(self, cells: Sequence[Cell] = (), independent: str = "") -> Units:
+        """Return the independent units. Subjects in `cells` replace the names of the tracks."""
+        named = {video for video, column, _ in cells if column == SUBJECT}
+        cells = [*cells]
+        for pair in self.pairs:
+            if pair.group != pair.video:  # In training, a recording's group defaults to its name.
+                cells.append((pair.video, GROUP, pair.group))
+            if pair.video not in named:
+                subjects = {pair.subject, *(event.subject for event in pair.first)}
+                cells += [(pair.video, SUBJECT, subject) for subject in subjects]
+        return find_units((pair.video for pair in self.pairs), cells, independent)
 
-    def summarise(self, criterion: BoutCriterion = NO_CRITERION) -> tuple[Validity, ...]:
+    def summarise(
+        self, criterion: BoutCriterion = NO_CRITERION, units: Units | None = None
+    ) -> tuple[Validity, ...]:
         paired = totals.pair_totals([pair.apply_criterion(criterion) for pair in self.pairs])
         return tuple(
             Validity(
@@ -40,7 +44,7 @@ class Validation(msgspec.Struct, frozen=True):
                 _round(row.icc),
                 row.n_independent,
             )
-            for row in totals.compare_totals(paired, self.find_units())
+            for row in totals.compare_totals(paired, units or self.find_units())
         )
 
 
@@ -84,7 +88,8 @@ def describe_validation(rows: Sequence[Validity]) -> list[str]:
         {row.n_independent for row in rows if row.verdict != "not validated"} - {0}
     ):
         number = f"{counts[0]} to {counts[-1]}" if len(counts) > 1 else counts[0]
-        lines.append(f"These verdicts rest on {number} independent units.")
+        noun = "unit" if counts == [1] else "units"
+        lines.append(f"These verdicts rest on {number} independent {noun}.")
     return lines
 
 

@@ -2,7 +2,7 @@
 
 import logging
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from os.path import isfile
 from pathlib import Path, PurePosixPath
@@ -15,6 +15,7 @@ from pipelines.annotations.skipped import name_animal
 from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.csv_rows import CsvRow, Table, has_columns
 from pipelines.io.errors import ConfigError, DatasetError, listed, option
+from pipelines.observations.independence import SUBJECT, Cell
 from pipelines.observations.reading import ADD_EMPTY
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.studies.study_videos import match_given_videos
@@ -23,6 +24,7 @@ from pipelines.video.video_files import plain_path
 # Name of the variable -> (video, subject) -> value. Values are in the order of the user's table.
 ByVariable = Mapping[str, Mapping[tuple[str, str], str]]
 MAX_NAMED = 50
+_SEPARATOR = " | "  # between the values of several trials in one video
 _KEYS = ("video", "subject")
 
 log = logging.getLogger(__name__)
@@ -195,11 +197,9 @@ def collect_variables(
     for recording in recordings:
         video = recording.video
         for subject in recording.observed.subjects:
-            if not subject and any(recording.observed.subjects):  # such as a trial's start
-                of_table = table.look_up_shared(video) if table else {}
-            else:
+            of_table = _look_up(table, recording, subject)
+            if _is_animal(recording, subject):
                 animals.append((video, subject))
-                of_table = table.look_up(video, subject) if table else {}
                 if table and not of_table:
                     unlisted.append(name_animal(video, subject))
             for name, value in (
@@ -216,6 +216,21 @@ def collect_variables(
     return {
         name: _sort_by_level(values, levels.get(name, [])) for name, values in variables.items()
     }
+
+
+def _is_animal(recording: ScoredRecording, subject: str) -> bool:
+    """Beside named animals, the subject "" has only markers, such as a trial's start."""
+    return bool(subject) or not any(recording.observed.subjects)
+
+
+def _look_up(
+    table: VariableTable | None, recording: ScoredRecording, subject: str
+) -> dict[str, str]:
+    if not table:
+        return {}
+    if _is_animal(recording, subject):
+        return table.look_up(recording.video, subject)
+    return table.look_up_shared(recording.video)
 
 
 def _warn_of_spellings(name: str, values: Mapping[tuple[str, str], str]) -> None:
@@ -238,9 +253,22 @@ def find_variable(variables: ByVariable, name: str) -> str | None:
     return next((spelled for spelled in variables if spelled.casefold() == name.casefold()), None)
 
 
-def read_group(recording: ScoredRecording, subject: str) -> str:
-    """Return an animal's variable `group`, as its annotations give it."""
-    return _read_annotated(recording.observations, subject, {"group": "group"}).get("group", "")
+def list_cells(
+    recordings: Sequence[ScoredRecording], table: VariableTable | None = None
+) -> Iterator[Cell]:
+    """Yield each recording's subjects, groups and variables, for `find_units`."""
+    spellings = {name.casefold(): name for name in table.list_levels()} if table else {}
+    for recording in recordings:
+        stated = recording.list_stated_subjects()
+        for subject in sorted(stated) or recording.observed.subjects:
+            values = _read_annotated(recording.observations, subject, spellings)
+            values |= _look_up(table, recording, subject)
+            if subject in stated:
+                values[SUBJECT] = subject
+            elif table:
+                values[SUBJECT] = values.get(table.subject_variable, "")
+            for name, text in values.items():
+                yield from ((recording.video, name, value) for value in text.split(_SEPARATOR))
 
 
 def _read_annotated(
@@ -258,4 +286,4 @@ def _read_annotated(
         by_subject = observation.variables
         for name, value in {**by_subject.get("", {}), **by_subject.get(subject, {})}.items():
             values[spellings.setdefault(name.casefold(), name)].add(value)
-    return {name: " | ".join(sorted(texts)) for name, texts in values.items()}
+    return {name: _SEPARATOR.join(sorted(texts)) for name, texts in values.items()}

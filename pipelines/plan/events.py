@@ -22,6 +22,8 @@ from pipelines.inference.paths import video_paths
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, not_among
 from pipelines.io.provenance import results_version
+from pipelines.observations.dataset_columns import check_dataset_column, list_extra_cells
+from pipelines.observations.independence import GROUP, SUBJECT
 from pipelines.plan.classifiers import encoder_path, looks_encoder, looks_precision, without_looks
 from pipelines.plan.datasets import RESULTS, blaming
 from pipelines.plan.legacy_recordings import earlier_forms
@@ -54,6 +56,21 @@ def has_recordings(plan: Plan, target: str) -> bool:
 def annotations(plan: Plan, dataset: str) -> str:
     """Write a dataset's event annotations to a scratch file and return its path."""
     return scratch_file(msgspec.json.encode(plan.datasets.recordings(dataset)).decode())
+
+
+def unit_settings(plan: Plan, target: str, has_alternatives: bool) -> Section:
+    """Return what decides the independent units, and optionally the other variables too."""
+    dataset = plan.datasets.annotated(plan.dataset(target))
+    independent = plan.settings.targets[target]["independent"]
+    check_dataset_column(independent, dataset, f"targets.{target}.independent")
+    deciding = {independent.casefold()} if independent else {GROUP, SUBJECT}
+    cells = [
+        [video, column, value]
+        for video, column, value in sorted({*list_extra_cells(dataset)})
+        if has_alternatives or column.casefold() in deciding
+    ]
+    settings = {"independent": independent, "cells": cells}
+    return {key: value for key, value in settings.items() if value}
 
 
 def describe_recordings(plan: Plan, dataset: str) -> Stage:

@@ -9,7 +9,7 @@ from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import MOTION, described, features_folder, looks_folder
 from pipelines.plan.datasets import MODEL_SUBSETS, STUDENT_SUBSETS
-from pipelines.plan.events import has_recordings
+from pipelines.plan.events import has_recordings, unit_settings
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import batched_runs, compared, declared, final_run, learned, runs
 from pipelines.plan.stage import Stage, new_input
@@ -27,7 +27,7 @@ def export_model(plan: Plan, target: str) -> Stage:
     """Export the best method's model, retrained on all labels if `final_labels` is "all"."""
     model = f"results/{target}_model"
     if has_recordings(plan, target):
-        return _export_detector(f"results/events/{target}", model)
+        return _export_detector(plan, target, f"results/events/{target}", model)
     first_runs, retrained = _first_runs(plan, target), []
     triggers = _repair_stale_model(plan, target, model)
     if plan.settings.targets[target]["final_labels"] == "all":
@@ -55,13 +55,13 @@ def _repair_stale_model(plan: Plan, target: str, model: str) -> list[str]:
 
 
 def export_fast_model(plan: Plan, target: str) -> Stage:
-    del plan
-    return _export_detector(f"results/events/{target}/fast", f"results/{target}_fast")
+    return _export_detector(plan, target, f"results/events/{target}/fast", f"results/{target}_fast")
 
 
-def _export_detector(folder: str, model: str) -> Stage:
+def _export_detector(plan: Plan, target: str, folder: str, model: str) -> Stage:
     files = {"finder": f"{folder}/model.safetensors", "tested": f"{folder}/tested.parquet"}
-    return Stage(files | {"model": model}, command="export_finder", files=[*files.values()])
+    settings = files | {"model": model} | unit_settings(plan, target, has_alternatives=False)
+    return Stage(settings, command="export_finder", files=[*files.values()])
 
 
 def _model(run: RunConfig) -> str:

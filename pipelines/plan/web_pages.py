@@ -7,7 +7,7 @@ from pipelines.data.own.csv_adapter import table_path
 from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import features_folder, without_looks
 from pipelines.plan.evaluation import teacher_of
-from pipelines.plan.events import has_network, has_recordings
+from pipelines.plan.events import has_network, has_recordings, unit_settings
 from pipelines.plan.flow import extract_flow
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import batched_runs, compared, learned
@@ -37,17 +37,19 @@ def build_page(plan: Plan, target: str) -> Stage:
         # Requesting the report also exports the model.
         files = [tested, f"results/{target}_model/config.json"]
         settings: Section = {"tested": tested, "target": target, "root": root}
+        settings |= unit_settings(plan, target, has_alternatives=True)
         if missing := plan.datasets.annotated(plan.dataset(target)).missing:
             settings["missing"] = [*missing]
         if has_network(plan, target):
             settings["fast_tested"] = f"results/events/{target}/fast/tested.parquet"
             files += [settings["fast_tested"], f"results/{target}_fast/config.json"]
         return Stage(settings, command="build_recording_page", files=files, content=root)
-    if has_network(plan, target):
-        raise ConfigError(
-            f"targets.{target}.network: expected recordings with annotated events, found clips; "
-            "remove that key"
-        )
+    for key in ("network", "independent"):
+        if plan.settings.targets[target][key]:
+            raise ConfigError(
+                f"targets.{target}.{key}: expected recordings with annotated events, found clips; "
+                "remove that key"
+            )
     preset, methods = plan.preset(target), compared(plan, target)
     asked = plan.settings.targets[target]["compare"] or plan.setting(preset, "compare")
     wants_looks = {*LOOKS_ROWS} & {*asked} and not plan.settings.legacy_motion

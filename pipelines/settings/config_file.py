@@ -74,6 +74,9 @@ class TargetConfig(Config):
     student_folds: Count = 2  # The student is scored on at most this many splits.
     # For recordings: add the video network to the detector, and write results/{target}_fast.
     network: bool = False
+    # For recordings: the column whose values are the independent units of confidence intervals. If
+    # empty, `group`, else `subject` if that leaves several units, else `video`.
+    independent: str = ""
     # A pretrained encoder to evaluate as a frozen baseline: a model name on huggingface.co
     # (facebook/vjepa2-vitl-fpc64-256) or a local folder.
     encoder: str = ""

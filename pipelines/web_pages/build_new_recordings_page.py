@@ -34,7 +34,7 @@ MAX_RECORDINGS = 40
 MAX_PREVIEWS = 18
 MAX_PLOTS = 4
 
-RESULTS_VERSION = 3
+RESULTS_VERSION = 4
 
 
 class BuildNewRecordingsPage(SearchedRecordings, kw_only=True):
@@ -50,19 +50,18 @@ def main(args: BuildNewRecordingsPage) -> None:
 def detections_report(
     name: str,
     detections: Detections,
-    variables: ByVariable | None = None,
     out: Path | None = None,
-    warnings: Sequence[str] = (),
-    subject_variable: str = "",
+    budget: StudyBudget | None = None,
 ) -> str:
-    """Return the report of a model's detections, which are in the file `out`."""
+    """Return the report of a model's detections, which are in the file `out`.
+
+    `budget` is theirs, with the study's variables.
+    """
     searched = detections.recordings
     paths = SharedPaths([*(recording.video for recording in searched), *detections.skipped])
     events = [(one.video, event) for one in searched for event in one.events]
     least_confident = sorted(events, key=lambda pair: pair[1].probability)[:MAX_PREVIEWS]
-    budget = detections.to_budget()._replace(
-        variables=variables or {}, warnings=warnings, subject_variable=subject_variable
-    )
+    budget = budget or detections.to_budget()
     timelines = [
         _timeline(scored, recording.events, budget.classes)
         for scored, recording in zip(budget.recordings, searched, strict=True)
@@ -136,9 +135,9 @@ def _report(
         "classes": classes,
         "notes": [*dict.fromkeys(map(paths.rewrite, [*notes, *caveats.warnings]))],
         "caveats": caveats,
-        "methods": describe_methods(recordings, budget.criterion),
+        "methods": describe_methods(budget),
         "criterion": budget.criterion.describe(),
-        "on_units": budget.find_units().notes if plotted else (),
+        "units": budget.find_units(),
         "plots": {variable: plot_each_behaviour(budget, variable) for variable in plotted},
         "num_events": sum(len(recording.events) for recording in recordings) - num_continued,
         "num_recordings": len(recordings),

@@ -17,6 +17,7 @@ from pipelines.events.learn_events import (
     Variant,
     classes_of,
     count_minutes,
+    describe_leakage,
     read_reviewed,
     read_skipped_recordings,
     read_tested,
@@ -29,8 +30,10 @@ from pipelines.events.learn_events import (
 from pipelines.io.atomic import write_text
 from pipelines.io.colours import assign_colours
 from pipelines.io.command import Arguments, Output, log, run
+from pipelines.io.errors import as_command
 from pipelines.io.scores import score_text
 from pipelines.observations import metrics
+from pipelines.observations.independence import Cell
 from pipelines.observations.totals import pair_totals
 from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.ethogram import Lane, Timeline
@@ -45,7 +48,7 @@ MAX_MISTAKES = 12
 # Warn about classes with fewer annotated events than this.
 FEW_EVENTS = 5
 
-RESULTS_VERSION = 3
+RESULTS_VERSION = 4
 
 
 class BuildRecordingPage(Arguments):
@@ -55,13 +58,18 @@ class BuildRecordingPage(Arguments):
     out: Output
     missing: tuple[str, ...] = ()  # annotated recordings whose videos were not found
     fast_tested: Path | None = None  # like `tested`, for the fast model
+    cells: tuple[Cell, ...] = ()  # the subjects and variables that `tested` lacks
+    independent: str = ""  # the column of the independent units
 
 
+@as_command()
 def main(args: BuildRecordingPage) -> None:
     tested = read_tested(args.tested)
     classes, reviewed = classes_of(tested), read_reviewed(args.tested)
     shown = tested[:: -(-len(tested) // MAX_RECORDINGS)]
-    agreement = metrics.agreement(tallies_of(tested))
+    units = units_of(tested, args.cells, args.independent)
+    on_units = [*filter(None, [units.describe_assumption(), describe_leakage(tested, units)])]
+    agreement = metrics.agreement(tallies_of(tested, units))
     validation = read_validation(args.tested)
     track_use = read_track_use(args.tested)
     skipped = dict.fromkeys(args.missing, "the video is missing")
@@ -71,6 +79,9 @@ def main(args: BuildRecordingPage) -> None:
         variants += read_variants(args.fast_tested)
     content = {
         "variants": variants,
+        # The training computed these intervals, without the study's columns.
+        "has_variant_intervals": units.by_video == units_of(tested).by_video,
+        "on_units": on_units,
         "network_summary": network_summary(*variants) if args.fast_tested else "",
         "target": args.target,
         "classes": classes,
@@ -81,14 +92,13 @@ def main(args: BuildRecordingPage) -> None:
         "num_events": sum(len(one.true) for one in tested),
         "notes": [
             *skipped_notes(skipped),
-            *notes(tested, classes, Path(f"{args.target}.yaml"), reviewed),
+            *notes(tested, classes, Path(f"{args.target}.yaml"), reviewed, args.independent),
+            *on_units,
             *on_answers(args.root),
         ],
         "num_reviewed": len(reviewed),
-        "change": compare_with_previous(args.out, tested),
-        "totals": render_totals(
-            pair_totals(validation.pairs), validation.find_units(), "detected minus annotated"
-        ),
+        "change": compare_with_previous(args.out, tested, units),
+        "totals": render_totals(pair_totals(validation.pairs), units, "detected minus annotated"),
         "budgets": budgets(tested, classes),
         **shared_parts(
             [timeline(args.root, one) for one in shown], assign_colours(classes), classes
@@ -124,7 +134,11 @@ def _has_annotated_intervals(tested: Sequence[Tested], reviewed: Sequence[str]) 
 
 
 def notes(
-    tested: Sequence[Tested], classes: Sequence[str], settings: Path, reviewed: Sequence[str] = ()
+    tested: Sequence[Tested],
+    classes: Sequence[str],
+    settings: Path,
+    reviewed: Sequence[str] = (),
+    independent: str = "",
 ) -> list[str]:
     """Return caveats about the metrics; `settings` is the file that `motion train` writes."""
     lines = []
@@ -145,21 +159,19 @@ def notes(
             "Each is trained, evaluated and shown only there."
         )
     groups = {one.group for one in tested if one.true}
+    num_ungrouped = [*Counter(recording.group for recording in tested).values()].count(1)
     if len(groups) == 1:
         lines.append(
             f"All annotated events belong to {groups.pop()}, so these metrics only apply to its "
             "recordings. To estimate them for other groups, annotate some of their recordings."
         )
-    elif num_ungrouped := [*Counter(recording.group for recording in tested).values()].count(1):
+    elif num_ungrouped and not independent:
         lines.append(
             f"Recordings that are their own group: {num_ungrouped} of {len(tested)}. If they share "
             "a person, animal or camera with others, these metrics are optimistic for new ones, "
             "and their intervals may be too narrow: give those recordings the same group in the "
             "event table."
         )
-    units = units_of(tested)
-    if len({*units.by_video.values()}) < len({one.group for one in tested}):
-        lines += units.notes
     counts = {name: sum(e.label == name for one in tested for e in one.true) for name in classes}
     few = [f"{name} ({count})" for name, count in counts.items() if count < FEW_EVENTS]
     if few:

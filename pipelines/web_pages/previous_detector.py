@@ -10,6 +10,7 @@ from pipelines.annotations.intervals import shared
 from pipelines.events.learn_events import Tested, pairs_of, tallies_of, units_of
 from pipelines.io.atomic import write_bytes
 from pipelines.observations import metrics
+from pipelines.observations.independence import Units
 from pipelines.observations.totals import TotalAgreement, compare_totals, pair_totals
 
 
@@ -20,7 +21,9 @@ class BeforeAndAfter(NamedTuple):
     totals: Sequence[tuple[TotalAgreement, TotalAgreement]]
 
 
-def compare_with_previous(page: Path, tested: Sequence[Tested]) -> BeforeAndAfter | None:
+def compare_with_previous(
+    page: Path, tested: Sequence[Tested], units: Units | None = None
+) -> BeforeAndAfter | None:
     """Record a cross-validation in a hidden file, and compare it with the last different one."""
     path, current = page.with_name(f".{page.stem}_tested.json"), msgspec.json.encode(tested)
     try:
@@ -30,10 +33,14 @@ def compare_with_previous(page: Path, tested: Sequence[Tested]) -> BeforeAndAfte
     if not history or history[-1] != msgspec.json.decode(current, type=list[Tested]):
         history = [*history[-1:], tested]
         write_bytes(path, msgspec.json.encode(history))
-    return _compare(*history) if len(history) == 2 else None
+    if len(history) < 2:
+        return None
+    return _compare(history[0], history[1], units or units_of(tested))
 
 
-def _compare(previous: Sequence[Tested], current: Sequence[Tested]) -> BeforeAndAfter | None:
+def _compare(
+    previous: Sequence[Tested], current: Sequence[Tested], units: Units
+) -> BeforeAndAfter | None:
     """Score both against today's annotations, in the time that both were evaluated on."""
     by_path, before, after = {recording.path: recording for recording in previous}, [], []
     for new in current:
@@ -46,7 +53,6 @@ def _compare(previous: Sequence[Tested], current: Sequence[Tested]) -> BeforeAnd
             )
             before.append(common._replace(found=old.found))
             after.append(common)
-    units = units_of(current)
     old_tallies, new_tallies = tallies_of(before, units), tallies_of(after, units)
     if not any(counts.true_events.any() for counts in new_tallies):
         return None

@@ -14,6 +14,7 @@ def render_totals(paired: Sequence[totals.PairedTotal], units: Units, difference
     rows = totals.compare_totals(paired, units)
     content = {
         "difference": difference,
+        "units": units,
         "titles": totals.TITLES,
         "rows": [(row.name, totals.format_agreement(row)) for row in rows],
         "verdicts": totals.VERDICTS,

@@ -23,7 +23,7 @@ MAX_LEVELS = 12  # of a variable that is plotted unasked
 MAX_LENGTH_RATIO = 1.01
 PERCENT, COUNT = "% of the time", "number of bouts"
 CAPTION = "Points: an animal in a recording. Bars: mean and 95 % confidence interval."
-CLUSTER_CAPTION = " In brackets: independent animals, recordings or groups."
+CLUSTER_CAPTION = " In brackets: independent units."
 
 
 class Animal(NamedTuple):

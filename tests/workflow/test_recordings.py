@@ -8,6 +8,7 @@ import av
 import numpy as np
 import pytest
 
+from pipelines.annotations.observed_file import read_sidecar
 from pipelines.features.step_source import read_source
 from pipelines.features.step_store import Digests, problem_of, write_part
 from tests.films import write_moving_square
@@ -97,6 +98,36 @@ def test_motion_train_and_find_need_no_configuration(workspace):
     with (work.folder / "events.csv").open() as table:
         (event,) = csv.DictReader(table)
     assert (float(event["start"]), float(event["end"])) == pytest.approx((5, 10), abs=0.8)
+
+
+@pytest.mark.slow
+def test_the_independent_unit_is_chosen_without_training_again(workspace):
+    work = workspace()
+    write_days(work.folder)
+    rows = "video,start,end,label,litter\na.avi,3,8,jump,x\nb.avi,7,12,jump,x\n"
+    (work.folder / "days/annotations.csv").write_text(rows)
+    (work.folder / "cages.csv").write_text("video,cage\na.avi,1\nb.avi,1\n")
+    model, trained = work.folder / "results/days_model", work.folder / "results/events/days"
+
+    def motion(command, fails=False):
+        answer = work.execute(["pipelines.cli.main", *command.split()])
+        assert bool(answer.returncode) == fails, answer.stdout
+        return " ".join(answer.stdout.split())
+
+    assert "litter" in motion("train days --independent typo", fails=True)
+    assert "--independent" in motion("train days")
+    times = {path: path.stat().st_mtime_ns for path in trained.iterdir()}
+    weights = (model / "model.safetensors").read_bytes()
+
+    assert "optimistic" in motion("train days --independent litter")
+
+    assert {path: path.stat().st_mtime_ns for path in times} == times
+    assert (model / "model.safetensors").read_bytes() == weights
+    for path in (model / "README.md", work.folder / "results/days.html"):
+        assert "litter (n = 1)" in path.read_text("utf-8")
+    motion("find results/days_model days -o events.csv --variables cages.csv --independent cage")
+    assert "cage (n = 1)" in (work.folder / "events_budget.html").read_text("utf-8")
+    assert read_sidecar(work.folder / "events.csv").search.validation[0].n_independent == 1
 
 
 @pytest.mark.slow

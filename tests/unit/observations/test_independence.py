@@ -5,19 +5,107 @@ from pathlib import Path
 
 import pandas as pd
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from pipelines import agreement, time_budget
 from pipelines.annotations.timed_events import Event
+from pipelines.data.own.csv_adapter import annotated
 from pipelines.events import learn_events
+from pipelines.io.errors import ConfigError
+from pipelines.observations.dataset_columns import check_dataset_column, list_extra_cells
 from pipelines.observations.independence import find_units
 from pipelines.observations.validation import Validation
+from pipelines.settings.datasets import CsvOptions
 from pipelines.web_pages import build_recording_page
 from tests.unit.labelling.conftest import write_clip
 
-NAMES = st.sampled_from(["", "male", *"abcd"])
-SIDES = st.lists(st.tuples(st.sampled_from("12345678"), NAMES, NAMES), min_size=1, max_size=12)
+EACH, THRICE, TWICE = "abcdefghijkl", "aaabbbcccddd", "aabbccddeeff"
+INDIVIDUALS = [f"Individual{number}" for number in "111222333444"]
+# The true n of 12 recordings, the column that gives it, their subjects and their other columns.
+RIGHT_BY_DEFAULT = {
+    "unnamed mice": (12, "video", [""] * 12, {}),
+    "mice on three days": (4, "subject", THRICE, {}),
+    "new residents": (12, "video", ["resident,intruder"] * 12, {}),
+    "residents in group": (4, "group", ["resident,intruder"] * 12, {"group": THRICE}),
+    "pairs on two days": (6, "subject", [f"{pair}1,{pair}2" for pair in TWICE], {}),
+    "cages": (
+        12,
+        "video",
+        ["individual1,individual2", "individual1,individual2,individual3"] * 6,
+        {},
+    ),
+    "one dog": (1, "group", ["Rex"] * 12, {"group": ["Rex"] * 12}),
+    "two arenas": (12, "video", ["left,right"] * 11 + ["left"], {}),
+    "parents": (12, "video", ["Männchen,Weibchen"] * 10 + ["Männchen", "Weibchen"], {}),
+    "a silent intruder": (
+        12,
+        "video",
+        ["Resident mouse,Intruder mouse"] * 11 + ["Resident mouse"],
+        {},
+    ),
+    "tanks": (12, "group", ["1,2,3"] + ["1,2,3,4"] * 11, {"group": EACH}),
+    "litters in group": (6, "group", ["pup1", "pup2"] * 6, {"group": TWICE}),
+    "families": (
+        12,
+        "group",
+        ["child,father", "child,mother", "child,mother"] * 4,
+        {"group": EACH},
+    ),
+    "numbered animals": (4, "subject", INDIVIDUALS, {}),
+}
+DESIGNS = RIGHT_BY_DEFAULT | {
+    "a stimulus": (4, "mouse_id", [f"{mouse},stimulus" for mouse in THRICE], {"mouse_id": THRICE}),
+    "trials in group": (4, "subject", INDIVIDUALS, {"group": EACH}),
+    "treatments in group": (12, "subject", EACH, {"Group": "ab" * 6}),
+    "a camera in group": (12, "subject", EACH, {"group": "a" * 12}),
+    "litters in a variable": (4, "litter", EACH, {"litter": THRICE}),
+    "residents in a variable": (4, "mouse_id", ["resident"] * 12, {"mouse_id": THRICE}),
+}
+
+
+@pytest.fixture(scope="module")
+def videos(tmp_path_factory):
+    root = tmp_path_factory.mktemp("designs")
+    for name in EACH:
+        write_clip(root / f"{name}.avi", "down")
+    return root
+
+
+def count_in_training(root, independent):
+    dataset = annotated(CsvOptions(root=str(root)))
+    check_dataset_column(independent, dataset, "independent")
+    tested = [
+        learn_events.Tested(recording.path, 1, recording.group, recording.events, [], [])
+        for recording in dataset.recordings
+    ]
+    return learn_events.units_of(tested, [*list_extra_cells(dataset)], independent).number
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("design", DESIGNS)
+def test_a_design_gets_its_true_n(videos, tmp_path, design):
+    number, column, subjects, columns = DESIGNS[design]
+    table = pd.DataFrame({name: [*values] for name, values in columns.items()})
+    table["video"] = [f"{name}.avi" for name in EACH]
+    table["subject"] = [names.split(",") for names in subjects]
+    table = table.explode("subject").assign(start=0, end=0.5, label="groom", dose="low")
+    path, plot = videos / "annotations.csv", tmp_path / "plot.svg"
+    table.to_csv(path, index=False)
+
+    for independent in (column, ""):
+        compared = agreement(path, table, videos=videos, independent=independent).attrs
+        budget = time_budget(path, plot, by="dose", independent=independent).attrs
+
+        counted = compared["totals"][0]["n_independent"]
+        assert re.search(rf"n = ({counted}|\d+ \({counted}\))<", plot.read_text("utf-8"))
+        assert count_in_training(videos, independent) == counted
+        assert compared["notes"] == budget["notes"]
+        if independent:
+            assert (counted, compared["notes"]) == (number, [])
+        elif design in RIGHT_BY_DEFAULT:
+            assert counted == number
+        else:
+            (note,) = compared["notes"]
+            assert f"{column} gives {number}" in note
 
 
 @pytest.fixture
@@ -37,63 +125,26 @@ def count_units(first, second):
     return {(row["label"], row["measure"]): row["n_independent"] for row in totals}
 
 
-@given(SIDES, SIDES, st.sets(st.integers(0, 11)))
-def test_saying_which_recordings_belong_together_splits_no_unit(first, second, omitted):
-    """So it never raises n, of the study or of any part."""
-    fewer_groups = [(*row[:2], "" if i in omitted else row[2]) for i, row in enumerate(first)]
-    no_subjects = [(video, "", group) for video, _, group in first]
-    units = find_units(first, second)
-
-    for sides in ([fewer_groups, second], [no_subjects, second], [first]):
-        for video, first_video in find_units(*sides).by_video.items():
-            assert units.by_video[video] == units.by_video[first_video]
-    assert units == find_units(second[::-1], first[::-1])
-
-
-@given(SIDES, st.data())
-def test_a_further_subject_splits_no_unit(side, data):
-    """It may be in any recordings: one mouse, or an intruder in all."""
-    videos = data.draw(st.sets(st.sampled_from([video for video, _, _ in side])))
-
-    units = find_units([*side, *((video, "new", "") for video in videos)]).by_video
-
-    assert all(units[video] == units[first] for video, first in find_units(side).by_video.items())
-
-
-def test_a_common_partner_or_unnamed_mice_leave_a_mouse_one_unit(mice):
-    with_partner = pd.concat([mice, mice.assign(subject="partner")])
-    one_named = mice.replace({"subject": {"b": "", "c": ""}})
-
-    time_budget(with_partner.assign(dose="low"), "plot.svg", by="dose")
-
-    assert re.search(r"n = \d+ \(3\)", Path("plot.svg").read_text("utf-8"))
-    assert count_units(with_partner, with_partner)["groom", "total"] == 3
-    assert agreement(one_named, one_named).attrs["totals"][0]["n_independent"] == 5
-
-
-@pytest.mark.parametrize(
-    ("role", "last_rows", "number"),
-    [
-        ("hen", [{"subject": "cock"}], 2),
-        ("Female", [{"subject": "cock"}], 10),
-        ("hen", [{"subject": "", "label": "nothing"}], 10),
-        ("hen", [{}, {"subject": "hen", "label": "nothing", "start": None, "end": None}], 10),
-    ],
-)
-def test_a_role_without_events_in_one_recording(mice, role, last_rows, number):
+def test_a_nest_without_events_does_not_join_the_other_hens(mice):
     table = pd.concat(
-        [mice[:9].assign(subject=role), *(mice[9:10].assign(**row) for row in last_rows)]
+        [mice[:9].assign(subject="hen"), mice[9:10].assign(subject="", label="nothing")]
     )
 
-    assert agreement(table, table).attrs["totals"][0]["n_independent"] == number
+    assert agreement(table, table).attrs["totals"][0]["n_independent"] == 10
 
 
-def test_namesakes_in_different_groups_are_joined_and_named():
-    units = find_units([("1", "m1", "cage1"), ("2", "m1", "cage2"), ("3", "m2", "cage3")])
+def test_nothing_is_assumed_if_all_columns_agree():
+    assert not find_units("12", [("1", "subject", "m1"), ("2", "subject", "m2")]).alternatives
 
-    (note,) = units.notes
-    assert units.by_video == {"1": "1", "2": "1", "3": "3"}
-    assert all(word in note for word in ("m1", "`group`"))
+
+def test_a_comparison_takes_its_units_from_a_table_of_variables(mice):
+    variables = pd.DataFrame({"subject": [*"abc"], "Litter": [*"xxy"]})
+
+    total = agreement(mice, mice, variables=variables, independent="litter").attrs["totals"][0]
+
+    assert (total["n_independent"], total["unit"]) == (2, "Litter")
+    with pytest.raises(ConfigError, match="Litter"):
+        agreement(mice, mice, variables=variables, independent="group")
 
 
 @pytest.mark.parametrize("track", ["", "track_0"])
@@ -106,8 +157,8 @@ def test_either_side_names_the_animals(mice, track):
     assert counts == count_units(model, mice)
 
 
-@pytest.mark.parametrize(("groups", "number"), [("xxxxxxxxxx", 1), ("uvwxyz    ", 3)])
-def test_groups_only_join_recordings(mice, groups, number):
+@pytest.mark.parametrize(("groups", "number"), [("xxxxxxxxxx", 1), ("uuuxxxyyy ", 4)])
+def test_groups_come_before_subjects(mice, groups, number):
     grouped = mice.assign(group=pd.Series([*groups]).str.strip())
 
     assert count_units(mice, grouped)["groom", "total"] == number
@@ -120,7 +171,7 @@ def test_a_level_with_one_unit_has_one(mice, by, size):
     notes = time_budget(events, "plot.svg", by=by).attrs["notes"]
 
     assert {*re.findall(r"n = [^<]+", Path("plot.svg").read_text("utf-8"))} == {"n = 6 (1)", size}
-    assert any("`group`" in note for note in notes) == (by == "Group")
+    assert any("by group" in note for note in notes) == (by == "Group")
 
 
 @pytest.mark.parametrize("is_tracked", [False, True])
@@ -134,25 +185,15 @@ def test_cross_validation_counts_the_same_units(is_tracked):
     assert Validation(learn_events.pairs_of(tested)).summarise()[0].n_independent == 3
 
 
-@pytest.mark.parametrize(
-    ("groups", "is_warned"), [("xx  ", True), ("1234", True), ("xxyz", False), ("wxyz", False)]
-)
-def test_roles_are_named_until_all_their_recordings_have_a_group(groups, is_warned):
-    side = [(video, "intruder", group.strip()) for video, group in zip("1234", groups, strict=True)]
+@pytest.mark.parametrize(("groups", "is_split"), [("1234", True), ("xxxx", True), ("xxyy", False)])
+def test_a_unit_in_several_folds_is_reported(groups, is_split):
+    tested = [
+        learn_events.Tested(video, 9, group, [Event(1, 2, "rear", mouse)], [], [])
+        for video, mouse, group in zip("1234", "aabb", groups, strict=True)
+    ]
+    units = learn_events.units_of(tested, independent="subject")
 
-    assert ("intruder" in str(find_units(side).notes)) == is_warned
-
-
-def test_a_role_is_named_although_its_partners_join_recordings():
-    partners = [(video, name, "") for video, name in zip("1234", "aabb", strict=True)]
-
-    assert "Rex" in str(find_units([*partners, *((video, "Rex", "") for video in "1234")]).notes)
-
-
-def test_each_side_may_name_an_animal_in_another_recording():
-    units = find_units([("1", "m1", ""), ("2", "", "")], [("1", "", ""), ("2", "m1", "")])
-
-    assert units.by_video == {"1": "1", "2": "1"}
+    assert ("`group`" in learn_events.describe_leakage(tested, units)) == is_split
 
 
 @pytest.mark.parametrize("column", ["subject", "Mouse"])

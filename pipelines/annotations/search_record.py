@@ -35,6 +35,8 @@ class SearchRecord(msgspec.Struct, frozen=True):
     # The searched recordings that the model was trained on, each with the digest of its file.
     training_recordings: Mapping[str, str] = {}
     event_digests: Sequence[str] = ()  # `digest_events` of each recording, to recognise edits
+    # The recordings that each of `notes` concerns. Legacy (0.11): not stored.
+    recordings_by_note: Mapping[str, Sequence[str]] = {}
 
     @property
     def identity(self) -> str:

@@ -123,9 +123,9 @@ class Detections(NamedTuple):
             digest_events(video, map(rounded, events)) for video, _, _, events, *_ in recordings
         ]
         notes = self._list_doubts()
-        if search.training_recordings:
-            notes.append(describe_training_recordings([*search.training_recordings]))
-        search = replace(search, notes=notes, event_digests=digests)
+        if trained_on := [*search.training_recordings]:
+            notes[describe_training_recordings(trained_on)] = trained_on
+        search = replace(search, notes=[*notes], recordings_by_note=notes, event_digests=digests)
         return self._replace(recordings=recordings, search=search)
 
     @property
@@ -181,24 +181,30 @@ class Detections(NamedTuple):
             )
         return notes
 
-    def _list_doubts(self) -> list[str]:
-        """Return the warnings that a later budget can't derive from the files."""
-        total = len(self.recordings) + len(self.skipped)
-        notes = [
-            f"{one.video}: {subject or 'the animal'} is missing from the tracks for "
-            f"{min(99, round(100 * share))} % of the time, which counts as time without events"
-            for one in self.recordings
-            for subject, share in (one.lost or {}).items()
-            if MAX_LOST < share < 1
-        ]
-        notes += [remark for one in self.recordings for remark in one.remarks]
+    def _list_doubts(self) -> dict[str, list[str]]:
+        """Map the warnings that a later budget can't derive from the files to their recordings."""
+        notes = dict[str, list[str]]()
+        for recording in self.recordings:
+            for note in [*_describe_lost_animals(recording), *recording.remarks]:
+                notes.setdefault(note, []).append(recording.video)
         if novel := [one.video for one in self.recordings if one.is_novel]:
-            notes.append(
+            total = len(self.recordings) + len(self.skipped)
+            note = (
                 f"{len(novel)} of {total} recordings look unlike the training recordings, as with "
                 f"another camera position or lighting: {listed(novel, 3)}. Their events may be "
                 "wrong. Check some, or annotate a recording of this setup and train again."
             )
+            notes[note] = novel
         return notes
+
+
+def _describe_lost_animals(recording: Searched) -> Iterator[str]:
+    for subject, share in (recording.lost or {}).items():
+        if MAX_LOST < share < 1:
+            yield (
+                f"{recording.video}: {subject or 'the animal'} is missing from the tracks for "
+                f"{min(99, round(100 * share))} % of the time, which counts as time without events"
+            )
 
 
 def _observation(one: Searched, scheme: CodingScheme) -> Observation:

@@ -36,7 +36,7 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
         searches.append(SearchRecord())
     warnings = [*warn_of_unused_reviews(unreviewed)]
     for search in searches:
-        warnings += [note for note in search.notes if not _is_settled(note, detected)]
+        warnings += [note for note in search.notes if not _is_settled(note, search, detected)]
     sentences, validities = list[str](), list[Validity]()
     models = {search.identity: search for search in searches}
     for search in models.values():
@@ -60,12 +60,19 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
     return Caveats(_describe_review(detected), [*dict.fromkeys(warnings)], sentences, validities)
 
 
-def _is_settled(note: str, recordings: Sequence[ScoredRecording]) -> bool:
-    """Return whether a search's warning names all its recordings, and they are fully marked."""
+def _is_settled(note: str, search: SearchRecord, recordings: Sequence[ScoredRecording]) -> bool:
+    """Return whether the recordings that a search's warning concerns are fully marked."""
+    videos = search.recordings_by_note.get(note) or _find_named_videos(note, recordings)
+    names = {Path(video).name for video in videos}  # Their folder may have moved.
+    concerned = [recording for recording in recordings if Path(recording.video).name in names]
+    return bool(concerned) and not any(recording.needs_review for recording in concerned)
+
+
+def _find_named_videos(note: str, recordings: Sequence[ScoredRecording]) -> list[str]:
+    """Legacy (0.11): return the recordings in a warning's text, if it names them all."""
     if re.search(r" and \d+ more", note):
-        return False
-    named = [recording for recording in recordings if Path(recording.video).name in note]
-    return bool(named) and not any(recording.needs_review for recording in named)
+        return []
+    return [recording.video for recording in recordings if Path(recording.video).name in note]
 
 
 def list_detected(recordings: Iterable[ScoredRecording]) -> list[Observation]:

@@ -2,6 +2,7 @@
 
 import json
 import re
+from pathlib import Path
 
 import pytest
 
@@ -50,14 +51,19 @@ def test_a_model_does_not_miss_a_class_that_it_lacks():
     assert "dig" in methods
 
 
-def test_warnings_name_only_the_unfinished_recording(caplog):
+@pytest.mark.parametrize("is_of_0_11", [False, True])
+def test_warnings_name_only_the_unfinished_recording(caplog, is_of_0_11):
     notes = ["Odd: a.avi", "Odd: b.avi", "Odd: a.avi and 1 more", "Odd model"]
     first, second = (searched(video, (1, 4, "groom", 0.9)) for video in ("a.avi", "b.avi"))
-    write_search("events.csv", first._replace(remarks=notes), second)
+    write_search("events.csv", first._replace(remarks=notes), second._replace(remarks=notes[1:2]))
+    if is_of_0_11:
+        sidecar = Path("events.csv.observed.json")
+        sidecar.write_text(sidecar.read_text().replace("recordings_by_note", "unknown"))
     add("events.csv")
     add("events.csv --table ben.csv")
 
-    assert {*notes} - {*time_budget("ben.csv").attrs["notes"]} == {"Odd: a.avi"}
+    remaining = [note for note in time_budget("ben.csv").attrs["notes"] if note in notes]
+    assert remaining == (notes[1:] if is_of_0_11 else ["Odd: b.avi"])
     caplog.clear()
     agreement("events_reviewed.csv", "ben.csv")
     assert "b.avi" in caplog.text

@@ -9,6 +9,7 @@ from pathlib import Path
 from pipelines.clips.clip_dataset import ViewDataset
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
 from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
+from pipelines.io.atomic import file_digest
 from pipelines.io.command import log, run
 from pipelines.io.progress import counted
 from pipelines.io.scores import score_text
@@ -54,7 +55,8 @@ def main(args: TestModel) -> None:
         predictions.append(PredictionRow(item["video_id"], label, predicted, scores.tolist()))
     top1 = top1_percent(predictions)
     log.info("top-1 %s %% on %d %s videos", score_text(top1, 2), len(predictions), args.role)
-    write_predictions(args.out, predictions, args.stamp(), meta.classes)
+    stamp = args.stamp() | {"model_digest": file_digest(args.model)}
+    write_predictions(args.out, predictions, stamp, meta.classes)
 
 
 if __name__ == "__main__":

@@ -43,6 +43,7 @@ from pipelines.inference.methods_paragraph import describe_classifier
 from pipelines.inference.model import MemberConfig
 from pipelines.inference.paths import predictions_of
 from pipelines.io.arrays import Arrays, below
+from pipelines.io.atomic import file_digest
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
@@ -89,6 +90,7 @@ class TrainedRun:
     test: list[ProbedVideo]
     predictions: pd.DataFrame  # for the test videos, see `read_predictions`
     training_date: str
+    is_tested: bool = True  # false if the predictions are those of an earlier network
 
     @property
     def method(self) -> str:
@@ -119,11 +121,19 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     networks = [file for file in inputs if file.suffix == ".pt"]
     arrays = tested.with_suffix(".safetensors")
     power, least_familiarity = 1.0, None
+    classes, is_tested = read_class_names(tested), True
     if networks:
         from pipelines.models.weights import load_stored_model
 
-        model = load_stored_model(retrained or networks[0], "finetune")
-        config = _network(model, json.loads(test_stamp["config"]), inputs)
+        network, is_tested = _find_network(path, networks[0], test_stamp)
+        model = load_stored_model(retrained or network, "finetune")
+        test_settings = json.loads(test_stamp["config"])
+        if not is_tested:  # Only the test views are taken from the earlier network's test.
+            if not (classes := model.meta.classes):
+                raise ConfigError(f"{path}: expected a fine-tuned network, found no classes in it")
+            inputs = [project / name for name in json.loads(model.stamp["inputs"])]
+            test_settings["clips"] = json.loads(model.stamp["config"])["clips"]
+        config = _network(model, test_settings, inputs)
         members = [TrainedMember(config, {key: item.numpy() for key, item in model.state.items()})]
         published = tuple(_published(model, project))
     elif arrays.is_file():
@@ -161,7 +171,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         fitted_on = videos_in_role(videos, split, ["train", "test"])
     return TrainedRun(
         folder=folder,
-        classes=read_class_names(tested),
+        classes=classes,
         members=tuple(members),
         power=power,
         least_familiarity=least_familiarity,
@@ -170,13 +180,25 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         fitted_on=fitted_on,
         test=videos_in_role(videos, split, ["test"]),
         predictions=read_predictions(tested),
-        training_date=date_of(retrained or (networks[0] if networks else arrays)),
+        training_date=date_of(retrained or (network if networks else arrays)),
+        is_tested=is_tested,
     )
 
 
 def date_of(weights: Path) -> str:
     """Return the day on which weights were written. They store none, to be reproducible."""
     return time.strftime("%Y-%m-%d", time.localtime(weights.stat().st_mtime))
+
+
+def _find_network(path: Path, tested: Path, test_stamp: Mapping[str, str]) -> tuple[Path, bool]:
+    """Return the network that a path names, and whether the run's test was made with it."""
+    network = path / "model.pt" if path.is_dir() else path
+    if network.suffix != ".pt" or not network.is_file():
+        return tested, True
+    digest = test_stamp.get("model_digest")
+    if digest is None and tested.is_file():  # Legacy (0.11): a test has only its network's path.
+        digest = file_digest(tested)
+    return network, file_digest(network) == digest
 
 
 def _of_features(
@@ -222,6 +244,8 @@ def test_score(runs: Sequence[TrainedRun]) -> TestScore | None:
 
     Returns None if the test sets differ, since a run may have trained on another's test videos.
     """
+    if not all(run.is_tested for run in runs):
+        return None
     ids = runs[0].predictions["video_id"].tolist()
     if any(run.predictions["video_id"].tolist() != ids for run in runs[1:]):
         return None
@@ -378,7 +402,7 @@ def _scope(run: TrainedRun) -> str:
 
 def _accuracy(score: TestScore | None, is_refitted: bool) -> str:
     if score is None:
-        return "not measured, since its members were tested on different clips"
+        return "not measured, since its networks were not tested, or not on the same clips"
     text = (
         f"{score_text(score.top1, 1)} % on {score.clips} held-out clips "
         f"(95 % confidence interval: {score_text(score.low)} to {score_text(score.high)} %)"

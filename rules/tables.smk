@@ -87,6 +87,7 @@ rule build_summary:
     input:
         settings=settings_of(tables.build_summary),
         tables=files("{tables}", tables.build_summary),
+        runs=files("{runs}", tables.build_summary),
     output:
         out=shown("results/{target}_summary.md", "summary", "Tables", table="{target}: summary"),
     log:

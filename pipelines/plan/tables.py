@@ -306,11 +306,11 @@ def build_summary(plan: Plan, target: str) -> Stage:
     """Summarise the finished runs, after any tables that the same command builds."""
     tables = {table: build_table(plan, target, table).settings for table in BY_METHOD}
     rows = [row for table in tables.values() for row in table["rows"]]
-    paths = {Path(run["predictions"]) for row in rows for run in row["runs"]}
+    paths = {run["predictions"] for row in rows for run in row["runs"]}
     return Stage(
         tables,
         tables=sorted({f"results/{target}_{table}.csv" for table in tables} & plan.rules.asked()),
-        content={path.as_posix(): path.stat().st_mtime_ns for path in paths if path.is_file()},
+        runs=declared(plan, target, sorted(path for path in paths if Path(path).is_file())),
     )
 
 

@@ -4,6 +4,7 @@ rule extract_flow:
         frames=files("results/frames/{frames}/{dataset}/shard-{shard}.h5"),
         videos=files("results/data/{dataset}/{probed}/shard-{shard}.parquet"),
         download=download_for(flow.extract_flow),
+        stand_in=computed(flow.stand_in_for_frames),
     output:
         out="results/motion/flow/{stage}/{dataset}/shard-{shard}.h5",
     log:
@@ -49,6 +50,7 @@ rule extract_edges:
         frames=files(FRAMES),
         videos=files("results/data/{dataset}/{probed}/shard-{shard}.parquet"),
         download=download_for(flow.extract_edges),
+        stand_in=computed(flow.stand_in_for_frames),
     output:
         out="results/motion/edges/{stage}/{dataset}/shard-{shard}.h5",
         skipped="results/motion/edges/{stage}/{dataset}/skipped/shard-{shard}.parquet",

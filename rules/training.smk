@@ -36,6 +36,7 @@ rule extract_features:
     input:
         model=files(TEACHER),
         shard=files("results/{frames_or_flow}/{dataset}/shard-{shard}.h5"),
+        stand_in=computed(flow.stand_in_for_frames),
     output:
         out="results/clustering/features/{stage}/{teacher}/{dataset}/shard-{shard}.h5",
     log:

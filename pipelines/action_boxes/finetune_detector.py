@@ -29,6 +29,7 @@ from pipelines.training import clip_sources
 from pipelines.training.finetune import starting_model
 from pipelines.training.tasks import Batch, Task
 from pipelines.training.trainer import Training, TrainingArguments, prepare, train_and_publish
+from pipelines.training.training_data import Sample, Samples
 
 # SlowFast's RoI head, on top of a clip classifier.
 #
@@ -214,8 +215,14 @@ def main(args: FinetuneDetector) -> None:
         ),
         validate=clip_sources.sampled_score(held, len(held), args.seed, args.clips),
         classes=annotated.classes,
+        samples=Samples([*map(_sample, annotated.train)], [*map(_sample, annotated.validation)]),
     )
     train_and_publish(args, training)
+
+
+def _sample(frame: KeyFrame) -> Sample:
+    actions = np.argwhere(frame.actions).tolist()
+    return Sample(frame.video_id, (float(frame.at_seconds), frame.boxes.tolist(), actions))
 
 
 if __name__ == "__main__":

@@ -22,6 +22,7 @@ from pipelines.features.step_store import by_recording
 from pipelines.features.video_network_inputs import COLOURS, HORIZONTAL_CHANNELS, INPUT_SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, run
+from pipelines.io.content import content_digest
 from pipelines.models.device import check_precision
 from pipelines.models.onnx_export import Signature, onnx_bytes
 from pipelines.settings.training import SEQUENCE_STEPS, VideoNetworkRecipe
@@ -67,7 +68,8 @@ def main(args: TrainNetwork) -> None:
     sequences = Sequences(training, held_out, args.recipe.horizontal_flip)
     network = VideoNetwork(training.tiers, args.recipe.dropout)
     network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
-    checkpoints = engine.CheckpointFolder(args.state, args.stamp(), args.inputs())
+    content = content_digest(args.inputs())
+    checkpoints = engine.CheckpointFolder(args.state, args.stamp(), args.inputs(), content)
     if sequences.num_labelled:
         _train(network, sequences, args.recipe, seed, checkpoints, device)
         targets = sequences.targets

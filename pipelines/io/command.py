@@ -46,11 +46,15 @@ class Arguments(msgspec.Struct, forbid_unknown_fields=True):
         return [path for path in self.paths() if not path.is_dir()]
 
     def paths(self) -> list[Path]:
-        all_paths: list[Path] = []
+        return [path for paths in self.paths_by_name().values() for path in paths]
+
+    def paths_by_name(self) -> dict[str, Files]:
+        """Return the input paths of each argument that has any."""
+        paths = {}
         for field in msgspec.structs.fields(self):
-            value = getattr(self, field.name) if _is_input(field.type) else ()
-            all_paths += [value] if isinstance(value, Path) else value or ()
-        return all_paths
+            if _is_input(field.type) and (value := getattr(self, field.name)):
+                paths[field.name] = (value,) if isinstance(value, Path) else value
+        return paths
 
     def settings(self) -> str:
         """Return all arguments other than paths as canonical JSON."""

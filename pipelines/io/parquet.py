@@ -1,11 +1,13 @@
 """Parquet tables with a declared schema, provenance in the metadata and page checksums."""
 
+import hashlib
 import json
 from collections.abc import Iterable, Mapping
 from operator import attrgetter
 from pathlib import Path
 from typing import Annotated, Any, TypeVar, get_type_hints
 
+import msgspec
 import pandas as pd
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -98,6 +100,16 @@ def read_columns(path: Path) -> list[str]:
         return list(pq.read_schema(path).names)
     except (ValueError, pa.ArrowException):
         return []
+
+
+def table_digest(path: Path) -> str:
+    """Hash a table's values and stamp, except for the versions of the code that wrote it."""
+    with reading_artifact(path, "", OSError, ValueError, TypeError, pa.ArrowException):
+        stamp = read_stamp(path) | {"git": "", "versions": ""}
+        digest = hashlib.sha256(msgspec.json.encode(stamp))
+        for column in pq.ParquetFile(path).read().columns:
+            digest.update(msgspec.json.encode(_values(column)))
+    return digest.hexdigest()
 
 
 def read_stamp(path: Path) -> dict[str, str]:

@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Sequence
 from functools import cache
+from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.plan.plan import Plan, file_digest
@@ -56,6 +57,25 @@ def extract_edges(plan: Plan, preset: str) -> Stage:
         else:
             source = {"frames": frames}
     return with_codec(plan, preset, Stage(settings, "extract_edges", content=weights, **source))
+
+
+def stand_in_for_frames(plan: Plan, stage: str, dataset: str, shard: str) -> list[str]:
+    """Return the table of a shard's videos, if the job's frames are temporary or were deleted.
+
+    Without it, Snakemake could not tell that a video was replaced after the job had finished.
+    """
+    made_from = plan.stages[stage].made_from
+    if "probed" in made_from:
+        return []
+    store = made_from.get("frames_or_flow") or f"frames/{made_from['frames']}"
+    if not store.startswith("frames/"):
+        return []
+    if not plan.settings.compute["temporary_frames"]:
+        folder = Path("results", store, dataset)
+        was_decoded = (folder / f"skipped/shard-{shard}.parquet").exists()
+        if not was_decoded or (folder / f"shard-{shard}.h5").exists():
+            return []
+    return [f"results/data/{dataset}/probed/shard-{shard}.parquet"]
 
 
 def flow_of_edges(edges: Section) -> str:

@@ -31,6 +31,8 @@ SETTINGS, CODE_FOLDER = "settings.json", "code"
 # Settings of results with a fixed path, such as tables.
 SETTINGS_FOLDER = Path("results/settings")
 LAST_ADDRESSES = SETTINGS_FOLDER / "addresses.json"
+# The hashes of runs that have started, but failed or were interrupted.
+STARTED_ADDRESSES = SETTINGS_FOLDER / "started_addresses.json"
 # Legacy (0.2): former folder names by content hash.
 FORMER_NAMES = SETTINGS_FOLDER / "legacy_names.json"
 # Folders such as results/frames that hold one subfolder per content hash; `addressed` adds them.
@@ -154,9 +156,13 @@ class Stages(dict[str, Stage]):
         super().__init__()
         # Content hashes of this run and of earlier runs, by call, such as "extract_flow demo".
         self.planned: dict[str, str] = {}
-        self.last: dict[str, str] = {}
-        if LAST_ADDRESSES.exists():
-            self.last = json.loads(LAST_ADDRESSES.read_bytes())
+        self.last = _read_addresses(LAST_ADDRESSES)
+        self._started = _read_addresses(STARTED_ADDRESSES)
+        for call, address in self._started.items():
+            former = self.last.get(call, address)
+            # An edit that was interrupted before it had results doesn't displace finished work.
+            if former == address or _has_results(address) or not _has_results(former):
+                self.last[call] = address
         self.replaced: dict[str, str] = {}  # The hashes in finished tables, by those of this run.
         # Preset or target names by hash.
         self.names: defaultdict[str, set[str]] = defaultdict(set)
@@ -203,10 +209,33 @@ class Stages(dict[str, Stage]):
             self[unsaved].copy_code()
             self._saved.add(unsaved)
 
+    def remember_start(self) -> None:
+        """Store this plan's content hashes before its first job, since the run may be killed."""
+        self._write_addresses(self.last, self._started | self.planned)
+
     def remember(self) -> None:
-        """Store this plan's content hashes, which runs with the profile `frozen` reuse."""
-        if self.planned:
-            write_if_changed(LAST_ADDRESSES, json.dumps(self.last | self.planned, indent=1))
+        """Store the content hashes of a complete run, which the profile `frozen` reuses."""
+        started = {call: value for call, value in self._started.items() if call not in self.planned}
+        self._write_addresses(self.last | self.planned, started)
+
+    def _write_addresses(self, last: Mapping[str, str], started: Mapping[str, str]) -> None:
+        if not self.planned:
+            return
+        write_if_changed(LAST_ADDRESSES, json.dumps(last, indent=1))
+        if started:
+            write_if_changed(STARTED_ADDRESSES, json.dumps(started, indent=1))
+        else:
+            STARTED_ADDRESSES.unlink(missing_ok=True)
+
+
+def _read_addresses(path: Path) -> dict[str, str]:
+    return json.loads(path.read_bytes()) if path.exists() else {}
+
+
+def _has_results(address: str) -> bool:
+    """Return whether a job of a stage has finished. A running one has curves and checkpoints."""
+    files = (file for folder in FOLDERS for file in Path(folder, address).rglob("[!.]*"))
+    return any(file.suffix in (".parquet", ".h5", ".safetensors") for file in files)
 
 
 class HasStages(Protocol):

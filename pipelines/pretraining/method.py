@@ -33,6 +33,7 @@ from pipelines.training.distributed import gather_rows, local_slice
 from pipelines.training.engine import Measure
 from pipelines.training.tasks import Task
 from pipelines.training.trainer import Training, TrainingArguments, prepare, train_and_publish
+from pipelines.training.training_data import Sample, Samples
 
 log = logging.getLogger(__name__)
 
@@ -286,4 +287,5 @@ def pretrain(args: PretrainArguments, build: Callable[[Context, Any], Training])
     )
     training = build(context, recipe)
     measures = {**training.measures, **knn_monitor(args)}
-    train_and_publish(args, dataclasses.replace(training, measures=measures))
+    samples = Samples([*map(Sample, train)], [*map(Sample, held)])
+    train_and_publish(args, dataclasses.replace(training, measures=measures, samples=samples))

@@ -8,7 +8,7 @@ folder is missing or empty, the drive may be unplugged, so they are kept too.
 
 import shutil
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import nullcontext
 from pathlib import Path
 
@@ -17,13 +17,22 @@ from rich.filesize import decimal
 from pipelines.features import step_source
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.features_store import CACHES
+from pipelines.io.former_outputs import FORMER, RESULTS, VERSION_PATTERN, original_stem
 from pipelines.io.provenance import results_version
 from pipelines.plan.monitor import MONITOR_RECORD
-from pipelines.plan.stage import ADDRESS, LAST_ADDRESSES, SETTINGS, SETTINGS_FOLDER, Stage
+from pipelines.plan.stage import (
+    ADDRESS,
+    LAST_ADDRESSES,
+    SETTINGS,
+    SETTINGS_FOLDER,
+    STARTED_ADDRESSES,
+    Stage,
+)
 from pipelines.runner.machine import hold_for_run
+from pipelines.settings.sections import canonical
 from pipelines.settings.training import KEPT_FOLDER
 
-RESULTS = Path("results")
+IMPORTS = RESULTS / "pretraining/weights"
 # Legacy (0.3): the features of recordings, before they were results.
 LEGACY_CACHE = Path("scratch/events")
 
@@ -32,28 +41,64 @@ def unused_folders() -> list[Path]:
     stages = {p.parent for p in RESULTS.rglob(SETTINGS) if SETTINGS_FOLDER not in p.parents}
     folders = {folder.name: folder for folder in stages if ADDRESS.fullmatch(folder.name)}
     texts = [path.read_text("utf-8") for path in SETTINGS_FOLDER.rglob(SETTINGS)]
-    # Keep the folders that a run with the profile `frozen` would reuse.
-    texts += [LAST_ADDRESSES.read_text("utf-8")] if LAST_ADDRESSES.exists() else []
+    # Keep the folders that a run with the profile `frozen` would reuse, and those of a killed run.
+    records = LAST_ADDRESSES, STARTED_ADDRESSES
+    texts += [path.read_text("utf-8") for path in records if path.exists()]
     texts += [str(path.readlink()) for path in RESULTS.rglob("*") if path.is_symlink()]
     for text in texts:
         for address in folders.keys() & ADDRESS.findall(text):
             folder = folders.pop(address)
             for path in folder / SETTINGS, *folder.glob(f"*/*/*/{MONITOR_RECORD}"):
                 texts.append(path.read_text("utf-8"))
-    return sorted({*folders.values()} - _latest_step_features())
+            texts += map(str, _imported_weights([folder]))
+    unused = {*folders.values()}
+    return sorted(unused - _latest_step_features(unused))
 
 
-def _latest_step_features() -> set[Path]:
-    latest: dict[tuple[str, bool], Path] = {}
+def _imported_weights(folders: Iterable[Path]) -> Iterator[Path]:
+    """Yield the real paths of the files that stages import, which `weights` may name by a link."""
+    for folder in folders:
+        if folder.parent == IMPORTS and (folder / SETTINGS).is_file():
+            settings = Stage.read(folder / SETTINGS).settings
+            if "weights" in settings:
+                yield Path(settings["weights"]).resolve()
+
+
+def replaced_versions(unused: Collection[Path]) -> Iterator[Path]:
+    """Yield the former outputs that neither an unfinished job nor an entry of `weights` needs."""
+    imported = [*_imported_weights({*IMPORTS.glob("*")} - {*unused})]
+    for version in sorted(FORMER.rglob(VERSION_PATTERN)):
+        if any(path.is_relative_to(version.resolve()) for path in imported):
+            continue
+        stem = original_stem(version)
+        is_replaced = any(stem.parent.glob(f"{stem.name}.*"))
+        if is_replaced or any(folder in unused for folder in stem.parents):
+            yield version
+
+
+def _latest_step_features(unused: Collection[Path]) -> set[Path]:
+    """Return each recording's latest features, and its latest ones for each model in use."""
     paths = (RESULTS / step_source.FOLDER).glob(f"*/{SETTINGS}")
-    for path in sorted(paths, key=lambda path: path.parent.stat().st_mtime_ns):
-        stage = Stage.read(path)
+    folders = sorted((path.parent for path in paths), key=lambda path: path.stat().st_mtime_ns)
+    stages = {folder: Stage.read(folder / SETTINGS) for folder in folders}
+    kinds_in_use = {_kind(stage) for folder, stage in stages.items() if folder not in unused}
+    latest: dict[tuple[str, bool | str], Path] = {}
+    for folder, stage in stages.items():
         video, content = (stage.settings["source"][key] for key in ("video", "content"))
         is_current = stage.version == results_version(stage.command)
         digest = content.partition(" ")[0]
         if is_current and (_is_offline(video) or digest == step_source.video_digest(Path(video))):
-            latest[digest, "is_for_network" in stage.settings["source"]["steps"]] = path.parent
+            latest[digest, "is_for_network" in stage.settings["source"]["steps"]] = folder
+            if _kind(stage) in kinds_in_use:
+                latest[digest, _kind(stage)] = folder
     return {*latest.values()}
+
+
+def _kind(features: Stage) -> str:
+    """Return the settings of a recording's features that its model decides."""
+    source = features.settings["source"]
+    steps = source["steps"] | {"landmarks": ()}  # These depend on the recording.
+    return canonical([steps, source.get("crop_mode"), source.get("encoder")])
 
 
 def _is_offline(video: str) -> bool:
@@ -109,6 +154,7 @@ def clean(remove: bool) -> None:
         raise ConfigError("expected a folder results/ here; change to the folder where you trained")
     with hold_for_run() if remove else nullcontext():
         folders = {folder: Stage.read(folder / SETTINGS).command for folder in unused_folders()}
+        folders |= dict.fromkeys(replaced_versions(folders), "replaced")
         total, folders = 0, folders | outdated_caches()
         cached = sum(
             _size(path)
@@ -129,7 +175,7 @@ def clean(remove: bool) -> None:
         summary = f"Removed {amount}."
     else:
         summary = (
-            f"{amount} were computed with settings, recordings or a version that you have changed "
+            f"{amount} were computed with settings, videos or a version that you have changed "
             "since. They only save time if you change back. To remove them: motion clean --remove"
         )
     if cached:

@@ -1,64 +1,110 @@
 """Tell which finished work a run will repeat, and which settings have changed."""
 
-import os
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from pipelines.costs.durations import duration
 from pipelines.io.errors import ConfigError, listed
+from pipelines.io.former_outputs import FORMER, digest_path
 from pipelines.plan.job import Snakemake
 from pipelines.plan.stage import ADDRESS, NEW_SETTINGS, UNHASHED, Stage, Stages
+from pipelines.runner.reuse import is_training
 from pipelines.settings.sections import as_yaml, canonical
 
 # For repeated work that took less than this, only changed settings are worth a message.
 LEAST_SECONDS = 600.0
+SECONDS_TO_ASK = 3600.0
+FREEZE = "add --rerun-triggers mtime input"
 MAX_KEYS, MAX_VALUES, MAX_VALUE_LENGTH = 24, 4, 80
 # `learn_classifiers` derives these from its list of datasets; no user sets them.
 DERIVED_KEYS = ("runs.source", "overlap_settings")
 
 
-def describe_repeated_work(stages: Stages, jobs: Iterable[Snakemake]) -> str:
+def describe_repeated_work(stages: Stages, jobs: Sequence[Snakemake]) -> str:
     """Return a warning if the jobs repeat finished work, or else ""."""
+    return "\n".join([*_describe_new_settings(stages, jobs), *_describe_new_inputs(jobs)])
+
+
+def overwrites_hours(jobs: Iterable[Snakemake]) -> bool:
+    return sum(_overwritten_seconds(jobs).values()) >= SECONDS_TO_ASK
+
+
+def _describe_new_settings(stages: Stages, jobs: Iterable[Snakemake]) -> list[str]:
+    """Describe the work that is repeated in other folders, which leaves its results on disk."""
     before = _former_addresses(stages)
     seconds, reason = defaultdict[str, float](float), "its inputs have changed"
     changes = defaultdict[str, dict[str, None]](dict)
     for job in jobs:
         address = job.wildcards.get("stage", "")
-        former = before.get(address, address)
-        if former == address and not all(map(os.path.exists, job.output)):
+        if not (former := before.get(address)):
             continue
-        with suppress(OSError, ValueError, IndexError):
-            measured = Path(str(job.benchmark).replace(address, former)).read_text("utf-8")
-            seconds[job.rule.name] += float(measured.splitlines()[1].split()[0])
-        if former != address:
-            old, new = stages[former], stages[address]
-            if old.version != new.version:
-                reason = f"{job.rule.name} gives better results in this release"
-            for key, change in _changed_settings(old, new):
-                changes[f"{new.command}: {key}"][change] = None
+        seconds[job.rule.name] += _read_seconds(str(job.benchmark).replace(address, former))
+        old, new = stages[former], stages[address]
+        if old.version != new.version:
+            reason = f"{job.rule.name} gives better results in this release"
+        for key, change in _changed_settings(old, new):
+            changes[f"{new.command}: {key}"][change] = None
     is_long = sum(seconds.values()) >= LEAST_SECONDS
     if not changes and not is_long:
-        return ""
+        return []
     lines = [f"  {key}: {listed([*changes[key]], MAX_VALUES)}" for key in sorted(changes)]
     if len(lines) > MAX_KEYS:
         lines[MAX_KEYS:] = [f"  and {len(lines) - MAX_KEYS} more"]
     reason = "these settings have changed:" if changes else f"{reason}."
     if is_long:
-        longest = sorted(seconds, key=seconds.__getitem__, reverse=True)[:3]
-        parts = ", ".join(f"{rule} {duration(seconds[rule])}" for rule in longest)
+        lines.append(f"{_describe_time(seconds)} It stays on disk. To keep using it, {FREEZE}")
+    return [f"Finished work will be recomputed, because {reason}", *lines]
+
+
+def _describe_new_inputs(jobs: Sequence[Snakemake]) -> list[str]:
+    """Describe the work that may be overwritten."""
+    seconds = _overwritten_seconds(jobs)
+    if sum(seconds.values()) < LEAST_SECONDS:
+        return []
+    lines = [
+        "Finished work may be recomputed, because its inputs have changed or it is forced. "
+        + _describe_time(seconds)
+    ]
+    networks = [Path(job.output[0]) for job in jobs if is_training(job.rule)]
+    if finished := [path for path in networks if path.exists()]:
         lines.append(
-            f"It took {duration(sum(seconds.values()))} before ({parts}). To keep using it, stop "
-            "now (Ctrl-C) and add --rerun-triggers mtime input"
+            "A network is reused if its own videos and labels are the same. If it is trained "
+            f"again, the former one is kept in {FORMER.as_posix()}/."
         )
-    return "\n".join([f"Finished work will be recomputed, because {reason}", *lines])
+    if unrecorded := [path.as_posix() for path in finished if not digest_path(path).exists()]:
+        lines.append(
+            f"Networks of release 0.11 or earlier have no record of their videos, and are trained "
+            f"again: {listed(unrecorded, 1)}."
+        )
+    return lines
+
+
+def _overwritten_seconds(jobs: Iterable[Snakemake]) -> dict[str, float]:
+    seconds = defaultdict[str, float](float)
+    for job in jobs:
+        if job.benchmark and job.output and Path(job.output[0]).exists():
+            seconds[job.rule.name] += _read_seconds(job.benchmark)
+    return seconds
+
+
+def _read_seconds(benchmark: str) -> float:
+    with suppress(OSError, ValueError, IndexError):
+        return float(Path(benchmark).read_text("utf-8").splitlines()[1].split()[0])
+    return 0.0
+
+
+def _describe_time(seconds: Mapping[str, float]) -> str:
+    longest = sorted(seconds, key=seconds.__getitem__, reverse=True)[:3]
+    parts = ", ".join(f"{rule} {duration(seconds[rule])}" for rule in longest if seconds[rule])
+    return f"It took {duration(sum(seconds.values()))} before ({parts})."
 
 
 def describe_unfrozen_work(jobs: Iterable[Snakemake]) -> str:
     """Return a warning if a frozen run has any training."""
-    models = sorted(job.output[0] for job in jobs if job.output.get("history"))
+    models = sorted(job.output[0] for job in jobs if is_training(job.rule))
     if not models:
         return ""
     return (

@@ -37,7 +37,7 @@ from pipelines.plan.own_tables import PAGES, check_request
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping
 from pipelines.plan.stage import FORMER_NAMES
-from pipelines.runner import legacy, legacy_recipes, metadata
+from pipelines.runner import legacy, legacy_recipes, metadata, reuse
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
 from pipelines.runner.cores import PREPROCESSING, Cores
@@ -47,7 +47,12 @@ from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.jobs import run_job
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
-from pipelines.runner.repeated_work import describe_repeated_work, describe_unfrozen_work
+from pipelines.runner.repeated_work import (
+    FREEZE,
+    describe_repeated_work,
+    describe_unfrozen_work,
+    overwrites_hours,
+)
 from pipelines.runner.slurm import Cluster, check_nodes, pass_on_slurm_conf
 from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
@@ -97,6 +102,7 @@ class SnakemakeRun:
         self._terminal: Terminal | None = None
         self._while_jobs_run = ExitStack()
         self._has_explained_edits = False
+        self._reusing_rules: set[Snakemake] = set()
         self.cluster = Cluster(workflow, plan.settings.compute)
         self.cores = Cores(workflow, plan.settings.compute, self.cluster)
         self.is_module = not workflow.modifier.is_main_snakefile()
@@ -132,13 +138,20 @@ class SnakemakeRun:
         """Make the rules run without a shell, and ignore edits of their commands."""
         rules = [r for r in self._workflow.rules if r.output and r not in self.earlier_rules]
         for rule in rules:
-            patches.replace_shell(rule, partial(run_job, environment=self._environment))
+            run = partial(run_job, environment=self._environment)
+            if reuse.is_training(rule):
+                run = partial(reuse.run_training, run)
+                self._reusing_rules.add(rule)
+            elif self._rules.name_of(rule) in reuse.REUSABLE_RULES:
+                run = partial(reuse.run_or_reuse, run)
+                self._reusing_rules.add(rule)
+            patches.replace_shell(rule, run)
         patches.turn_off_trigger("code", {*rules})
-        # A download or a monitor's file may join or leave the inputs without changing the result.
+        # An unread input or a monitor's file may come and go without changing the result.
         # The hash or the settings file of these jobs covers the list of their other inputs.
-        with_optional_inputs = {
-            rule for rule in rules if rule.input.get("download") or rule.params.get("monitor")
-        }
+        with_optional_inputs = {rule for rule in rules if rule.params.get("monitor")}
+        for name in reuse.UNREAD_INPUTS:
+            with_optional_inputs |= {rule for rule in rules if rule.input.get(name)}
         patches.turn_off_trigger("input", with_optional_inputs)
 
     @stopping()
@@ -194,6 +207,8 @@ class SnakemakeRun:
             with self._while_jobs_run:
                 execute()
         finally:
+            if self._log.failures.started:  # Stages may have been planned after `begin`.
+                self._plan.stages.remember_start()
             if workflow.scheduler:
                 metadata.forget_unfinished(workflow, self._log.failures.started)
                 self._link()
@@ -269,15 +284,24 @@ class SnakemakeRun:
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
             self._while_jobs_run.enter_context(shared_imports.serving(self._environment))
         self._explain_edits(waiting)
-        if self._plan.stages.is_frozen:  # It must stay so after an interruption.
-            self._plan.stages.remember()
-        if self._workflow.local_exec and not self._workflow.touch:
-            self._announce()
+        if not self._workflow.touch:
+            if self._workflow.local_exec:
+                self._announce()
+            self._protect_finished_work(waiting)
+        self._plan.stages.remember_start()
         if not self._terminal:
             return
         # On a signal, Snakemake would wait for running jobs, and training can take days.
         for number in stop_signals():
             signal.signal(number, self._end_quietly)
+
+    def _protect_finished_work(self, jobs: list[Snakemake]) -> None:
+        """Ask before hours of work are overwritten, and keep the outputs that may be reused."""
+        terminal = self._terminal
+        if terminal and overwrites_hours(jobs) and not terminal.confirm("Update this work?"):
+            stop(f"Not started. To ignore your edits and keep using the finished work, {FREEZE}")
+        reusing = [job for job in jobs if job.rule in self._reusing_rules]
+        self._while_jobs_run.enter_context(reuse.keeping_outputs(self._workflow, reusing))
 
     def _check_networks(self) -> None:
         """Stop if the GPU is unusable or too small, or if a user's code or checkpoint is wrong."""

@@ -180,8 +180,7 @@ class ComputeConfig(Config):
     # means 5 if its schedule counts epochs, as the papers' do, and otherwise 0.
     kept_checkpoints: Annotated[int, Meta(ge=0)] | None = None
     # Delete decoded frames after the last job of the run that reads them. Request all tables in one
-    # command: a later run decodes the frames again and then repeats every job of its tables that
-    # reads them, including finished training jobs.
+    # command: a later run decodes the frames again, and repeats the tests that read them.
     temporary_frames: bool = False
     tensorboard: bool = False  # Write TensorBoard event files next to each history.parquet.
     # Synchronise batch norm statistics across training processes. `auto` does so on GPUs only;

@@ -26,6 +26,7 @@ from pipelines.inference.student_member import NUM_PAIRS
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, run
+from pipelines.io.content import content_digest
 from pipelines.io.features_store import packed, read_features
 from pipelines.io.parquet import read_rows, read_stamp
 from pipelines.models.device import check_precision
@@ -98,7 +99,8 @@ def main(args: TrainStudent) -> None:
     features = torch.from_numpy(np.stack([appearance[key] for key in ids])).float()
     branches = Branches(features.shape[2], len(classes), args.recipe.dropout, args.seed)
     fit_appearance(branches, features, targets, [groups.get(key) or key for key in ids])
-    checkpoints = engine.CheckpointFolder(args.state, args.stamp(), args.inputs())
+    content = content_digest(args.inputs())
+    checkpoints = engine.CheckpointFolder(args.state, args.stamp(), args.inputs(), content)
     is_mirrored = read_stamp(args.targets)["is_mirrored"] == "True"
     fit_motion(branches.motion, maps, targets, is_mirrored, args.recipe, args.seed, checkpoints)
 

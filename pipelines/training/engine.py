@@ -1,6 +1,5 @@
 """Task-agnostic training loop with validation, checkpointing and exact resume."""
 
-import hashlib
 import io
 import itertools
 import logging
@@ -11,7 +10,7 @@ import zipfile
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import ExitStack, nullcontext
+from contextlib import ExitStack, nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import MappingProxyType
@@ -23,7 +22,7 @@ from torch.nn.modules.batchnorm import _BatchNorm
 from torch.optim import Optimizer
 from torch.utils.data import default_collate
 
-from pipelines.io.atomic import write_bytes
+from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.errors import PipelineError, raise_machine_error
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
 from pipelines.models.device import arithmetic, is_compilation_enabled, uncompiled
@@ -61,14 +60,24 @@ log = logging.getLogger(__name__)
 class CheckpointFolder:
     """Checkpoint of one run, written atomically and removed once the model is saved."""
 
-    def __init__(self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path]) -> None:
-        """Name the folder by a hash of the provenance and the inputs' paths, sizes and mtimes."""
+    def __init__(
+        self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path], content: str = ""
+    ) -> None:
+        """Name the folder by a hash of the provenance and of `content`, the data's digest.
+
+        If that is unknown, the inputs' paths, sizes and mtimes stand in for it.
+        """
         text = "".join(f"{key}={identity[key]};" for key in ("module", "code", "config", "seed"))
         text = without_former_values(text) + identity.get("own_code", "")
+        by_content = root / digest_of(f"{text}{content}".encode())[:16]
         for path in inputs:
             status = path.stat()
             text += f"{path}:{status.st_size}:{status.st_mtime_ns};"
-        self.folder = root / hashlib.sha256(text.encode()).hexdigest()[:16]
+        self.folder = root / digest_of(text.encode())[:16]
+        if content:
+            with suppress(OSError):  # Legacy (0.11): all checkpoints were named by mtimes.
+                self.folder.rename(by_content)
+            self.folder = by_content
         self.path = self.folder / "last.pt"
 
     def load(self) -> dict[str, Any] | None:

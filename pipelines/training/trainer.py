@@ -3,6 +3,7 @@
 import json
 import math
 import os
+import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
@@ -22,6 +23,7 @@ from pipelines.io import code_loading
 from pipelines.io.command import Output, log
 from pipelines.io.device_speeds import Speed, cpu_name, objective_of, write_speed
 from pipelines.io.errors import ConfigError
+from pipelines.io.former_outputs import FormerOutputs
 from pipelines.io.provenance import module_of
 from pipelines.models.backbones import Backbone
 from pipelines.models.device import channels_last, check_precision, compile_backbones, device
@@ -46,9 +48,10 @@ from pipelines.training.engine import (
 from pipelines.training.fitting import Fit, choose_fit
 from pipelines.training.history_remarks import failure
 from pipelines.training.history_store import write_history
-from pipelines.training.live_curves import LiveCurves
+from pipelines.training.live_curves import TENSORBOARD, LiveCurves
 from pipelines.training.optimizer import build_optimizer, in_steps, shares_by_depth, steps_per_unit
 from pipelines.training.tasks import Classification, Task
+from pipelines.training.training_data import Sample, Samples, data_digest
 
 # The speed of smaller batches says more about Python's overhead than about the device.
 MIN_TIMED_MEGAPIXELS = 4
@@ -101,6 +104,7 @@ class Training:
     # Extra metrics to compute at each validation, by column name in the training history.
     measures: Mapping[str, Measure] = field(default_factory=dict)
     precise_bn_batches: int = 0  # see `recompute_statistics`
+    samples: Samples | None = None  # without them, no former network is reused
 
 
 class ClipTrainingArguments(TrainingArguments, kw_only=True):
@@ -112,13 +116,39 @@ class ClipTrainingArguments(TrainingArguments, kw_only=True):
 
 @partial(record, error_handler=distributed.FirstError())
 def train_and_publish(args: TrainingArguments, training: Training) -> None:
-    """Train to the end of the schedule, save model and history, and delete the checkpoint."""
-    recipe, task, validate = args.recipe, training.task.to(device()), training.validate
-    _check(recipe, training)
+    """Write model and history: those of a former run on the same data, or else new ones."""
+    training.task.to(device())
+    _check(args.recipe, training)
     identity = args.stamp()
     if code_loading.allowed:
         identity["own_code"] = msgspec.json.encode(code_loading.allowed, order="sorted").decode()
-    checkpoints = CheckpointFolder(args.state, identity, args.inputs())
+    content = data_digest(args, training.samples, training.classes) if training.samples else ""
+    if content:
+        identity["data_digest"] = content
+    checkpoints = CheckpointFolder(args.state, identity, args.inputs(), content)
+    former = FormerOutputs([args.out, args.history])
+    version = former.find(content) if content else None
+    if version is None:
+        _train(args, training, identity, checkpoints)
+    if distributed.rank() == 0:
+        if version:
+            shutil.rmtree(args.history.parent / TENSORBOARD, ignore_errors=True)
+            former.restore(version)
+            log.info("the videos and labels are those of %s, which is reused", version)
+        elif content:
+            former.record(content)
+        checkpoints.clear()
+    distributed.leave()
+
+
+def _train(
+    args: TrainingArguments,
+    training: Training,
+    identity: Mapping[str, str],
+    checkpoints: CheckpointFolder,
+) -> None:
+    """Train to the end of the schedule, and save model and history."""
+    recipe, task, validate = args.recipe, training.task, training.validate
     run = _new_run(task, recipe, training.num_videos, _fit(training, recipe))
     # Config key compute.tensorboard.
     has_tensorboard = os.environ.get("PIPELINE_TENSORBOARD") == "1"
@@ -154,8 +184,6 @@ def train_and_publish(args: TrainingArguments, training: Training) -> None:
         if distributed.rank() == 0:
             _publish(run, args, training, identity)
             _record_speed(run, args, training.clips)
-            checkpoints.clear()
-    distributed.leave()
 
 
 def train_on_clips(
@@ -170,7 +198,13 @@ def train_on_clips(
 ) -> None:
     """Train on clips of the videos `train`, validate on `held`, and save the model."""
     clips, recipe = args.clips, args.recipe
+
+    def sample(video_id: str) -> Sample:
+        # Pseudo-labels, which vary within a video, are hashed with their file.
+        return Sample(video_id, label(video_id, 0, 0) if label else None)
+
     defaults = {
+        "samples": Samples([*map(sample, train)], [*map(sample, held)]),
         "batches": clip_sources.training_batches(
             source, train, clips, label, recipe, args.seed, draw
         ),

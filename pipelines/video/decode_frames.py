@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from functools import partial
 
+from pipelines.io.atomic import file_digest
 from pipelines.io.command import run
 from pipelines.io.errors import UnreadableVideoError, check_still_there
 from pipelines.settings.clips import FramesConfig
@@ -18,6 +19,10 @@ class DecodeFrames(VideoArguments):
     codec: FrameCodec = "jpeg"
     # Start and end in seconds. Of a video that reaches this end, only that part is stored.
     excerpt: tuple[float, float] | None = None
+
+    def stamp(self) -> dict[str, str]:
+        """Make the table of skipped videos, which outlasts temporary frames, follow the videos."""
+        return super().stamp() | {"videos_digest": file_digest(self.videos)}
 
 
 def main(args: DecodeFrames) -> None:

@@ -2,12 +2,16 @@
 
 from pipelines.io.command import run
 from pipelines.io.parquet import schema_of
+from pipelines.video.decoded_content import stamp_of_videos
 from pipelines.video.frame_store import FrameStore, IndexedVideo
 from pipelines.video.shards import IndexArguments, index_shards
 
 
 class IndexFrames(IndexArguments):
     """Arguments of the command that indexes a dataset's frame shards."""
+
+    def stamp(self) -> dict[str, str]:
+        return super().stamp() | stamp_of_videos(self.skipped_tables)
 
 
 def main(args: IndexFrames) -> None:

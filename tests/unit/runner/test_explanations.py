@@ -128,7 +128,7 @@ def repeated(make_plan):
             stages[address].version = version
         stages.last, stages.planned = {"finetune mine": "a" * 12}, {"finetune mine": "b" * 12}
         Path(f"{'a' * 12}.tsv").write_text(f"s\th:m:s\n{seconds}\t-\n")
-        job = SimpleNamespace(rule=SimpleNamespace(name="finetune"), output=["model.pt"])
+        job = SimpleNamespace(rule=SimpleNamespace(name="finetune", output={}), output=["model.pt"])
         job.wildcards, job.benchmark = {"stage": "b" * 12}, f"{'b' * 12}.tsv"
         return describe_repeated_work(stages, [job])
 

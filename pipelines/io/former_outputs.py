@@ -1,0 +1,132 @@
+"""Former outputs of a job, kept as hard links in results/former/ before Snakemake deletes them.
+
+A job records a digest of what it has read. If it is started again and gets the digest of a former
+version, it restores that version instead of computing it ("early cutoff" in build systems).
+"""
+
+import filecmp
+import os
+import shutil
+import time
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from pipelines.io.atomic import atomic_path, write_text
+
+RESULTS = Path("results")
+FORMER = RESULTS / "former"
+# A version's folder is named by the time at which its job finished.
+VERSION_FORMAT, VERSION_PATTERN = "%Y-%m-%d_%H%M%S", "????-??-??_??????"
+# Files of a version beside the outputs.
+DIGEST, LOG, BENCHMARK = ".digest", ".log", ".benchmark"
+
+
+def digest_path(output: Path) -> Path:
+    """Return the file with the digest of the inputs from which a job's first output was made."""
+    return output.with_name(f".{output.name}{DIGEST}")
+
+
+class FormerOutputs:
+    """The former versions of one job's outputs. A command that is run by hand may have none."""
+
+    def __init__(self, outputs: Iterable[str | Path]) -> None:
+        self._outputs = [Path(output) for output in outputs]
+        self._first = self._outputs[0]
+
+    @property
+    def _base(self) -> Path:
+        return Path(os.path.commonpath([output.parent for output in self._outputs]))
+
+    @property
+    def _folder(self) -> Path:
+        return FORMER / self._first.relative_to(RESULTS).with_suffix("")
+
+    def versions(self) -> list[Path]:
+        if not self._first.is_relative_to(RESULTS):
+            return []
+        return sorted(self._folder.glob(VERSION_PATTERN))
+
+    def record(self, digest: str) -> None:
+        """Record from what the present outputs were made."""
+        if self._first.is_relative_to(RESULTS):
+            write_text(digest_path(self._first), digest)
+
+    def keep(self, reports: Mapping[str, Path], is_network: bool) -> None:
+        """Keep the present outputs as a version, with `reports` such as the job's `LOG`.
+
+        A network comes with its whole folder, which has curves and intermediate checkpoints. On a
+        file system without hard links, networks are copied, and shards are not kept.
+        """
+        finished = time.localtime(self._first.stat().st_mtime)
+        version = self._folder / time.strftime(VERSION_FORMAT, finished)
+        files = self._base.rglob("[!.]*") if is_network else self._outputs
+        for file in filter(Path.is_file, files):
+            kept = version / file.relative_to(self._base)
+            if _link(file, kept):
+                continue
+            if not is_network:
+                remove_version(version)
+                return
+            _copy(file, kept)
+        copied = dict(reports)
+        if all(output.is_file() for output in self._outputs):
+            copied[DIGEST] = digest_path(self._first)  # Last, since it marks a whole version.
+        for name, file in copied.items():
+            with suppress(FileNotFoundError):
+                shutil.copyfile(file, version / name)
+
+    def find(self, digest: str) -> Path | None:
+        """Return the latest whole version that was made from inputs with this digest."""
+        for version in reversed(self.versions()):
+            files = [DIGEST, *(output.relative_to(self._base) for output in self._outputs)]
+            is_whole = all((version / file).is_file() for file in files)
+            if is_whole and (version / DIGEST).read_text("utf-8") == digest:
+                return version
+        return None
+
+    def restore(self, version: Path) -> None:
+        for file in filter(Path.is_file, version.rglob("[!.]*")):
+            output = self._base / file.relative_to(version)
+            if not _link(file, output):
+                _copy(file, output)
+        self.record((version / DIGEST).read_text("utf-8"))
+
+    def prevent_reuse(self) -> None:
+        for version in self.versions():
+            (version / DIGEST).unlink(missing_ok=True)
+
+    def remove_duplicates(self) -> None:
+        """Remove the versions that equal the present outputs."""
+        for version in self.versions():
+            pairs = [(output, version / output.relative_to(self._base)) for output in self._outputs]
+            with suppress(OSError):  # The job has deleted its outputs, and not finished.
+                if all(filecmp.cmp(*pair) for pair in pairs):
+                    remove_version(version)
+
+
+def original_stem(version: Path) -> Path:
+    """Return the path, without its suffix, of the first output of a version's job."""
+    return RESULTS / version.parent.relative_to(FORMER)
+
+
+def remove_version(version: Path) -> None:
+    shutil.rmtree(version, ignore_errors=True)
+    with suppress(OSError):  # It stops at the first folder that is not empty.
+        os.removedirs(version.parent)
+
+
+def _link(source: Path, target: Path) -> bool:
+    """Make a hard link, and return whether the file system allows it."""
+    try:
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.unlink(missing_ok=True)
+        target.hardlink_to(source)
+    except OSError:
+        return False
+    return True
+
+
+def _copy(source: Path, target: Path) -> None:
+    with atomic_path(target) as partial:
+        shutil.copyfile(source, partial)

@@ -1,0 +1,47 @@
+"""The content of the videos behind a frame index, as `probe_videos` has recorded it.
+
+The index's stamp has a digest of it, so the index changes whenever a video does.
+"""
+
+import json
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from pipelines.io.atomic import digest_of
+from pipelines.io.errors import ContractError
+from pipelines.io.parquet import read_stamp
+from pipelines.video.probed_files import read_probed
+
+KEY = "videos_digest"
+
+
+def stamp_of_videos(skipped_tables: Iterable[Path]) -> dict[str, str]:
+    """Return the entry for an index's stamp, given its shards' tables of skipped videos."""
+    return {KEY: _digest(_read_contents(skipped_tables))}
+
+
+def read_video_contents(index: Path) -> dict[str, str]:
+    """Return a text that identifies each video's content, by id; {} if that is unknown."""
+    contents = _read_contents(_input_tables(index))
+    recorded = read_stamp(index).get(KEY)  # Legacy (0.11): an index has none.
+    if recorded and recorded != _digest(contents):
+        return {}  # The videos were probed again, but not yet decoded.
+    return contents
+
+
+def _read_contents(skipped_tables: Iterable[Path]) -> dict[str, str]:
+    try:
+        probed = [table for skipped in skipped_tables for table in _input_tables(skipped)]
+        videos = [video for table in probed for video in read_probed(table)]
+    except (FileNotFoundError, ContractError):  # For example, only the shards were copied here.
+        return {}
+    return {video.video_id: f"{video.checksum} {video.fps} {video.num_frames}" for video in videos}
+
+
+def _input_tables(artifact: Path) -> list[Path]:
+    names = json.loads(read_stamp(artifact).get("inputs", "[]"))
+    return [Path(name) for name in names if name.endswith(".parquet")]
+
+
+def _digest(contents: Mapping[str, str]) -> str:
+    return digest_of(json.dumps(contents, sort_keys=True).encode())

@@ -1,0 +1,155 @@
+"""A pending update of a table of clips: its groups and roles, and the messages about them."""
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from pipelines.annotations.annotation_table import (
+    ROLE,
+    AnnotationTable,
+    Rows,
+)
+from pipelines.data.own import split_record
+from pipelines.data.own.class_folders import (
+    recordings_of,
+)
+from pipelines.data.own.copied_clips import (
+    Copies,
+    draw_with_copies,
+    labelled_copies,
+)
+from pipelines.data.own.scene_groups import (
+    describe_groups,
+    infer_groups,
+    named_group,
+    scene_of,
+)
+from pipelines.io.errors import DatasetError, listed
+from pipelines.settings.datasets import CsvOptions
+
+
+@dataclass
+class Draft:
+    """A pending update of an annotation table."""
+
+    messages: list[str]  # status messages and warnings for the user
+    columns: Sequence[str] = ()
+    rows: Rows | None = None  # updated rows by clip path; None if the table is unchanged
+    record: split_record.SplitRecord | None = None  # None for a user-written table
+    # Interim split record, written before the table. Otherwise a crash could leave a table without
+    # a record, which would count as user-written, and the labels of missing clips would be lost.
+    record_before: split_record.SplitRecord | None = None
+
+
+def assign_groups(rows: Rows, to: Iterable[str], options: CsvOptions) -> None:
+    recordings = recordings_of(rows, options)
+    for key in to:
+        group = named_group(rows, key) or recordings.get(key)
+        rows[key]["group"] = group or rows[key].get("group", "")
+
+
+def extend_scenes(rows: Rows, clips: Collection[str], options: CsvOptions) -> Copies:
+    """Infer the groups of new clips if the table has inferred groups; return identical clips."""
+    copies = labelled_copies(Path(options.root), rows, clips)
+    if any(scene_of(row.get("group")) for row in rows.values()):
+        infer_groups(Path(options.root), rows, clips, copies)
+    return copies
+
+
+def assign_all_roles(
+    rows: Rows, options: CsvOptions, location: str, remedy: str, hint: str = ""
+) -> list[str]:
+    """Assign roles to all clips, or raise a DatasetError if training or testing is impossible."""
+    assign_groups(rows, rows, options)
+    classes = defaultdict(set)
+    for path, row in rows.items():
+        if row["label"]:
+            classes[row["label"]].add(row.get("group") or path)
+    if len(classes) < 2:
+        detail = f"of one class, {min(classes)}" if classes else "without a class"
+        raise DatasetError(
+            f"expected clips of two classes or more in {location}, found {len(rows)} {detail}. "
+            f"{remedy}"
+        )
+    if max(map(len, classes.values())) == 1 and not any(row.get(ROLE) for row in rows.values()):
+        hint = hint or (
+            "; if the clips in a subfolder come from different recordings, add `recording: "
+            "'[^/]+$'` next to the dataset's `root`"
+        )
+        if not any(row.get("group") for row in rows.values()):
+            hint = ""
+        raise DatasetError(
+            f"cannot create a test set: expected a class in {location} with at least two clips "
+            f"from different recordings, found none. Add clips{hint}"
+        )
+    copies = labelled_copies(Path(options.root), rows, rows)
+    if not options.recording:
+        infer_groups(Path(options.root), rows, rows, copies)
+    return draw_with_copies(rows, rows, [], options, copies)
+
+
+def describe_missing(table: AnnotationTable, excused: Collection[str] = ()) -> str:
+    absent = [row for row in table.rows if not row.is_there and row.clip not in excused]
+    lost = dict.fromkeys(f"{row.clip}{row.hint}" for row in absent)
+    return f"{table.path} lists missing files: {listed([*lost])}" if lost else ""
+
+
+def describe_counts(rows: Rows) -> str:
+    labelled = {key: row for key, row in rows.items() if row["label"]}
+    return f"{len(labelled)} clips by class: {count_by_class(labelled)}"
+
+
+def describe_splits(
+    path: Path, rows: Rows, splits: Sequence[str], is_own: bool = True
+) -> list[str]:
+    labelled = {key: row for key, row in rows.items() if row["label"]}
+    recordings = {row["group"] for row in labelled.values()} - {""}
+    messages = [describe_counts(rows)]
+    endings = Counter(Path(key).suffix or "without extension" for key in rows)
+    if len(endings) > 1:
+        counts = [f"{count} {ending}" for ending, count in endings.most_common()]
+        messages.append(f"File types: {listed(counts)}")
+    if len(labelled) < len(rows):
+        messages.append(
+            f"{len(rows) - len(labelled)} more clips have no class and are used as unlabelled data"
+        )
+    if any(row.get(ROLE) for row in rows.values()):
+        messages.append("The training and test sets follow the folder names")
+    elif len(splits) > 1:
+        messages.append(
+            f"Cross-validation: each clip is tested in one of {splits[0]} to {splits[-1]}"
+        )
+    else:
+        messages.append(f"Part of each class is held out as the test set of {splits[0]}")
+    new = "without splits, which later runs assign" if len(splits) > 1 else "with their splits"
+    later = f"add new rows {new}, or delete the split columns to regenerate them"
+    if not is_own:
+        later = "you may edit it; later runs only add new clips"
+    messages.append(f"The split is saved in {path}: {later}")
+    if inferred := describe_groups([row["group"] for row in labelled.values()]):
+        messages.append(inferred)
+    elif recordings:
+        messages.append(f"The clips form {len(recordings)} groups, each on one side of a split")
+    else:
+        messages.append(
+            "If several clips come from one recording, put them in one folder, "
+            "<class>/<recording>/. Otherwise the test score is too optimistic"
+        )
+    return [*messages, *describe_untested(rows, splits, rows)]
+
+
+def describe_untested(rows: Rows, splits: Sequence[str], among: Rows) -> list[str]:
+    """Return a warning about classes that are in no test set, checking only those in `among`."""
+    tested = {row["label"] for row in rows.values() for s in splits if row.get(s) == "test"}
+    counts = Counter(row["label"] for row in rows.values())
+    untested = sorted({row["label"] for row in among.values()} - tested - {""})
+    if not untested:
+        return []
+    named = listed([f"{label} ({counts[label]})" for label in untested])
+    return [f"Classes with too few clips or recordings to test, used for training only: {named}"]
+
+
+def count_by_class(rows: Rows) -> str:
+    counts = Counter(row["label"] or "without labels" for row in rows.values())
+    return listed([f"{label} {count}" for label, count in counts.most_common()])

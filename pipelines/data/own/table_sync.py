@@ -1,0 +1,362 @@
+"""Synchronisation of a generated annotation table with its folder.
+
+Users may edit a generated table. A hidden record next to it lets later runs distinguish new clips
+from deleted rows, and restore the rows of clips that were temporarily missing.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+
+import msgspec
+
+from pipelines.annotations.annotation_table import (
+    COLUMNS,
+    ROLE,
+    AnnotationTable,
+    Rows,
+    class_key,
+    is_generated,
+    is_there,
+    joined_names,
+    read_annotations,
+    record_path,
+)
+from pipelines.annotations.event_files import is_event_file
+from pipelines.data.listing import nameable_files
+from pipelines.data.own import split_record
+from pipelines.data.own.class_folders import (
+    check_is_not_above,
+    clips_in_folders,
+    why_no_clips,
+)
+from pipelines.data.own.class_shortcuts import ClassKeys
+from pipelines.data.own.copied_clips import (
+    draw_with_copies,
+    follow_originals,
+)
+from pipelines.data.own.csv_adapter import named_splits
+from pipelines.data.own.recording_summary import annotations_beside_clips
+from pipelines.data.own.scene_groups import (
+    forget_inferred,
+)
+from pipelines.data.own.table_draft import (
+    Draft,
+    assign_all_roles,
+    assign_groups,
+    count_by_class,
+    describe_counts,
+    describe_missing,
+    describe_splits,
+    describe_untested,
+    extend_scenes,
+)
+from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
+from pipelines.io.errors import DatasetError, listed, typo_warnings
+from pipelines.io.system import command_line
+from pipelines.settings.datasets import CsvOptions
+from pipelines.studies.annotation_files import USUAL_TABLE
+
+
+class TableSync:
+    """Synchronisation of a generated annotation table with its split record and the clips on disk.
+
+    Attributes:
+        table: The current rows; empty if there is no table.
+        columns: The current columns.
+        folder: The clips found in the folder.
+        record: The rows as generated, including those of missing clips.
+        rows: The updated rows.
+        new: The updated rows that are not yet in the table.
+        gone: Clips in the table whose files have disappeared.
+        lost: Rows whose files never existed; they are left unchanged.
+    """
+
+    def __init__(
+        self, root: Path, path: Path, table: AnnotationTable | None, options: CsvOptions
+    ) -> None:
+        self.root, self.path, self.options = root, path, options
+        self.record, self.files = split_record.read_record(root, path), nameable_files(root)[0]
+        level = self.record.class_folder if table else None
+        self.folder = clips_in_folders(root, self.files, options, level)
+        self.table: Rows = table.by_clip() if table else {}
+        self.columns = [*table.columns] if table else [*COLUMNS]
+        self.remarks = [*self.folder.remarks, *(joined_names(table.classes) if table else [])]
+        is_first = not table and not self.record.rows
+        self.hints = _other_tables(root, path, options) if is_first else []
+        self.hints += annotations_beside_clips(root, options, path) if is_first else []
+        if is_first and self.folder.class_folder == 1 and not options.class_folder:
+            self.remarks += check_is_not_above(root, self.folder.rows)
+        self._repair_record()
+        clips, recorded = self.folder.rows, self.record.rows
+        absent = {key for key in self.table if key not in clips and not is_there(root / key)}
+        self.gone = absent & recorded.keys()
+        self.lost = {key: self.table[key] for key in self.table if key in absent - self.gone}
+        if table and self.lost:
+            self.remarks.append(f"Skipped: {describe_missing(table, self.gone)}")
+        kept = {key: row for key, row in self.table.items() if key not in absent}
+        arrived = {key: row for key, row in clips.items() if key not in self.table | recorded}
+        groups = {row.get("group") for row in kept.values()} - {""}
+        self.new = arrived | self._returned_clips(groups)
+        self.rows = kept | self.new
+        self._apply_folders()
+        # Remember missing clips, in case they return.
+        self.record.add(self.table, self.gone, gone="yes")
+
+    def _repair_record(self) -> None:
+        """Repair the split record after the annotation table was deleted or a run was killed."""
+        record, clips = self.record, self.folder.rows
+        if not self.table and not all(row[split_record.GONE] for row in record.rows.values()):
+            # Keep manual labels: folder names can't restore them.
+            typed = [key for key in record.rows if key not in clips or not clips[key]["label"]]
+            rows = {key: record.rows[key] for key in typed if record.rows[key]["label"]}
+            record.rows.clear()
+            record.add(rows, rows, gone="yes")
+            if rows:
+                self.remarks.append(
+                    f"{self.path} was deleted. Manual labels restored: {len(rows)}. To discard "
+                    f"them too, delete it again together with {record_path(self.path)}"
+                )
+        elif not record.rows:
+            record.add(self.table, self.table)
+
+    def _returned_clips(self, recordings: Collection[str | None]) -> Rows:
+        """Restore the rows of clips whose files reappeared, to be split again with their group."""
+        returned = {
+            key: row
+            for key, row in self.record.rows.items()
+            if row[split_record.GONE] and key not in self.table and is_there(self.root / key)
+        }
+        for row in returned.values():
+            row |= dict.fromkeys(self.record.splits, "") if row["group"] in recordings else {}
+        return returned
+
+    def _apply_folders(self) -> None:
+        """Update roles, recordings and classes from the clips' folders."""
+        rows, clips, new = self.rows, self.folder.rows, self.new
+        names = defaultdict(list)
+        for key in (rows.keys() & clips.keys()) - new.keys():
+            names[clips[key]["label"]].append(rows[key]["label"])
+        old_labels = (rows[key]["label"] for key in rows.keys() - new.keys())
+        usual = {class_key(label): label for label in old_labels}
+        for key in rows.keys() & clips.keys():
+            row, clip = rows[key], clips[key]
+            row[ROLE] = clip[ROLE]
+            if not self.record.rows.get(key, {}).get("group"):
+                # While all clips are in one recording folder, they have no group. Once there is a
+                # second folder, they get their folder's name, unless the user has entered a group.
+                row["group"] = row.get("group") or clip["group"]
+            table_labels = names[clip["label"]]
+            is_first = key in new and key not in self.record.rows
+            if is_first and clip["label"] and len(table_labels) > 1 and len(set(table_labels)) == 1:
+                # The user renamed this folder's class in the table, so new clips get the new name.
+                row["label"] = table_labels[0]
+            if key in new:
+                row["label"] = usual.get(class_key(row["label"]), row["label"])
+
+    @property
+    def own_splits(self) -> list[str]:
+        """Names of the split columns that the user added to the generated table."""
+        named = named_splits(self.columns, self.options)
+        return [name for name in named if name in self.columns and name not in self.record.splits]
+
+    @property
+    def splits(self) -> list[str]:
+        """Names of the generated split columns, or of the user's if there are none."""
+        return [name for name in self.record.splits if name in self.columns] or self.own_splits
+
+    def draft(self) -> Draft:
+        """Return the table with new clips added and missing ones removed.
+
+        All splits are regenerated if their columns were deleted, or if `recording` or
+        `class_folder` has changed.
+        """
+        record, level = self.record, self.folder.class_folder
+        drawn_by = record.recording, record.class_folder or level
+        has_new_rules = bool(self.table) and drawn_by != (self.options.recording, level)
+        if has_new_rules:
+            self._apply_new_settings()
+        draft = self._extend() if self.splits and not has_new_rules else self._regenerate()
+        counts = Counter(row["label"] for row in self.rows.values())
+        typos = typo_warnings(counts, ClassKeys(self.path).are_different)
+        draft.messages += [*typos, *self.remarks, *self.hints]
+        if draft.rows is not None:
+            draft.rows |= self.lost
+        return draft
+
+    def _apply_new_settings(self) -> None:
+        """Infer recordings and unedited labels from the folders again, with the new settings."""
+        drawn, recorded = {*self.record.splits}, self.record.rows
+        are_drawn = {*named_splits(self.columns, self.options)} <= drawn <= {*self.columns}
+        cells = product(self.table.keys() & recorded.keys(), drawn)
+        edits = (self.table[key][name] != recorded[key][name] for key, name in cells)
+        if self.splits and (not are_drawn or any(edits)):
+            raise DatasetError(
+                f"`recording` or `class_folder` has changed since {self.path} was generated, but "
+                "its splits have been edited. Delete its split columns to regenerate them, or "
+                "restore the setting"
+            )
+        previous = msgspec.structs.replace(self.options, class_folder=self.record.class_folder)
+        previous_clips = clips_in_folders(self.root, self.files, previous).rows
+        for key, row in self.rows.items():
+            clip = self.folder.rows.get(key, {"label": row["label"], "group": ""})
+            row["group"] = clip["group"]
+            if row["label"] == previous_clips.get(key, clip)["label"]:
+                row["label"] = clip["label"]
+
+    def _regenerate(self) -> Draft:
+        rows, former, options = self.rows, self.record, self.options
+        for row in (*rows.values(), *former.rows.values()):
+            row |= dict.fromkeys(former.splits, "")
+        if not rows:
+            raise DatasetError(why_no_clips(self.root, self.files, self.folder))
+        forget_inferred(rows)
+        forget_inferred(former.rows)
+        folder = command_line([self.root])
+        remedy = (
+            f"Put them in one folder per class, or label them or their events: motion label "
+            f"{folder}. To train on unlabelled videos, pass their folder with --unlabelled, or add "
+            "`labels: none` next to its `root`"
+        )
+        splits = assign_all_roles(rows, options, f"{self.root}", ". ".join([remedy, *self.hints]))
+        record = split_record.SplitRecord(
+            splits, former.rows, options.recording, self.folder.class_folder
+        )
+        record.add(rows, rows)
+        kept = [name for name in self.columns if name not in former.splits]
+        columns = [*dict.fromkeys([*kept, "group", *splits])]
+        messages = describe_splits(self.path, rows, splits, is_own=False)
+        return Draft(messages, columns, rows, record, replace(record, rows={}))
+
+    def _extend(self) -> Draft:
+        rows, recorded, new = self.rows, self.record.rows, self.new
+        changed = [
+            key
+            for key, row in rows.items()
+            if key in new or row["label"] != recorded.get(key, {}).get("label")
+        ]
+        if not changed and not self.gone:
+            return Draft(self._renamed())
+        unassigned = [
+            key
+            for key in changed
+            if not {"train", "test"} & {rows[key].get(name) for name in self.splits}
+            and (key in new or not recorded.get(key, {}).get("label"))
+        ]
+        unassigned += filter(self._is_never_tested, changed)
+        messages = [*self._renamed(), *self._assign_roles(unassigned)]
+        before = replace(self.record, rows={**recorded})
+        self.record.add(rows, changed)
+        columns = [*dict.fromkeys([*self.columns, "group", *self.splits, *self.own_splits])]
+        messages = [
+            describe_counts(rows),
+            *self._changes(),
+            *describe_untested(rows, self.splits, new),
+            *messages,
+        ]
+        return Draft(messages, columns, rows, self.record, before)
+
+    def _is_never_tested(self, key: str) -> bool:
+        """Return whether the generated splits never test a clip, as with a misspelt label."""
+        versions = self.rows[key], self.record.rows.get(key, {})
+        roles = {row.get(name) for row in versions for name in self.splits}
+        return len(self.splits) > 1 and self.splits != self.own_splits and roles == {"train"}
+
+    def _assign_roles(self, unassigned: Collection[str]) -> list[str]:
+        """Assign new clips to train or test; user-defined splits use the group's set, or train."""
+        rows, user_splits = self.rows, self.own_splits
+        assign_groups(rows, unassigned, self.options)
+        copies = extend_scenes(rows, unassigned, self.options)
+        if self.splits != user_splits:
+            draw_with_copies(rows, unassigned, self.splits, self.options, copies)
+        follow_originals(rows, unassigned, user_splits, copies)
+        joined = False
+        for name in user_splits:
+            group_roles = {r["group"]: r[name] for r in rows.values() if r["group"] and r.get(name)}
+            for row in (rows[key] for key in unassigned):
+                if not row.get(name):
+                    role = group_roles.get(row["group"], "train")
+                    row[name] = role if row["label"] else "unlabelled"
+                    joined = joined or bool(row["label"])
+        if not joined:
+            return []
+        return [
+            f"New clips are training clips in {', '.join(user_splits)}, unless their recording is "
+            f"in the test set: see {self.path}"
+        ]
+
+    def _changes(self) -> list[str]:
+        path, num_folds = self.path, split_record.num_folds_of(self.rows)
+        messages = [f"New in {path}: {count_by_class(self.new)}"] if self.new else []
+        if self.gone:
+            messages.append(
+                f"Removed missing clips from {path}: {listed(sorted(self.gone))}. Their labels "
+                "are restored if the files return"
+            )
+        if self.new and 1 < len(self.splits) < num_folds:
+            messages.append(
+                f"There are now enough clips for {num_folds} splits, which gives larger training "
+                f"sets: delete the split columns of {path} to regenerate them"
+            )
+        return messages
+
+    def _renamed(self) -> list[str]:
+        """Report labels that are still in use although their folder is gone or renamed."""
+        num_left = Counter(row["label"] for row in self.rows.values())
+        folders = {name for key in self.rows for name in key.split("/")[:-1]}
+        labels = {key: self.table[key]["label"] for key in self.gone}
+        classes = {label for key, label in labels.items() if label in key.split("/")[:-1]}
+        abandoned = sorted(name for name in classes - folders if num_left[name])
+        old_classes = {row["label"] for row in self.table.values()}
+        new_class_of = {
+            Path(key).name: Path(key).parent.name
+            for key in self.new
+            if Path(key).parent.name not in old_classes
+        }
+        for key, label in labels.items():
+            if label in abandoned and (renamed := new_class_of.get(Path(key).name)):
+                raise DatasetError(
+                    f"folder {label} seems to have been renamed to {renamed}, but {self.path} "
+                    f"still labels other clips as {label}. Replace {label} with {renamed} in "
+                    "column label. If they are different classes, delete the rows for folder "
+                    f"{label}"
+                )
+        return [
+            f"Folder {name} is gone, but {num_left[name]} clips elsewhere still have this label. "
+            f"If you renamed the class, rename it in {self.path} too"
+            for name in abandoned
+        ]
+
+
+def _other_tables(root: Path, path: Path, options: CsvOptions) -> list[str]:
+    """Suggest other annotation tables of the clips in `root` if the configured one is missing."""
+    folders_to_search = {path.parent, root, Path(options.annotations).expanduser().parent}
+    files = sorted(file for location in folders_to_search for file in location.glob("[!.]*"))
+    tables = [str(file) for file in files if _names_clips(root, file)]
+    if not tables:
+        workbooks = [str(file) for file in files if file.suffix.lower() in WORKBOOK_ENDINGS]
+        advice = "if it contains your labels, save it as 'CSV UTF-8'"
+        return [f"{listed(workbooks)} is not read; {advice}"] if workbooks else []
+    if options.annotations != USUAL_TABLE:
+        raise DatasetError(
+            f"annotations: {path} does not exist, but {listed(tables)} lists clips of {root}. "
+            "Correct the name, or move that file away to generate a new table"
+        )
+    return [f"{listed(tables)} is not read; to use its labels, set `annotations: {tables[0]}`"]
+
+
+def _names_clips(root: Path, file: Path) -> bool:
+    """Return whether a file is a user-written table of clips below `root`.
+
+    Event tables, such as the output of `motion find`, do not count.
+    """
+    is_table = file.suffix.lower() in TABLE_ENDINGS and not is_generated(file)
+    if not is_table or is_event_file(file):
+        return False
+    with suppress(DatasetError):
+        clips = (Path(row.clip) for row in read_annotations(root, file).rows if row.is_there)
+        return any(not clip.is_absolute() and ".." not in clip.parts for clip in clips)
+    return False

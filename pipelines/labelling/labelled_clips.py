@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pipelines.annotations.annotation_table import COLUMNS, is_generated, read_annotations
 from pipelines.data.listing import nameable_files
 from pipelines.data.own.csv_adapter import annotated_recordings, table_path
-from pipelines.data.own.manual_labels import set_label
+from pipelines.data.own.manual_labels import prepare_table, set_label
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.split_record import SplitRecord, write_record
 from pipelines.features.motion_volume import read_motion
@@ -50,6 +50,7 @@ class ClipFolder:
         pool = {path_from(root, f"{unlabelled}/{path}"): f"{unlabelled}/{path}" for path in more}
         if not files and not pool:
             raise ConfigError(f"{root}: expected videos, found none")
+        prepare_table(root, self.table, [unlabelled] if unlabelled else [])
         self._keep_table(files)
         self._groups = {
             clip: row.get("group") or clip

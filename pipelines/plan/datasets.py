@@ -188,7 +188,9 @@ class Datasets:
         if entry["adapter"] == "csv" and self.is_main_process:
             self.check(dataset)
             copy = PLANNED_TABLES / f"{dataset}.csv" if self.is_dry else None
-            remarks = update_annotations(dataset, entry, copy)
+            entries = self._settings.datasets.values()
+            pools = [Path(other["root"]) for other in entries if other["adapter"] == "folder"]
+            remarks = update_annotations(dataset, entry, copy, pools)
             summary = RESULTS / f"{dataset}_recordings.csv"
             options = catalog.options_of(dataset, entry)[1]
             if isinstance(options, CsvOptions) and annotated(options).recordings:

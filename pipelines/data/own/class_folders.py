@@ -22,6 +22,7 @@ from pipelines.annotations.annotation_table import (
     roles_of,
 )
 from pipelines.data.listing import one_per_id
+from pipelines.data.manifest import video_id_of
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, listed
 from pipelines.settings.datasets import CsvOptions
@@ -56,15 +57,25 @@ class FolderClips(NamedTuple):
     rows: Rows  # annotation table rows by clip path, without split columns
     remarks: list[str]  # messages about skipped clips and ambiguities
     class_folder: int  # depth of the class folder; 1 is the outermost
+    conflicts: Rows  # the rows of clips that are skipped, since they are in two classes
 
 
 def clips_in_folders(
-    root: Path, files: Iterable[str], options: CsvOptions, previous_level: int | None = None
+    root: Path,
+    files: Iterable[str],
+    options: CsvOptions,
+    previous_level: int | None = None,
+    in_table: Collection[str] = (),
 ) -> FolderClips:
-    """Build table rows for a folder's clips. `previous_level` is the last run's class depth."""
+    """Build table rows for a folder's clips. `previous_level` is the last run's class depth.
+
+    Of files that differ only in their extension, one that is `in_table` is preferred.
+    """
     files = [*files]
+    owners = {video_id_of(path): path for path in files if path in in_table}
+    twins = {path for path in files if path not in in_table and video_id_of(path) in owners}
     copies = backups(root, files, min_folders=1)
-    paths, same_id = one_per_id(path for path in files if path not in copies)
+    paths, same_id = one_per_id(path for path in files if path not in copies and path not in twins)
     folders = {path: path.split("/")[:-1] for path in paths.values()}
     tops = {names[0] for names in folders.values() if names}
     parts = _partitions(tops)
@@ -85,30 +96,35 @@ def clips_in_folders(
         for path, row in rows.items():
             row["group"] = recordings.get(path, "")
     remarks += [*joined_names(spellings), *(twin.detail for twin in same_id[:1])]
+    if twin := min(twins, default=""):
+        owner = owners[video_id_of(twin)]
+        remarks.append(f"{twin} differs from {owner} in its extension only and is left out")
     if copies:
         where = listed(sorted({*copies.values()}), 3)
         remarks.append(f"Skipped {len(copies)} duplicates of other clips, in {where}")
+    all_rows = {**rows}
     remarks += _resolve_duplicates(root, rows)
+    conflicts = {path: row for path, row in all_rows.items() if path not in rows}
     with os.scandir(root) as entries:
         visible = {entry.name for entry in entries if is_shown(entry) and entry.is_dir()}
     empty = visible - tops - {folder.partition("/")[0] for folder in copies.values()}
     if empty:
         remarks.append(f"No clips in folder {listed(sorted(empty))}")
-    return FolderClips(rows, remarks, level)
+    return FolderClips(rows, remarks, level, conflicts)
 
 
 def _resolve_duplicates(root: Path, rows: Rows) -> list[str]:
     """Group duplicate clips, drop those with conflicting labels, and return messages."""
     conflicts = []
-    for first, second in pairs_of_copies(
-        root, [path for path, row in rows.items() if row["label"]]
-    ):
+    copies = pairs_of_copies(root, [path for path, row in rows.items() if row["label"]])
+    for first, second in copies:
         if rows[first]["label"] != rows[second]["label"]:
             conflicts.append((first, second))
         elif not rows[first]["group"] and not rows[second]["group"]:
             # Prevent leakage between the training and test sets.
             rows[first]["group"] = rows[second]["group"] = first
-    for path in {path for pair in conflicts for path in pair}:
+    originals = {first for first, _ in conflicts}
+    for path in {path for pair in copies if pair[0] in originals for path in pair}:
         del rows[path]
     if not conflicts:
         return []

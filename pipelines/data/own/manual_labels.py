@@ -1,5 +1,6 @@
 """Merging of manually entered clip labels into the annotation table."""
 
+import logging
 import os
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -17,12 +18,15 @@ from pipelines.annotations.annotation_table import (
     read_annotations,
 )
 from pipelines.data.own.csv_adapter import table_path
+from pipelines.data.own.follow_clips import follow_clips, register_clip
 from pipelines.data.own.split_record import read_record, write_record
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import Form, write_csv_rows
 from pipelines.io.errors import DatasetError, likely_typo, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
+
+log = logging.getLogger(__name__)
 
 
 def add_labels(
@@ -48,6 +52,7 @@ def add_labels(
 
 
 def _add_labels(labels: Path, root: Path, path: Path, may_look_alike: bool) -> list[str]:
+    _warn(follow_clips(root, path))
     table = read_annotations(root, path)
     rows = table.by_clip()
     classes = {row["label"] for row in rows.values()} - {""}
@@ -56,6 +61,7 @@ def _add_labels(labels: Path, root: Path, path: Path, may_look_alike: bool) -> l
         again = f"{path} already has all these labels. Were newer ones saved to another file?"
         return [again, *messages]
     _write_labels(root, table, typed)
+    follow_clips(root, path)  # records the content of newly listed clips
     counts = Counter(typed.values()).most_common()
     new = [
         f"{count:6} {name}" + ("" if name in classes else ", a new class") for name, count in counts
@@ -65,7 +71,22 @@ def _add_labels(labels: Path, root: Path, path: Path, may_look_alike: bool) -> l
 
 def set_label(root: Path, path: Path, clip: str, label: str) -> None:
     """Set one clip's label in the annotation table; "" removes it."""
-    update_file(path, lambda: _write_labels(root, read_annotations(root, path), {clip: label}))
+
+    def update() -> None:
+        _warn(register_clip(root, path, clip))
+        _write_labels(root, read_annotations(root, path), {clip: label})
+
+    update_file(path, update)
+
+
+def prepare_table(root: Path, path: Path, pools: Sequence[Path]) -> None:
+    """Bring the rows to their clips' current names, before labels are shown or entered."""
+    _warn(update_file(path, lambda: follow_clips(root, path, pools)))
+
+
+def _warn(messages: Iterable[str]) -> None:
+    for message in messages:
+        log.warning(message)
 
 
 def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) -> None:

@@ -1,11 +1,12 @@
 """Create or update the annotation table of a user's clips, with random splits.
 
-`table_sync` updates a generated table. A table without a split record is user-written, and only
-missing splits are added to it.
+`follow_clips` moves the rows of renamed clips, and then `table_sync` updates a generated table. A
+table without a split record is user-written, and only missing splits are added to it.
 """
 
+import logging
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,6 @@ from pipelines.annotations.annotation_table import (
     Rows,
     is_generated,
     joined_names,
-    read_annotations,
     record_path,
 )
 from pipelines.data.catalog import explain_permission_error, options_of
@@ -30,6 +30,7 @@ from pipelines.data.own.copied_clips import (
     draw_with_copies,
 )
 from pipelines.data.own.csv_adapter import named_splits, table_path
+from pipelines.data.own.follow_clips import FollowedTable, follow_clips
 from pipelines.data.own.recording_summary import remarks_on
 from pipelines.data.own.scene_groups import (
     forget_inferred,
@@ -40,6 +41,7 @@ from pipelines.data.own.table_draft import (
     assign_groups,
     describe_missing,
     describe_splits,
+    describe_ungrouped,
     extend_scenes,
 )
 from pipelines.data.own.table_sync import TableSync
@@ -49,12 +51,16 @@ from pipelines.io.errors import ConfigError, DatasetError, PipelineError
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
 
+log = logging.getLogger(__name__)
 
-def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None = None) -> list[str]:
+
+def update_annotations(
+    name: str, stanza: Mapping[str, Any], copy: Path | None = None, pools: Sequence[Path] = ()
+) -> list[str]:
     """Update the annotation table of a csv dataset and return messages for the user.
 
     Other datasets are ignored. For a dry run, pass `copy`: a changed table is written there, and
-    nothing else is modified.
+    nothing else is modified. `pools` are the project's folders of unlabelled clips.
     """
     _, options = options_of(name, stanza)
     if not isinstance(options, CsvOptions):
@@ -62,21 +68,14 @@ def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None =
     root = Path(options.root)
     path = table_path(root, options)
 
+    on_clips: list[str] = []
+
     def update() -> list[str]:
-        table = read_annotations(root, path) if path.exists() else None
-        if table and not is_generated(path):
-            draft = _add_splits(table, options)
-        else:
-            draft = TableSync(root, path, table, options).draft()
+        followed = FollowedTable(root, path, pools)
         if not copy:
-            _write(path, table, draft)
-        elif draft.rows is None:
-            copy.unlink(missing_ok=True)
-        else:
-            # The copy is in another folder, so use paths relative to the root.
-            rows = [row | {"video": path_cell(clip)} for clip, row in draft.rows.items()]
-            write_csv_rows(copy, draft.columns, rows)
-        return draft.messages
+            followed.write()
+        on_clips.extend(followed.messages)
+        return [*on_clips, *_update_splits(followed, path, options, copy)]
 
     with explain_permission_error(name):
         try:
@@ -84,6 +83,8 @@ def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None =
                 return messages
             return update() if copy else update_file(path, update)
         except (ConfigError, DatasetError) as error:
+            for message in on_clips:  # The next run would not repeat them.
+                log.warning(message)
             # Prefix the configuration file, which the error may tell the user to edit.
             settings = Path(f"{name}.yaml")
             location = f"{settings}, " if settings.exists() else ""
@@ -94,6 +95,33 @@ def update_annotations(name: str, stanza: Mapping[str, Any], copy: Path | None =
                 f"add `annotations: {Path.cwd() / name}.csv` to datasets.{name} in {name}.yaml, "
                 f"next to `root: {root}`"
             ) from error
+
+
+def _update_splits(
+    followed: FollowedTable, path: Path, options: CsvOptions, copy: Path | None
+) -> list[str]:
+    root, table = Path(options.root), followed.table
+    if table and not is_generated(path):
+        draft = _add_splits(table, options)
+    else:
+        draft = TableSync(root, path, table, followed.record, options).draft()
+    rows = draft.rows or (table.by_clip() if table else {})
+    if not copy:
+        _write(path, table, draft)
+        if draft.rows is not None:
+            follow_clips(root, path)  # records the content of new clips
+    elif draft.rows is not None:
+        _write_copy(copy, draft.columns, draft.rows)
+    elif table and followed.has_changes:
+        _write_copy(copy, table.columns, rows)
+    else:
+        copy.unlink(missing_ok=True)
+    return [*draft.messages, *describe_ungrouped(path, rows)]
+
+
+def _write_copy(copy: Path, columns: Sequence[str], rows: Rows) -> None:
+    # The copy is in another folder, so use paths relative to the root.
+    write_csv_rows(copy, columns, [row | {"video": path_cell(clip)} for clip, row in rows.items()])
 
 
 def _write(path: Path, table: AnnotationTable | None, draft: Draft) -> None:

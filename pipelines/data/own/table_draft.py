@@ -22,6 +22,7 @@ from pipelines.data.own.copied_clips import (
 from pipelines.data.own.scene_groups import (
     describe_groups,
     infer_groups,
+    lack_groups,
     named_group,
     scene_of,
 )
@@ -148,6 +149,20 @@ def describe_untested(rows: Rows, splits: Sequence[str], among: Rows) -> list[st
         return []
     named = listed([f"{label} ({counts[label]})" for label in untested])
     return [f"Classes with too few clips or recordings to test, used for training only: {named}"]
+
+
+def describe_ungrouped(path: Path, rows: Rows) -> list[str]:
+    """Return a warning about labelled clips without a group, if at least half have a named one."""
+    groups = {clip: named_group(rows, clip) for clip, row in rows.items() if row["label"]}
+    ungrouped = [clip for clip, group in groups.items() if not group]
+    named = [None if scene_of(group) else group for group in groups.values()]
+    if not ungrouped or lack_groups(named):
+        return []
+    return [
+        f"Clips without a group: {listed(ungrouped, 5)}. If they share a recording with others, "
+        f"the accuracy is too optimistic: enter their groups in {path}, and delete its split "
+        "columns"
+    ]
 
 
 def count_by_class(rows: Rows) -> str:

@@ -5,7 +5,7 @@ from deleted rows, and restore the rows of clips that were temporarily missing.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from itertools import product
@@ -71,18 +71,23 @@ class TableSync:
         record: The rows as generated, including those of missing clips.
         rows: The updated rows.
         new: The updated rows that are not yet in the table.
-        gone: Clips in the table whose files have disappeared.
+        gone: Clips in the table whose files have disappeared, or are now in two classes.
         lost: Rows whose files never existed; they are left unchanged.
     """
 
     def __init__(
-        self, root: Path, path: Path, table: AnnotationTable | None, options: CsvOptions
+        self,
+        root: Path,
+        path: Path,
+        table: AnnotationTable | None,
+        record: split_record.SplitRecord,
+        options: CsvOptions,
     ) -> None:
         self.root, self.path, self.options = root, path, options
-        self.record, self.files = split_record.read_record(root, path), nameable_files(root)[0]
+        self.record, self.files = record, nameable_files(root)[0]
         level = self.record.class_folder if table else None
-        self.folder = clips_in_folders(root, self.files, options, level)
         self.table: Rows = table.by_clip() if table else {}
+        self.folder = clips_in_folders(root, self.files, options, level, self.table | record.rows)
         self.columns = [*table.columns] if table else [*COLUMNS]
         self.remarks = [*self.folder.remarks, *(joined_names(table.classes) if table else [])]
         is_first = not table and not self.record.rows
@@ -90,11 +95,14 @@ class TableSync:
         self.hints += annotations_beside_clips(root, options, path) if is_first else []
         if is_first and self.folder.class_folder == 1 and not options.class_folder:
             self.remarks += check_is_not_above(root, self.folder.rows)
-        self._repair_record()
+        self._repair_record(has_table=bool(table))
         clips, recorded = self.folder.rows, self.record.rows
         absent = {key for key in self.table if key not in clips and not is_there(root / key)}
-        self.gone = absent & recorded.keys()
-        self.lost = {key: self.table[key] for key in self.table if key in absent - self.gone}
+        self.gone = (absent & recorded.keys()) | (self.table.keys() & self.folder.conflicts.keys())
+        absent |= self.gone
+        self.lost = {
+            key: self.table[key] for key in self.table if key in absent and key not in self.gone
+        }
         if table and self.lost:
             self.remarks.append(f"Skipped: {describe_missing(table, self.gone)}")
         kept = {key: row for key, row in self.table.items() if key not in absent}
@@ -106,10 +114,12 @@ class TableSync:
         # Remember missing clips, in case they return.
         self.record.add(self.table, self.gone, gone="yes")
 
-    def _repair_record(self) -> None:
+    def _repair_record(self, has_table: bool) -> None:
         """Repair the split record after the annotation table was deleted or a run was killed."""
         record, clips = self.record, self.folder.rows
-        if not self.table and not all(row[split_record.GONE] for row in record.rows.values()):
+        are_gone = [row[split_record.GONE] for row in record.rows.values()]
+        is_drive_away = all(are_gone) or (has_table and any(are_gone))
+        if not self.table and not is_drive_away:
             # Keep manual labels: folder names can't restore them.
             typed = [key for key in record.rows if key not in clips or not clips[key]["label"]]
             rows = {key: record.rows[key] for key in typed if record.rows[key]["label"]}
@@ -128,7 +138,8 @@ class TableSync:
         returned = {
             key: row
             for key, row in self.record.rows.items()
-            if row[split_record.GONE] and key not in self.table and is_there(self.root / key)
+            if row[split_record.GONE] and key not in self.table and key not in self.folder.conflicts
+            if key in self.folder.rows or is_there(self.root / key)
         }
         for row in returned.values():
             row |= dict.fromkeys(self.record.splits, "") if row["group"] in recordings else {}
@@ -171,15 +182,20 @@ class TableSync:
     def draft(self) -> Draft:
         """Return the table with new clips added and missing ones removed.
 
-        All splits are regenerated if their columns were deleted, or if `recording` or
-        `class_folder` has changed.
+        All splits are regenerated if their columns were deleted, if `recording` or
+        `class_folder` has changed, or if too few of their clips are left.
         """
+        self._restore_splits()
         record, level = self.record, self.folder.class_folder
         drawn_by = record.recording, record.class_folder or level
         has_new_rules = bool(self.table) and drawn_by != (self.options.recording, level)
         if has_new_rules:
             self._apply_new_settings()
-        draft = self._extend() if self.splits and not has_new_rules else self._regenerate()
+        if has_new_rules or not self.splits or self._has_lost_its_folds():
+            draft = self._regenerate()
+        else:
+            draft = self._extend()
+            self._drop_empty_splits(draft)
         counts = Counter(row["label"] for row in self.rows.values())
         typos = typo_warnings(counts, ClassKeys(self.path).are_different)
         draft.messages += [*typos, *self.remarks, *self.hints]
@@ -187,9 +203,59 @@ class TableSync:
             draft.rows |= self.lost
         return draft
 
+    def _is_empty(self, split: str, clips: Iterable[str]) -> bool:
+        """Return whether a split tests none of the clips, and not because its cells were edited."""
+        return not any(
+            rows.get(key, {}).get(split) == "test"
+            for key in clips
+            for rows in (self.rows, self.record.rows)
+        )
+
+    def _has_lost_its_folds(self) -> bool:
+        """Return whether the remaining clips can be split, but not by their former folds."""
+        if self.splits == self.own_splits or any(row.get(ROLE) for row in self.rows.values()):
+            return False
+        num_left = sum(not self._is_empty(name, self.rows) for name in self.splits)
+        # Splits that the settings name can't be dropped.
+        num_needed = len(self.splits) if self.options.splits else min(2, len(self.splits))
+        classes = {row["label"] for row in self.rows.values()} - {""}
+        can_be_split = len(classes) > 1 and split_record.num_folds_of(self.rows) > 1
+        return num_left < num_needed and can_be_split
+
+    def _drop_empty_splits(self, draft: Draft) -> None:
+        """Remove generated splits whose test clips are all gone. The other folds stay."""
+        empty = [name for name in self.splits if self._is_empty(name, self.rows)]
+        are_named = self.options.splits or self.splits == self.own_splits
+        if empty and not are_named and len(self.splits) - len(empty) > 1:
+            draft.columns = [name for name in draft.columns or self.columns if name not in empty]
+            draft.rows = self.rows
+            draft.messages.append(
+                f"Removed from {self.path} for lack of test clips: {listed(empty)}"
+            )
+
+    def _restore_splits(self) -> None:
+        """Bring back the splits that were dropped, if their test clips have returned."""
+        drawn, kept = self.record.splits, self.rows.keys() - self.new.keys()
+        if self.splits == self.own_splits:
+            return
+        for name in (name for name in drawn if name not in self.columns):
+            if self._is_empty(name, kept) and not self._is_empty(name, self.new):
+                later = [
+                    self.columns.index(s) for s in drawn[drawn.index(name) :] if s in self.columns
+                ]
+                self.columns.insert(min(later, default=len(self.columns)), name)
+                for row in (*self.rows.values(), *self.record.rows.values()):
+                    roles = {"train", "unlabelled"} & {*map(row.get, drawn)}
+                    row[name] = row.get(name) or min(roles, default="")
+
     def _apply_new_settings(self) -> None:
         """Infer recordings and unedited labels from the folders again, with the new settings."""
-        drawn, recorded = {*self.record.splits}, self.record.rows
+        recorded = self.record.rows
+        drawn = {
+            name
+            for name in self.record.splits
+            if name in self.columns or not self._is_empty(name, self.rows)
+        }
         are_drawn = {*named_splits(self.columns, self.options)} <= drawn <= {*self.columns}
         cells = product(self.table.keys() & recorded.keys(), drawn)
         edits = (self.table[key][name] != recorded[key][name] for key, name in cells)
@@ -291,9 +357,9 @@ class TableSync:
     def _changes(self) -> list[str]:
         path, num_folds = self.path, split_record.num_folds_of(self.rows)
         messages = [f"New in {path}: {count_by_class(self.new)}"] if self.new else []
-        if self.gone:
+        if missing := self.gone - self.folder.conflicts.keys():
             messages.append(
-                f"Removed missing clips from {path}: {listed(sorted(self.gone))}. Their labels "
+                f"Removed missing clips from {path}: {listed(sorted(missing))}. Their labels "
                 "are restored if the files return"
             )
         if self.new and 1 < len(self.splits) < num_folds:

@@ -82,7 +82,7 @@ def test_a_table_is_found_under_its_stored_name(tmp_path, apfs):
 
     update_annotations("mine", stanza(tmp_path))
 
-    assert [path.name for path in tmp_path.glob("*.*")] == ["Annotations.CSV"]
+    assert [path.name for path in tmp_path.glob("[!.]*.*")] == ["Annotations.CSV"]
     assert [clip for clip, _, _ in roles_by_clip(tmp_path)] == sorted(map(nfd, CLIPS))
 
 

@@ -530,6 +530,7 @@ def elsewhere(clips, tmp_path_factory):
 @pytest.mark.parametrize("are_two_classes", [False, True])
 def test_a_renamed_class_that_other_clips_still_have_stops_the_run(clips, are_two_classes):
     (clips / "hug").rename(clips / "embrace")
+    add(clips, *(f"embrace/{n}.mp4" for n in range(10)))  # With new content, it is only a guess.
     table = clips / "annotations.csv"
 
     with pytest.raises(DatasetError, match=r"hug .* embrace"):

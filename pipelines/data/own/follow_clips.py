@@ -1,0 +1,379 @@
+"""Keep each row of an annotation table with its clip, when files are renamed or replaced.
+
+This step comes before any other update of a table, which can then identify clips by their paths.
+"""
+
+import os
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import msgspec
+
+from pipelines.annotations.annotation_table import (
+    ROLE,
+    Rows,
+    class_key,
+    is_generated,
+    read_annotations,
+)
+from pipelines.data.listing import nameable_files
+from pipelines.data.manifest import video_id_of
+from pipelines.data.own import known_clips, moved_rows
+from pipelines.data.own.class_folders import clips_in_folders
+from pipelines.data.own.known_clips import (
+    ClipIndex,
+    Content,
+    Implied,
+    KnownClip,
+    KnownClips,
+    Pending,
+)
+from pipelines.data.own.moved_rows import Move
+from pipelines.data.own.scene_groups import named_group
+from pipelines.data.own.split_record import GONE, SplitRecord, read_record, write_record
+from pipelines.io.atomic import check_unedited, digest_of, write_bytes
+from pipelines.io.csv_rows import composed, csv_bytes
+from pipelines.io.errors import ConfigError, listed
+from pipelines.settings.datasets import CsvOptions
+from pipelines.video.video_files import path_cell, path_from
+
+MAX_LISTED_ENTRIES = 50
+
+
+def follow_clips(root: Path, path: Path, pools: Sequence[Path] = ()) -> list[str]:
+    """Update a table and its hidden files, and return messages. Call it within `update_file`."""
+    followed = FollowedTable(root, path, pools)
+    followed.write()
+    return followed.messages
+
+
+def register_clip(root: Path, path: Path, clip: str) -> list[str]:
+    """Like `follow_clips`, but fast, for one clip that is about to get a label."""
+    index = known_clips.read_index(root, path)
+    content = known_clips.read_contents(root, [clip], index).get(clip)
+    if clip in index.clips and known_clips.is_unchanged(index.clips[clip], content):
+        return []
+    messages = []
+    if clip in index.clips or index.pending:
+        messages = follow_clips(root, path)
+        index = known_clips.read_index(root, path)
+    if content and content.digest and clip not in index.clips:
+        index.clips[clip] = KnownClip(content)
+        index.unlisted = _read_unlisted(root, index.clips, index)
+        known_clips.write_index(root, path, index)
+    return messages
+
+
+def _read_unlisted(root: Path, clips: KnownClips, index: ClipIndex) -> dict[str, Content]:
+    """Hash the videos that may take over a clip's name, so that they aren't taken for it."""
+    outside_classes = {path for path, clip in clips.items() if not clip.implied.label}
+    return known_clips.read_contents(
+        root, known_clips.list_neighbours(root, outside_classes), index
+    )
+
+
+class FollowedTable:
+    """An annotation table and its split record, with each row under its clip's current path.
+
+    `pools` are folders of unlabelled clips, in which manually labelled ones are sought too.
+
+    Attributes:
+        table: None if there is none.
+        record: Empty for a user-written table.
+        has_changes: Whether they differ from their files.
+    """
+
+    def __init__(self, root: Path, path: Path, pools: Sequence[Path] = ()) -> None:
+        self._root, self._path, self._is_generated = root, path, is_generated(path)
+        self.table = self._stored_table = read_annotations(root, path) if path.exists() else None
+        self.record = read_record(root, path) if self._is_generated else SplitRecord()
+        self.messages: list[str] = []
+        self.has_changes = False
+        self._index = known_clips.read_index(root, path)
+        self._known = self._index.clips if self.table or self.record.rows else {}
+        pending = self._index.pending
+        if pending and pending.table_digest == (self.table.form.digest if self.table else ""):
+            self._known, self.record, self.has_changes = pending.clips, pending.record, True
+        self._is_writable = os.access(path.parent, os.W_OK)
+        if self._known or self._is_writable:
+            self._follow(pools)
+
+    def write(self) -> None:
+        """Write the table, its record and the index of its clips, as far as they have changed."""
+        root, path, table = self._root, self._path, self.table
+        if self.has_changes:
+            content, digest = b"", table.form.digest if table else ""
+            check_unedited(path, digest)
+            if table and table != self._stored_table:
+                content = csv_bytes(table.columns, [row.values for row in table.rows], table.form)
+                digest = digest_of(content)
+            self._index.pending = Pending(digest, self._known, self.record)
+            known_clips.write_index(root, path, self._index)
+            if content:
+                write_bytes(path, content)
+                self.table = read_annotations(root, path)
+            if self._is_generated:
+                write_record(path, self.record, table.columns if table else ())
+        index = ClipIndex(self._known, _read_unlisted(root, self._known, self._index))
+        if self._is_writable and index != self._index:
+            known_clips.write_index(root, path, index)
+
+    def _follow(self, pools: Sequence[Path]) -> None:
+        self._rows = self.table.by_clip() if self.table else {}
+        self._respell_known()
+        paths = dict.fromkeys([*self._known, *self._rows, *self.record.rows])
+        self._implied = self._read_folders(paths) if self._is_generated else {}
+        self._contents = known_clips.read_contents(self._root, paths | self._implied, self._index)
+        # Legacy (0.11): a clip without a digest can still be followed to another extension.
+        missing = [path for path in self.record.rows if path not in self._contents]
+        known = {
+            path: KnownClip() for path in missing if not self.record.rows[path][GONE]
+        } | self._known
+        self._search_elsewhere(known, pools)
+        matches = known_clips.match_clips(known, self._contents, self._index.unlisted)
+        new_paths = self._new_paths(known, matches)
+        rows_before, record_before = self._rows, self.record.rows
+        self._move_rows(known, {old: new for old, new in new_paths.items() if old != new})
+        self._known = {new_paths[path]: clip for path, clip in known.items()}
+        self._update_rows({new: old for old, new in matches.items()})
+        self._describe_absent(known, new_paths)
+        if renamed := [f"{old} -> {new}" for old, new in matches.items() if old != new]:
+            self.messages.insert(0, f"Renamed clips keep their rows: {listed(renamed, 3)}")
+        if self._rows != rows_before:
+            self._update_table()
+        self.has_changes |= self.table != self._stored_table or self.record.rows != record_before
+        self._remember()
+
+    def _respell_known(self) -> None:
+        """Spell paths as the table's reader does, which ignores case and Unicode normalisation."""
+        paths = self._rows.keys() | self.record.rows.keys()
+        spellings = {composed(path).casefold(): path for path in paths - self._known.keys()}
+        self._known = {
+            path if path in paths else spellings.get(composed(path).casefold(), path): clip
+            for path, clip in self._known.items()
+        }
+
+    def _read_folders(self, listed_paths: Collection[str]) -> dict[str, Implied]:
+        """Return what each path implies, by the settings with which the table was generated."""
+        root, level = self._root, self.record.class_folder
+        files, options = nameable_files(root)[0], CsvOptions(root=str(root))
+        try:
+            with_pattern = msgspec.structs.replace(options, recording=self.record.recording)
+            folder = clips_in_folders(root, files, with_pattern, level, listed_paths)
+        except ConfigError:  # The former pattern matches none of the new names.
+            folder = clips_in_folders(root, files, options, level, listed_paths)
+        rows = folder.rows | folder.conflicts
+        return {
+            path: Implied(row["label"], named_group(rows, path), row[ROLE])
+            for path, row in rows.items()
+        }
+
+    def _search_elsewhere(self, known: KnownClips, pools: Sequence[Path]) -> None:
+        """Add the contents of other files that may be missing clips with a manual label."""
+        root, rows = self._root, self._included_rows()
+        sought = {
+            path: clip
+            for path, clip in known.items()
+            if not clip.implied.label and rows.get(path, {}).get("label")
+            if not known_clips.is_unchanged(clip, self._contents.get(path))
+        }
+        if not sought:
+            return
+        outside = (path for path in sought if path.startswith("../") or Path(path).is_absolute())
+        folders = {*pools, *((root / path).parent for path in outside)}
+        files = set()
+        for folder in filter(Path.is_dir, folders if self._is_generated else {root, *folders}):
+            with suppress(PermissionError):
+                files |= {path_from(root, f"{folder}/{path}") for path in nameable_files(folder)[0]}
+        likely = known_clips.likely_matches(root, sorted(files - self._contents.keys()), sought)
+        self._contents |= known_clips.read_contents(root, likely, self._index)
+
+    def _new_paths(self, known: KnownClips, matches: Mapping[str, str]) -> dict[str, str]:
+        """Return the path for each known clip's row. A missing clip gives way to another video."""
+        taken = {*known, *self._contents, *self._rows, *self.record.rows}
+        new_paths = {path: matches.get(path, path) for path in known}
+        for path in (known.keys() - matches.keys()) & self._contents.keys():
+            new_paths[path] = known_clips.placeholder_path(path, taken)
+        return new_paths
+
+    def _move_rows(self, known: KnownClips, renames: Mapping[str, str]) -> None:
+        self.record.rows = _renamed_rows(self.record.rows, renames)
+        self._row_renames: Mapping[str, str] = {}
+        if self._has_user_moved_rows(known, renames):
+            self.messages.append(
+                f"{self._path} was edited too, so its rows are taken to be for the new names"
+            )
+            self._rows = _renamed_rows(self._rows, {})
+            return
+        rows = _renamed_rows(self._rows, renames)
+        # What the user has already entered under a new name prevails.
+        for path in {*renames.values()} & (self._rows.keys() - renames.keys()):
+            rows[path] |= {name: text for name, text in self._rows[path].items() if text}
+        self._rows, self._row_renames = rows, renames
+
+    def _has_user_moved_rows(self, known: KnownClips, renames: Mapping[str, str]) -> bool:
+        """Return whether most rows of names that passed to other clips were updated already."""
+        num_updated = num_unedited = 0
+        for old, new in renames.items():
+            if new not in known or not self.table:
+                continue
+            row = self._rows.get(new, {})
+            fits_clip, is_unedited = (_agree(row, known[path].cells) for path in (old, new))
+            if is_unedited:
+                num_unedited += not fits_clip
+            elif fits_clip or not self._is_generated:
+                num_updated += 1
+        return num_updated > num_unedited
+
+    def _included_rows(self) -> Rows:
+        """Return the rows of all clips that are not excluded, also of missing ones."""
+        recorded = self.record.rows.items()
+        return {path: row for path, row in recorded if row[GONE] or not self.table} | self._rows
+
+    def _update_rows(self, former_paths: Mapping[str, str]) -> None:
+        """Adapt labels, groups and folds to the clips' new folders and contents."""
+        rows, moves, changed = self._included_rows(), {}, set()
+        classes = {class_key(name): name for name in {row["label"] for row in rows.values()}}
+        for path, former in former_paths.items():
+            clip, implied = self._known[path], self._implied.get(path, Implied())
+            if not self._is_generated:
+                moves[path] = moved_rows.move_between_classes(former, path, classes)
+            elif path != former and clip.content.digest:
+                moves[path] = Move(clip.implied, implied)
+            else:
+                moves[path] = Move(implied, implied)
+            if not known_clips.is_unchanged(clip, self._contents[path]):
+                changed.add(path)
+        if changed or any(before != after for before, after in moves.values()):
+            self.messages += moved_rows.relabel(rows, moves)
+            self._update_groups_and_folds(moves, changed)
+        concerned = ((path, path, self._implied.get(path, Implied())) for path in changed)
+        if entries := self._list_entries(concerned):
+            self.messages.append(
+                f"The content of these clips has changed. They keep their manual entries; if one "
+                f"is now another video, correct it in {self._path}: {entries}"
+            )
+        self._extend_to_copies(moves)
+
+    def _update_groups_and_folds(self, moves: Mapping[str, Move], changed: Collection[str]) -> None:
+        rows, splits = self._included_rows(), self.table.splits if self.table else []
+        present = {path: row for path, row in self._rows.items() if path in self._contents}
+        regrouped = moved_rows.regroup(rows, moves)
+        regrouped += moved_rows.infer_again(self._root, present, changed)
+        if not self.table:
+            return
+        drawn = [name for name in splits if name in self.record.splits or not self._is_generated]
+        moved_rows.apply_roles(rows, moves, splits)
+        has_role_folders = any(move.after.role for move in moves.values())
+        if has_role_folders != any(move.before.role for move in moves.values()):
+            # `table_sync` generates them again.
+            columns = [name for name in self.table.columns if name not in drawn]
+            self.table = replace(self.table, columns=columns)
+        elif not has_role_folders:
+            relabelled = {path for path, (old, new) in moves.items() if old.label != new.label}
+            relabelled &= self.record.rows.keys()  # The user may have chosen the other folds.
+            redrawn = moved_rows.redraw_folds(self._root, present, {*regrouped}, relabelled, drawn)
+            for path in self.record.rows.keys() & redrawn:
+                self.record.rows[path] |= {name: rows[path][name] for name in drawn}
+            if redrawn:
+                self.messages.append(f"New folds, for a new group or class: {listed(redrawn, 3)}")
+
+    def _extend_to_copies(self, moves: Mapping[str, Move]) -> None:
+        """Give a new copy of a clip, in the same class folder, the manual entries of that clip."""
+        originals = {
+            (self._contents[path].digest, moves[path].after): path
+            for path in sorted(moves, key=self._rows.__contains__)
+            if path in self.record.rows and not self.record.rows[path][GONE]
+        }
+        for path in sorted(self._implied.keys() & self._contents.keys() if self.table else ()):
+            digest, implied = self._contents[path].digest, self._implied[path]
+            original = originals.get((digest, implied)) if digest else None
+            if not original or path in self._rows or path in self.record.rows:
+                continue
+            if entries := moved_rows.manual_entries(self._rows, original, implied):
+                self.messages.append(f"{path} is a copy of {original}: {', '.join(entries)}")
+                for rows in (self._rows, self.record.rows):
+                    if original in rows:
+                        rows[path] = rows[original] | {"video": path_cell(path)}
+
+    def _describe_absent(self, known: KnownClips, new_paths: Mapping[str, str]) -> None:
+        """Name the manual entries of missing clips, if new files may be versions of them."""
+        new_ids = {*map(video_id_of, self._implied.keys() - self._known.keys())}
+        absent = [
+            (old, new, known[old].implied)
+            for old, new in new_paths.items()
+            if new not in self._contents and known[old].content.digest
+            if old != new or video_id_of(old) in new_ids or (new_ids and not known[old].is_absent)
+        ]
+        if entries := self._list_entries(absent):
+            self.messages.append(
+                "These clips are gone or were replaced. Their manual entries pass to no other "
+                f"file, and apply again if they return: {entries}"
+            )
+
+    def _list_entries(self, clips: Iterable[tuple[str, str, Implied]]) -> str:
+        """List the manual entries of clips: (name to show, path of the row, what it implies)."""
+        rows, texts = self._included_rows(), []
+        for name, path, implied in clips:
+            is_listed = path in rows or path in self.record.rows
+            if is_listed and (entries := moved_rows.manual_entries(rows, path, implied)):
+                # Often all clips have a group, so labels and exclusions come first.
+                texts.append((entries[0].startswith("group"), f"{name} ({', '.join(entries)})"))
+        return listed([text for _, text in sorted(texts)], MAX_LISTED_ENTRIES)
+
+    def _update_table(self) -> None:
+        """Put the updated rows into the table, keeping its order and the text of other cells."""
+        assert self.table
+        renames = self._row_renames
+        staying = {row.clip for row in self.table.rows} - renames.keys()
+        moved = [
+            row._replace(clip=renames.get(row.clip, row.clip))
+            for row in self.table.rows
+            if renames.get(row.clip) not in staying
+        ]
+        new = self._rows.keys() - {row.clip for row in moved}
+        moved += [moved[-1]._replace(clip=path, values=self._rows[path]) for path in sorted(new)]
+        cells = replace(self.table, rows=moved).changed(self._rows)
+        rows = [
+            row._replace(values=values, is_there=row.clip in self._contents)
+            for row, values in zip(moved, cells, strict=True)
+        ]
+        self.table = replace(self.table, rows=rows)
+
+    def _remember(self) -> None:
+        columns = {"label", "group", *(self.table.splits if self.table else ())}
+        former, self._known = self._known, {}
+        for path in dict.fromkeys([*former, *self._rows, *self.record.rows]):
+            clip, content = former.get(path, KnownClip()), self._contents.get(path)
+            row = self._rows.get(path, {})
+            cells = {name: text for name, text in row.items() if name in columns}
+            if content and content.digest:
+                self._known[path] = KnownClip(content, self._implied.get(path, Implied()), cells)
+            elif clip.content.digest and (row or path in self.record.rows):
+                self._known[path] = KnownClip(clip.content, clip.implied, cells, not content)
+                if self._is_generated and path not in self.record.rows:
+                    # It was labelled since the last run; its row is not a misspelt one.
+                    self.record.add(self._rows, [path])
+
+
+def _renamed_rows(rows: Rows, renames: Mapping[str, str]) -> Rows:
+    """Return a copy of the rows, under their new paths."""
+    renamed: Rows = {}
+    for path, row in rows.items():
+        if path in renames:
+            renamed[renames[path]] = row | {"video": path_cell(renames[path])}
+        else:
+            renamed.setdefault(path, {**row})
+    for row in renamed.values():
+        if row.get("group") in renames:  # Identical files are grouped by the path of one.
+            row["group"] = renames[row["group"]]
+    return renamed
+
+
+def _agree(row: Mapping[str, str], cells: Mapping[str, str]) -> bool:
+    """Return whether a row has these cells, as far as their columns still exist."""
+    return bool(row) == bool(cells) and all(
+        row.get(name, text) == text for name, text in cells.items()
+    )

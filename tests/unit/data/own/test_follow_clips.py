@@ -1,0 +1,391 @@
+"""A clip's label, exclusion, group and fold belong to its content."""
+
+import os
+import random
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from pipelines.data.own import follow_clips, known_clips, split_record
+from pipelines.data.own.manual_labels import set_label
+from pipelines.data.own.random_splits import update_annotations
+from pipelines.io.csv_rows import write_csv_rows
+from pipelines.io.errors import DatasetError
+from tests.unit.data.own.test_random_splits import add, edit, rows, stanza
+from tests.unit.data.own.test_scene_groups import assert_follow, recordings
+
+ROOT, POOL = Path("clips"), Path("others")
+TABLE = ROOT / "annotations.csv"
+SEEDS = [*map(int, os.environ.get("LEDGER_SEEDS", "0 1 2").split())]
+
+
+@pytest.fixture(autouse=True)
+def in_project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def clips(monkeypatch):
+    """Text files, which need not be decoded."""
+    monkeypatch.setattr("pipelines.video.identical_clips.identical_clips", lambda *_: [])
+    monkeypatch.setattr("pipelines.data.own.scene_groups.describe_scenes", lambda *_: {})
+    add(ROOT, *(f"{label}/{n}.mp4" for label in ("hug", "kick") for n in range(6)))
+    add(POOL, "0.mp4", "1.mp4", "2.mp4")
+
+
+@pytest.fixture
+def edited(clips):
+    """The table's rows by content, with a correction, an exclusion, a group and a pool's label."""
+    update()
+    edit(ROOT, "hug/0.mp4,hug,", "hug/0.mp4,kick,monday")
+    save(row for clip, row in rows(ROOT).items() if clip != "hug/1.mp4")
+    set_label(ROOT, TABLE, "../others/0.mp4", "hug")
+    update()
+    return by_content()
+
+
+def update(copy=None):
+    return "\n".join(update_annotations("mine", stanza(ROOT), copy, [POOL]))
+
+
+def save(table):
+    table = [*table]
+    write_csv_rows(TABLE, [*table[0]], table)
+
+
+def by_content():
+    present = {clip: row for clip, row in rows(ROOT).items() if (ROOT / clip).exists()}
+    return {(ROOT / clip).read_text(): row | {"video": ""} for clip, row in present.items()}
+
+
+def swap(one, other):
+    (ROOT / one).rename("aside")
+    (ROOT / other).rename(ROOT / one)
+    Path("aside").rename(ROOT / other)
+
+
+def fold(row):
+    return [name for name, role in row.items() if role == "test"]
+
+
+@dataclass
+class Entry:
+    """What must be true of a clip."""
+
+    path: str
+    label: str = ""  # manual
+    group: str = ""
+    is_excluded: bool = False
+    is_present: bool = True
+    fold: list | None = None
+
+
+class Ledger:
+    """Edits the files and the table, and notes by content what each edit means."""
+
+    def __init__(self, seed):
+        self.rng, self.numbers = random.Random(seed), iter(range(100, 10**6))
+        paths = sorted(path.relative_to(ROOT).as_posix() for path in ROOT.glob("*/*"))
+        paths += [f"../others/{n}.mp4" for n in range(3)]
+        self.entries = {(ROOT / path).read_text(): Entry(path) for path in paths}
+
+    def pick(self, folder=""):
+        entries = [e for e in self.entries.values() if e.is_present and e.path.startswith(folder)]
+        return self.rng.sample(entries, len(entries))
+
+    def new_path(self, entry):
+        return f"{folder_of(entry)}/{next(self.numbers)}.mp4"
+
+    def move(self, entry, path):
+        os.renames(ROOT / entry.path, ROOT / path)
+        entry.path = path
+
+    def create(self, path):
+        (ROOT / path).write_text(content := f"video {next(self.numbers)}")
+        self.entries[content] = Entry(path)
+
+    def rename(self, entry):
+        self.move(entry, self.new_path(entry))
+
+    def swap(self, entry):
+        other = self.pick(f"{folder_of(entry)}/")[0]
+        if other is not entry:
+            swap(entry.path, other.path)
+            entry.path, other.path = other.path, entry.path
+
+    def insert(self, entry):
+        path = entry.path
+        self.rename(entry)
+        self.create(path)
+
+    def remove_and_shift(self, entry):
+        removed, *others = self.pick(f"{folder_of(entry)}/")
+        # A file that no run has seen would count as a new version of the removed one.
+        others = [other for other in others if other.fold is not None]
+        if len(others) > 4:
+            (ROOT / removed.path).unlink()
+            removed.is_present, free = False, removed.path
+            for other in others:
+                free, path = other.path, free
+                self.move(other, path)
+            self.check()
+
+    def bring_back(self, _):
+        for content, entry in self.entries.items():
+            if not entry.is_present:
+                if (
+                    (ROOT / entry.path).with_suffix(".mp4").exists()
+                    or ".avi" in entry.path
+                    or (ROOT / entry.path).with_suffix(".avi").exists()
+                ):
+                    entry.path = self.new_path(entry)
+                (ROOT / entry.path).write_text(content)
+                entry.is_present = True
+
+    def rename_class(self, entry):
+        old, new = folder_of(entry), f"class{next(self.numbers)}"
+        if old != "../others":
+            (ROOT / old).rename(ROOT / new)
+            for other in self.entries.values():
+                other.path = other.path.replace(f"{old}/", f"{new}/")
+                other.label = new if other.label == old else other.label
+
+    def convert(self, _):
+        self.check()
+        suffix = self.rng.choice([".mp4", ".avi"])
+        for entry in self.pick():
+            self.move(entry, Path(entry.path).with_suffix(suffix).as_posix())
+            content = (ROOT / entry.path).read_text()
+            (ROOT / entry.path).write_text(f"{content}'")
+            self.entries[f"{content}'"] = self.entries.pop(content)
+        messages = self.check()
+        assert all(e.path in messages for e in self.pick() if e.label or e.is_excluded)
+
+    def annotate(self, entry):
+        self.check()
+        table, kind = rows(ROOT), self.rng.choice(["label", "group", "exclusion"])
+        if entry.is_excluded:
+            return
+        if kind == "label" or entry.path not in table:
+            entry.label = min({*map(folder_of, self.pick())} - {"../others", folder_of(entry)})
+            set_label(ROOT, TABLE, entry.path, entry.label)
+            return
+        if kind == "group":
+            table[entry.path]["group"] = entry.group = f"mouse{next(self.numbers)}"
+        elif entry.path[0] != ".":
+            entry.is_excluded = bool(table.pop(entry.path))
+        save(table.values())
+
+    def check(self, _=None):
+        messages, table = update(), rows(ROOT)
+        used = [e for e in self.pick() if not e.is_excluded and (e.label or e.path[0] != ".")]
+        assert {clip: (row["label"], row["group"]) for clip, row in table.items()} == {
+            entry.path: (entry.label or folder_of(entry), entry.group) for entry in used
+        }
+        for entry in used:
+            entry.fold = entry.fold or fold(table[entry.path])
+            assert fold(table[entry.path]) == entry.fold != []
+        return messages
+
+
+def folder_of(entry):
+    return entry.path.rpartition("/")[0]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SEEDS)
+def test_random_edits_agree_with_a_ledger(clips, seed):
+    ledger = Ledger(seed)
+    ledger.check()
+    edits = "rename swap insert remove_and_shift bring_back rename_class convert check"
+    edits += 3 * " annotate"
+    for name in ledger.rng.choices(edits.split(), k=30):
+        getattr(ledger, name)(ledger.pick()[0])
+    ledger.check()
+    before = TABLE.stat().st_mtime_ns
+    update()
+    assert TABLE.stat().st_mtime_ns == before
+
+
+def test_swapped_class_folders_change_only_the_labels_that_they_implied(edited):
+    swap("hug", "kick")
+    update()
+
+    for content, row in edited.items():
+        row["label"] = "kick" if content.startswith("hug") else "hug"
+    assert by_content() == edited
+
+
+def test_another_video_under_the_name_of_an_absent_clip_is_new(edited):
+    names = ["hug/0.mp4", "hug/1.mp4", "../others/0.mp4"]
+    for name in names:
+        (ROOT / name).unlink()
+    update()
+    for name in names:
+        (ROOT / name).write_text(f"another {name}")
+
+    assert "hug/1.mp4 (excluded)" in update()
+    assert [rows(ROOT).get(name, {}).get("label") for name in names] == ["hug", "hug", None]
+
+
+def test_entries_survive_a_run_with_both_the_original_and_its_successor(edited):
+    successors = {"hug/0.mp4": "hug/0.avi", "hug/1.mp4": "hug/copy.mp4"}
+    for old, new in successors.items():
+        shutil.copy(ROOT / old, ROOT / new)
+    update()
+    for old in successors:
+        (ROOT / old).unlink()
+    update()
+
+    assert by_content() == edited
+
+
+def test_a_clip_is_not_used_while_it_is_in_two_classes(edited):
+    shutil.copy(ROOT / "hug/2.mp4", ROOT / "kick/copy.mp4")
+    for _ in range(2):
+        update()
+        assert by_content().keys() == edited.keys() - {"hug/2.mp4"}
+    (ROOT / "kick/copy.mp4").unlink()
+    update()
+    assert by_content() == edited
+
+
+@pytest.mark.parametrize("is_all", [False, True])
+def test_a_split_goes_and_returns_with_its_test_clips(edited, is_all):
+    away = [clip for clip, row in rows(ROOT).items() if is_all or row["split2"] == "test"]
+    header = TABLE.read_text().split()[0]
+    for number, clip in enumerate(away):
+        (ROOT / clip).rename(f"{number}.away")
+    update()
+    assert all("split2" not in row and fold(row) for row in rows(ROOT).values())
+    for number, clip in enumerate(away):
+        Path(f"{number}.away").rename(ROOT / clip)
+    update()
+    assert (by_content(), TABLE.read_text().split()[0]) == (edited, header)
+
+
+def test_clips_that_move_into_recordings_share_their_fold(edited):
+    for path in [*ROOT.glob("*/*")]:
+        os.renames(path, path.parent / f"day{int(path.stem) // 2}" / path.name)
+    update()
+
+    table = by_content()
+    assert table.keys() == edited.keys()
+    assert table["hug/0.mp4"]["group"] == "monday"
+    assert len({(row["group"], *fold(row)) for row in table.values()}) == 5
+    assert "others/0.mp4" in update()  # the only clip without a group
+
+
+def test_clips_that_move_into_train_and_test_get_one_split(edited):
+    for path in [*ROOT.glob("*/*")]:
+        os.renames(path, ROOT / ("test" if path.stem > "3" else "train") / path.relative_to(ROOT))
+    update()
+    swap("train/hug/2.mp4", "test/hug/5.mp4")
+    update()
+
+    assert all(row["label"] == edited[clip]["label"] for clip, row in by_content().items())
+    for clip, row in rows(ROOT).items():
+        assert clip[0] == "." or [*row.values()][3:] == [clip.partition("/")[0]]
+
+
+@pytest.mark.parametrize("is_user_written", [False, True])
+@pytest.mark.parametrize("updates_table", [False, True])
+def test_rows_move_once_when_numbers_shift(clips, is_user_written, updates_table):
+    if is_user_written:
+        save({"video": f"hug/{n}.mp4", "label": "ab"[n % 2], "note": f"n{n}"} for n in range(6))
+    update()
+    before, table = by_content(), rows(ROOT)
+    del before["hug/0.mp4"], table["hug/0.mp4"]
+    for n in range(5):
+        (ROOT / f"hug/{n + 1}.mp4").replace(ROOT / f"hug/{n}.mp4")
+        table[f"hug/{n + 1}.mp4"]["video"] = f"hug/{n}.mp4"
+    if updates_table:
+        save(table.values())
+
+    for _ in range(2):
+        update()
+        assert by_content() == before
+    assert (",n0," in TABLE.read_text()) == (is_user_written and not updates_table)
+
+
+def test_an_unlabelled_clip_that_takes_over_a_name_gets_no_label(edited):
+    (POOL / "1.mp4").replace(POOL / "0.mp4")
+
+    assert "others/0.mp4 (label hug)" in update()
+    assert by_content().keys() == edited.keys() - {"0.mp4"}
+
+
+def test_swapping_class_folders_corrects_a_user_written_table(clips):
+    labels = {f"{name}/{n}.mp4": name for name in ("hug", "kick") for n in range(6)}
+    save({"video": clip, "label": label} for clip, label in labels.items())
+    update()
+    swap("hug", "kick")
+    update()
+
+    assert {clip: row["label"] for clip, row in rows(ROOT).items()} == labels
+
+
+def test_a_dry_run_follows_clips_only_in_its_copy(edited):
+    swap("hug/0.mp4", "hug/1.mp4")
+    files = {path: path.read_bytes() for path in ROOT.glob("*annotations*")}
+    update(Path("copy.csv"))
+    assert files == {path: path.read_bytes() for path in ROOT.glob("*annotations*")}
+    update()
+    assert rows(Path(), "copy.csv") == rows(ROOT)
+
+
+@pytest.mark.parametrize("num_writes", range(4))
+def test_a_killed_run_moves_no_row_twice(edited, monkeypatch, num_writes):
+    swap("hug/0.mp4", "hug/2.mp4")
+    (ROOT / "hug/1.mp4").rename(ROOT / "hug/9.mp4")
+    writes = iter(range(num_writes))
+
+    def write(path, content):
+        if next(writes, None) is None:
+            raise KeyboardInterrupt
+        path.write_bytes(content)
+
+    with monkeypatch.context() as patch:
+        for module in (follow_clips.__name__, known_clips.__name__, "pipelines.io.csv_rows"):
+            patch.setattr(f"{module}.write_bytes", write)
+        with pytest.raises(KeyboardInterrupt):
+            update()
+    update()
+    assert by_content() == edited
+
+
+def test_a_table_without_digests_stays_as_it_is_and_is_followed_from_then_on(edited):
+    index, files = known_clips.index_path(ROOT, TABLE), (TABLE, split_record.record_path(TABLE))
+    index.write_text("{")
+    with pytest.raises(DatasetError, match=index.name):
+        update()
+    index.unlink()
+    before = [path.stat().st_mtime_ns for path in files]
+
+    assert update() == ""
+    assert [path.stat().st_mtime_ns for path in files] == before
+    swap("hug/0.mp4", "hug/1.mp4")
+    update()
+    assert by_content() == edited
+
+
+@pytest.mark.slow
+def test_converted_clips_keep_their_folds_only_if_they_keep_their_scenes():
+    def convert():
+        for clip in scenes:
+            (ROOT / clip).write_bytes((ROOT / clip).read_bytes() + bytes(8))
+        update()
+
+    scenes = recordings()
+    update()
+    before = rows(ROOT)
+    convert()
+    assert rows(ROOT) == before
+
+    one, other = [*scenes][:7:6]
+    swap(one, other)
+    scenes[one], scenes[other] = scenes[other], scenes[one]
+    convert()
+    assert_follow(rows(ROOT), scenes)

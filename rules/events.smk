@@ -125,6 +125,7 @@ rule search_recording:
     input:
         features=computed(events.parts_of),
         maps=computed(events.network_parts),
+        pauses=computed(events.pause_file),
         model="results/{target}_model/config.json",
     output:
         out="results/events/{target}/detected/{stage}.json",

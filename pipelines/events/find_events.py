@@ -31,19 +31,20 @@ from pipelines.features.appearance import ImageEncoder
 from pipelines.features.frame_rates import on_frame_rate
 from pipelines.features.step_features import absent_steps
 from pipelines.features.step_source import StepSource
-from pipelines.features.step_store import StoredSteps
+from pipelines.features.step_store import Digests, StoredSteps
 from pipelines.features.step_supply import StepSupply
 from pipelines.features.track_use import TrackReview, review_tracks
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, listed
 from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible
 from pipelines.io.threads import num_processors, on_a_core
-from pipelines.io.unfinished import Unfinished
+from pipelines.io.unfinished import Unfinished, size_and_time
 from pipelines.tracks.crops import required_tracks
 from pipelines.tracks.recording_times import read_timeline
 from pipelines.tracks.track_files import find_track_files
 from pipelines.tracks.tracks import CropMode
 from pipelines.video.frame_size import on_small_frames
+from pipelines.video.pause_setting import read_pause_setting
 
 # For detection with a clip classifier: the window step, and the minimum probability of an event.
 PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
@@ -84,24 +85,24 @@ class Searcher:
         keypoints, steps = detector.search_settings.keypoints, detector.step_settings
         self.tracks, problems = required_tracks([*map(Path, videos)], crop_mode, keypoints)
         self.skipped = {video: problems[Path(video)] for video in videos if Path(video) in problems}
-        self._sources = {}
+        self.sources = {}
         for video in (video for video in videos if video not in self.skipped):
             with skipping(video, self.skipped):
                 tracks = self.tracks.get(Path(video))
                 source = StepSource.of(Path(video), tracks, crop_mode, steps)
                 _review(detector, source)  # before the slow extraction
-                self._sources[video] = source
+                self.sources[video] = source
         if crop_mode == "whole" and (
             files := sorted({*find_track_files(map(Path, videos)).values()})
         ):
             names = listed([*map(str, files)], 5)
             log.warning(f"Track files not used: {names} (the model was trained without tracks)")
-        if not self._sources:
+        if not self.sources:
             raise none_usable(self.skipped)
 
     def search(self, videos: Sequence[str], is_printing: bool) -> Generator[Searched, None, None]:
         """Yield the usable recordings in order, using all cores; add the others to `skipped`."""
-        sources = {video: self._sources[video] for video in videos if video in self._sources}
+        sources = {video: self.sources[video] for video in videos if video in self.sources}
         cores, is_shown = num_processors(), _shows_progress(is_printing)
         extracted = [*chain(*map(self._detector.sources_of, sources.values()))]
         with StepSupply(extracted, self._encoder, self._results, cores, is_shown) as supply:
@@ -208,11 +209,14 @@ def search_all(
     """Search recordings with an event detector, or with a clip classifier in a sliding window.
 
     An interrupted run is resumed from the `journal` if `search`, which identifies the model and its
-    settings, is unchanged.
+    settings, is unchanged. Recordings whose own inputs have changed are searched again.
     """
-    tracks = searcher.tracks.values() if isinstance(searcher, Searcher) else ()
-    times = [path.stat().st_mtime_ns for path in tracks]
-    saved = journal.begin(videos, search=search, tracks=times) if journal else {}
+    # Legacy (0.11): with `tracks`, its journals of videos without tracks stay valid.
+    saved = (
+        journal.begin(videos, _states(videos, searcher), search=search, tracks=[])
+        if journal
+        else {}
+    )
     finished = {video: results[-1] for video, results in saved.items()}
     pending = [video for video in videos if video not in finished]
     if isinstance(searcher, Searcher):
@@ -231,6 +235,23 @@ def search_all(
         raise none_usable(skipped)
     searched = [finished[video] for video in videos if video in finished]
     return Detections(searched, classes, points, skipped)
+
+
+def _states(videos: Sequence[str], searcher: Searcher | WindowClassifier) -> dict[str, str]:
+    """Identify the inputs of those recordings whose events depend on more than a video file."""
+    sources, states = searcher.sources if isinstance(searcher, Searcher) else {}, {}
+    for video in videos:
+        try:
+            pauses = read_pause_setting(Path(video))
+        except DatasetError as error:  # The search reports it.
+            pauses = str(error)
+        if (source := sources.get(video)) and source.tracks:
+            states[video] = " ".join(
+                [source.address, source.tracks, *Digests.of(source, None), pauses]
+            )
+        elif pauses:
+            states[video] = f"{size_and_time(video)} {pauses}"
+    return states
 
 
 def _in_windows(

@@ -10,7 +10,7 @@ from typing import Self
 
 import msgspec
 
-from pipelines.data.own.recording_tracks import tracks_digest
+from pipelines.data.own.recording_tracks import own_tracks_digest
 from pipelines.features.keypoint_features import MAX_KEYPOINTS
 from pipelines.features.step_settings import StepSettings
 from pipelines.io.atomic import digest_of
@@ -74,7 +74,7 @@ class StepSource(msgspec.Struct, frozen=True):
                     num_parts = min(max(1, round(seconds / PART_SECONDS)), MAX_PARTS)
         if tracks:
             # A track file can cover several videos, which it identifies by name.
-            content += f" {video.stem} {tracks_digest(tracks, video)}"
+            content += f" {video.stem} {own_tracks_digest(tracks, video)}"
             steps = _for_tracks(steps, tracks, video)
         tracks_path = tracks.as_posix() if tracks else ""
         return cls(

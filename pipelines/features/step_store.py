@@ -12,6 +12,7 @@ import hdf5plugin
 import numpy as np
 from numpy.lib.recfunctions import repack_fields
 
+from pipelines.data.own.recording_tracks import BOXES_PREFIX, boxes_digest
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.motion_windows import BLOCK_STEPS
 from pipelines.features.step_features import StepFeatures, field_names
@@ -45,7 +46,7 @@ class StepsLayout:
     features: Annotated[np.void, "subjects, steps"]
     problem: str  # Why the recording cannot be used, as `kind: detail`; otherwise empty.
     video_state: str  # With a problem, the video's file times and SHA-256.
-    tracks_digest: str  # SHA-256 of the track files.
+    tracks_digest: str  # SHA-256 of the track files, or a digest of the recording's fixed boxes.
     weights_digest: str  # Digest of the encoder's weights.
     header_digest: str  # SHA-256 of the video's first and last 4 MiB; missing up to release 0.8.
 
@@ -59,21 +60,26 @@ class Digests(NamedTuple):
 
     @classmethod
     def of(cls, source: StepSource, encoder: ImageEncoder | None) -> "Digests":
-        tracks, weights = hashlib.sha256(), hashlib.sha256()
-        if source.tracks:
-            check_still_there(Path(source.tracks))
-        for path in files_of(Path(source.tracks), Path(source.video)) if source.tracks else ():
-            with path.open("rb") as file:
-                tracks.update(hashlib.file_digest(file, "sha256").digest())
+        weights = hashlib.sha256()
         if source.steps.is_for_network:
             encoder = None
         for _, array in sorted(encoder.weights.items()) if encoder else ():
             weights.update(array.ravel()[:256].tobytes())
         return cls(
-            tracks.hexdigest() if source.tracks else "",
+            hash_tracks(Path(source.tracks), Path(source.video)) if source.tracks else "",
             weights.hexdigest() if encoder else "",
             _hash_header(Path(source.video)),
         )
+
+
+def hash_tracks(tracks: Path, video: Path) -> str:
+    """Hash all of a recording's tracks."""
+    check_still_there(tracks)
+    digest = hashlib.sha256()
+    for path in files_of(tracks, video):
+        with path.open("rb") as file:
+            digest.update(hashlib.file_digest(file, "sha256").digest())
+    return boxes_digest(tracks, video) or digest.hexdigest()
 
 
 def _hash_header(video: Path) -> str:
@@ -124,6 +130,13 @@ def is_stored(path: Path, digests: Digests) -> bool:
     return False
 
 
+def has_other_tracks(path: Path, tracks_digest: str) -> bool:
+    """Return whether a readable part was extracted from other tracks."""
+    with suppress(ContractError), _open(path) as source:
+        return not _has_digests(source, Digests(tracks_digest))
+    return False
+
+
 def problem_of(path: Path) -> str:
     """Return why a part's recording was skipped; "" if it was not, or if there is no such part."""
     with suppress(ContractError), _open(path) as part:
@@ -164,6 +177,9 @@ def _has_digests(source: h5py.File, digests: Digests) -> bool:
     stored = {name: hdf5.read_text(source.attrs.get(name)) for name in Digests._fields}
     if not stored["header_digest"]:  # Legacy (up to 0.8)
         digests = digests._replace(header_digest="")
+    has_boxes = digests.tracks_digest.startswith(BOXES_PREFIX)
+    if has_boxes and not str(stored["tracks_digest"]).startswith(BOXES_PREFIX):
+        digests = digests._replace(tracks_digest="")  # Legacy (0.11): see `legacy_boxes`.
     return all(text in ("", stored[name]) for name, text in digests._asdict().items())
 
 

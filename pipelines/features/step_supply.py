@@ -35,6 +35,7 @@ from safetensors import safe_open
 
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.extract_steps import Extractor, ExtractSteps
+from pipelines.features.legacy_boxes import LegacyBoxes
 from pipelines.features.step_source import StepSource, read_source
 from pipelines.features.step_store import Digests, StoredSteps, is_stored
 from pipelines.io.atomic import write_bytes, write_text
@@ -87,8 +88,10 @@ class StepSupply:
         with ExitStack() as self._exits:
             self._temporary = Path(self._exits.enter_context(TemporaryDirectory()))
             missing: dict[Path, ExtractSteps] = {}
+            legacy = LegacyBoxes(self._results) if self._results else None
             for source in dict.fromkeys(self._sources):
-                self._parts[source] = paths = self._locate(source, missing)
+                stored = legacy.as_stored(source) if legacy else source
+                self._parts[source] = paths = self._locate(stored, missing)
                 if self._results and not paths[0].is_relative_to(self._temporary):
                     _follow_move(paths[0].parent, source, self._results.parent)
             if missing:

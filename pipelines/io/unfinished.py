@@ -5,7 +5,7 @@ import logging
 import os
 from base64 import b64decode
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Generic, Self, TypeVar
@@ -34,6 +34,7 @@ class Unfinished(Generic[Result]):
         self.path = sibling(out, f"{out.name}.unfinished")
         self._kind: type[Result] = kind
         self._num_results = 0
+        self._states: Mapping[str, str] = {}
 
     def __enter__(self) -> Self:
         self._file = open_to_append(self.path)
@@ -57,8 +58,14 @@ class Unfinished(Generic[Result]):
                 "%d results are saved; run the same command again to resume", self._num_results
             )
 
-    def begin(self, videos: Sequence[str], **about: object) -> dict[str, list[Result]]:
-        """Return the saved results by video, unless the settings or the video file changed."""
+    def begin(
+        self, videos: Sequence[str], states: Mapping[str, str] | None = None, /, **about: object
+    ) -> dict[str, list[Result]]:
+        """Return the saved results by video, unless the settings or the video file changed.
+
+        `states` identify what each video's results depend on; by default, its size and time do.
+        """
+        self._states = states or {}
         self._file.seek(0)
         finished, valid_lines = defaultdict[str, list[Result]](list), [json.dumps(about)]
         lines = self._file.readlines()
@@ -70,7 +77,7 @@ class Unfinished(Generic[Result]):
                 result = msgspec.convert(
                     row, self._kind, dec_hook=lambda _, text: np.frombuffer(b64decode(text), "f4")
                 )
-                if result.video in videos and state == _state(result.video):
+                if result.video in videos and state == self._state(result.video):
                     finished[result.video].append(result)
                     valid_lines.append(line.rstrip("\n"))
         self._file.truncate(0)
@@ -80,12 +87,15 @@ class Unfinished(Generic[Result]):
 
     def add(self, result: Result) -> None:
         row = msgspec.to_builtins(result, enc_hook=np.ndarray.tobytes)
-        self._file.write(f"{json.dumps([_state(result.video), row])}\n")
+        self._file.write(f"{json.dumps([self._state(result.video), row])}\n")
         self._file.flush()
         self._num_results += 1
 
+    def _state(self, video: str) -> str | list[int]:
+        return self._states.get(video) or size_and_time(video)
 
-def _state(video: str) -> list[int]:
+
+def size_and_time(video: str) -> list[int]:
     with suppress(OSError):
         status = os.stat(video)  # noqa: PTH116
         return [status.st_size, status.st_mtime_ns]

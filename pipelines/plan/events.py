@@ -2,19 +2,21 @@
 
 import logging
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
 import msgspec
 
+from pipelines.data.listing_cache import file_state, read_cache, write_cache
 from pipelines.data.own.recordings import (
     Recording,
     check_testable,
     crop_mode_of,
     in_seconds,
 )
+from pipelines.features.legacy_boxes import LegacyBoxes
 from pipelines.features.step_settings import StepSettings, choose_step_settings
 from pipelines.features.step_source import COMMAND, FOLDER, StepSource
 from pipelines.features.track_use import describe_track_use
@@ -39,6 +41,9 @@ from pipelines.plan.stage import (
 from pipelines.plan.timed_pairs import with_timed_pairs
 from pipelines.settings.sections import Section
 from pipelines.studies.study_time import SLACK_SECONDS
+from pipelines.tracks.track_files import files_of
+from pipelines.tracks.track_reading import FOLDER_BOXES
+from pipelines.video.pause_setting import PAUSES_FILE
 from pipelines.video.tracker_names import is_track_file
 
 # A larger part has features, so planning need not open it.
@@ -97,20 +102,46 @@ def encoder_of(plan: Plan, stage: str) -> list[str]:
 
 @cache
 def retry_marker(plan: Plan, stage: str, shard: str) -> list[str]:
-    """Return an input that is renewed when a skipped recording is back, if that has happened.
+    """Return an input that is renewed when a part is outdated in spite of its hash, if it ever was.
 
     Removing the part would not do: Snakemake doesn't rebuild it while later results exist.
     """
     part = RESULTS / FOLDER / stage / f"part-{shard}.h5"
     marker = part.with_suffix(".retry")
-    if plan.datasets.is_main_process and part.exists() and part.stat().st_size < MAX_SKIPPED_BYTES:
-        from pipelines.features.step_store import is_worth_retrying  # slow to load
-
-        if is_worth_retrying(part, source_of(plan, stage)):
-            if plan.is_dry:
-                return [new_input(marker.as_posix())]
-            write_text(marker, str(time.time_ns()))
+    if (
+        plan.datasets.is_main_process
+        and part.exists()
+        and _is_outdated(part, source_of(plan, stage))
+    ):
+        if plan.is_dry:
+            return [new_input(marker.as_posix())]
+        write_text(marker, str(time.time_ns()))
     return [marker.as_posix()] if marker.exists() else []
+
+
+def _is_outdated(part: Path, source: StepSource) -> bool:
+    """Return whether a skipped recording is back, or its tracks changed between hashed samples."""
+    may_be_skipped = part.stat().st_size < MAX_SKIPPED_BYTES
+    if not may_be_skipped and not source.tracks:
+        return False
+    from pipelines.features import step_store  # slow to load
+
+    if may_be_skipped and step_store.is_worth_retrying(part, source):
+        return True
+    tracks, video = Path(source.tracks), Path(source.video)
+    if not source.tracks or not tracks.exists():
+        return False
+    # Track files can be large, so only touched ones are read again.
+    state = " ".join(f"{path} {file_state(path.stat())}" for path in files_of(tracks, video))
+    if not (digest := read_cache(FOLDER, source.address, state, str)):
+        digest = step_store.hash_tracks(tracks, video)
+        write_cache(FOLDER, source.address, state, digest)
+    return step_store.has_other_tracks(part, digest)
+
+
+def pause_file(plan: Plan, stage: str) -> list[str]:
+    path = Path(source_of(plan, stage).video).with_name(PAUSES_FILE)
+    return [path.as_posix()] if path.is_file() else []
 
 
 def parts_of(plan: Plan, stage: str) -> list[str]:
@@ -318,9 +349,33 @@ def _annotated(plan: Plan, target: str) -> Sequence[Recording]:
         )
     with blaming(f"datasets.{dataset}"):
         check_testable(plan.datasets.recordings(dataset))
-    return [
-        recording for recording in plan.datasets.recordings(dataset) if recording.has_annotations
-    ]
+    recordings = [one for one in plan.datasets.recordings(dataset) if one.has_annotations]
+    return [*_with_own_boxes(plan, target, recordings)]
+
+
+def _with_own_boxes(
+    plan: Plan, target: str, recordings: Sequence[Recording]
+) -> Iterator[Recording]:
+    """Replace the digest of a folder's file of boxes by that of each recording's rows."""
+    root, is_in_model = Path(plan.root(plan.dataset(target))), False
+    with suppress(OSError, ValueError, KeyError):  # Legacy (0.11): its features may be deleted.
+        trained = Stage.read(SETTINGS_FOLDER / "learn_events" / target / SETTINGS).settings
+        is_in_model = trained["recordings"] == scratch_file(
+            msgspec.json.encode(recordings).decode()
+        )
+    for one in recordings:
+        if one.tracks and Path(one.tracks.path).name == FOLDER_BOXES:
+            digest = _legacy_boxes(plan).digest(
+                root / one.tracks.path, root / one.path, is_in_model
+            )
+            yield msgspec.structs.replace(one, tracks=one.tracks._replace(digest=digest))
+        else:
+            yield one
+
+
+@cache
+def _legacy_boxes(plan: Plan) -> LegacyBoxes:
+    return LegacyBoxes(RESULTS, plan.is_dry or not plan.datasets.is_main_process)
 
 
 @cache
@@ -343,6 +398,7 @@ def _source(
 ) -> StepSource:
     crop_mode = crop_mode_of(_annotated(plan, target)[0])
     source, encoder = StepSource.of(video, tracks, crop_mode, steps), _encoder(plan, target)
+    source = _legacy_boxes(plan).as_stored(source)
     return source.with_encoder(encoder, looks_precision(plan, encoder)) if encoder else source
 
 

@@ -1,7 +1,9 @@
 """Matching of annotated subjects to animal tracks, which determines how a recording is cropped."""
 
 import hashlib
+import json
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -10,8 +12,10 @@ from pipelines.annotations.observation import Observation
 from pipelines.io.errors import DatasetError, did_you_mean, listed
 from pipelines.io.provenance import sampled_digest
 from pipelines.tracks.track_files import files_of, find_track_files
-from pipelines.tracks.track_reading import read_tracks
+from pipelines.tracks.track_reading import FOLDER_BOXES, read_tracks
 from pipelines.tracks.tracks import Alignment, Tracks
+
+BOXES_PREFIX = "boxes-"
 
 
 class Tracked(NamedTuple):
@@ -103,6 +107,27 @@ def _names(
             return {}, f"{mismatch}. {together}"
         names[path] = {name: by_key[class_key(name)] for name in named}
     return names, "Each animal is classified separately"
+
+
+def own_tracks_digest(tracks: Path, video: Path) -> str:
+    """Like `tracks_digest`, but without the other recordings' rows of a folder's fixed boxes."""
+    return boxes_digest(tracks, video) or tracks_digest(tracks, video)
+
+
+def boxes_digest(tracks: Path, video: Path) -> str:
+    """Hash a recording's fixed boxes in its folder's file; "" for any other or unusable tracks."""
+    if tracks.name == FOLDER_BOXES:
+        with suppress(DatasetError):
+            fixed = read_tracks(tracks, video, 1)
+            if fixed.is_fixed:
+                hashed = (
+                    fixed.subjects,
+                    fixed.boxes.tolist(),
+                    fixed.alignment[:4],
+                    fixed.alignment.unit,
+                )
+                return BOXES_PREFIX + hashlib.sha256(json.dumps(hashed).encode()).hexdigest()[:16]
+    return ""
 
 
 def tracks_digest(tracks: Path, video: Path, header: Tracks | None = None) -> str:

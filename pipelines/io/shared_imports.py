@@ -9,7 +9,6 @@ the job itself.
 import atexit
 import gc
 import importlib
-import io
 import json
 import os
 import runpy
@@ -224,10 +223,8 @@ def run_as_main(command: list[str]) -> None:
 def _exit_fork(exit_code: int) -> None:
     """Exit without unloading the modules, which takes longer than many jobs."""
     threading._shutdown()  # type: ignore[attr-defined]
-    # A user's code may leave a file open, and rely on Python to flush it.
-    files = [file for file in gc.get_objects() if issubclass(type(file), io.IOBase)]
     atexit._run_exitfuncs()
-    for file in (*files, sys.stdout, sys.stderr):
+    for file in (sys.stdout, sys.stderr):
         with suppress(Exception):
             file.flush()
     os._exit(exit_code)

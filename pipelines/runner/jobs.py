@@ -28,12 +28,16 @@ from pipelines.io.errors import WORKFLOW_VARIABLE
 from pipelines.io.gpu_slots import visible_gpus
 from pipelines.io.system import IS_WINDOWS, command_line
 from pipelines.plan.job import Snakemake
+from pipelines.plan.stage import Stage
+from pipelines.runner.machine import DEFAULT_TMP
 
 COMMAND_FAILED = "the command ended with exit code"
 STANDALONE, PROCESSES = "--standalone", "--nproc-per-node"  # torchrun's options for one node.
 WORKERS = "PIPELINE_NUM_WORKERS"
 # Longer commands, such as those that list hundreds of shards, get their arguments from a file.
 MAX_COMMAND_LENGTH = 8000
+# Loader workers put a socket 32 bytes below TMPDIR, and macOS limits its path to 103 bytes.
+MAX_TMPDIR_BYTES = 71
 # Libraries whose thread count is the job's, as in Snakemake's own shell.
 THREAD_VARIABLES = ("GOTO_NUM_THREADS", "VECLIB_MAXIMUM_THREADS", "NUMEXPR_NUM_THREADS")
 
@@ -51,6 +55,11 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
     if "SLURM_JOB_ID" in os.environ and not requests_gpu(job["resources"]):
         # The node of a job that asked for no GPU may have none.
         variables["PIPELINE_DEVICE"] = variables["PIPELINE_DEVICE"].replace("cuda", "auto")
+    if folder := job["resources"].get("tmpdir"):
+        variables |= dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder)
+        has_sockets = variables[WORKERS] != "0" and not IS_WINDOWS
+        if has_sockets and len(os.fsencode(Path(folder).absolute())) > MAX_TMPDIR_BYTES:
+            variables["TMPDIR"] = DEFAULT_TMP
     has_environment = job["conda_env"] or job["container_img"] or job["env_modules"]
     if not has_environment:
         words[0] = sys.executable
@@ -63,14 +72,12 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         shell("{words:q} > {log:q} 2>&1", words=words, **job)
         return
     variables |= dict.fromkeys(THREAD_VARIABLES, str(job["threads"]))
-    if folder := job["resources"].get("tmpdir"):
-        variables |= dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder)
     try:
         output = log.open("wb")
     except OSError as error:
         raise RuleException(f"cannot write {log}: {error.strerror}", rule=rule) from None
     with output:
-        run = _run_forked if _can_fork(words, job["resources"], variables) else _run
+        run = _run_forked if _can_fork(shlex.split(line), job["resources"], variables) else _run
         exit_code = run(words, os.environ | variables, output, job["bench_record"])
     if exit_code:
         raise RuleException(f"{COMMAND_FAILED} {exit_code}", rule=rule)
@@ -79,13 +86,22 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
 def _can_fork(
     words: Sequence[str], resources: Mapping[str, Any], variables: Mapping[str, str]
 ) -> bool:
-    """Return whether the fork server runs, and the job is a single process on the CPU."""
+    """Return whether the fork server runs, and the job is one process of our code on the CPU."""
     if shared_imports.ADDRESS not in os.environ or not words[2].startswith("pipelines."):
+        return False
+    if any(_has_own_code(word) for word in words[3:4]):
         return False
     if not requests_gpu(resources):
         return True
     device = variables["PIPELINE_DEVICE"]
     return device == "cpu" or (device == "auto" and not visible_gpus())
+
+
+def _has_own_code(first_argument: str) -> bool:
+    """Read a job's settings. Such code may rely on the order of imports, or on a normal exit."""
+    with suppress(OSError, ValueError, KeyError):  # Some jobs have no settings file.
+        return bool(Stage.read(Path(first_argument)).code)
+    return False
 
 
 def _run(

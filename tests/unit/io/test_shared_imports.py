@@ -17,6 +17,7 @@ from snakemake.benchmark import BenchmarkRecord
 from snakemake.exceptions import RuleException
 
 from pipelines.io.shared_imports import SOCKET, WANTED, serving
+from pipelines.plan.stage import Stage
 from pipelines.runner.jobs import run_job
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems have no server")
@@ -102,13 +103,23 @@ def test_a_job_prints_and_ends_as_it_does_alone(tmp_path):
         "1 / 0",
         "atexit.register(print, 'last')",
         "threading.Timer(0.1, print, ['late']).start()",
-        "imported.file = open('job.log', 'a'); imported.file.write('not closed')",
     ]
     alone = [run(code, tmpdir=str(tmp_path)) for code in programs]
     with serving({}):
         assert [run(code, tmpdir=str(tmp_path)) for code in programs] == alone
     assert not SOCKET.exists()
     assert not processes("io.shared_imports")
+
+
+@pytest.mark.parametrize("code", [{}, {"mine.py:Mine": {"files": {}}}])
+def test_a_users_code_gets_a_new_process(code):
+    stage = Stage({})
+    stage.version, stage.code = "probe 1", code
+    # The probe's first argument is both its program and the name of its settings file.
+    Path("print(imported.pid != os.getpid())").write_text(stage.text())
+
+    with serving({}):
+        assert is_forked() == (not code)
 
 
 def test_only_single_processes_on_the_cpu_are_forked(monkeypatch):

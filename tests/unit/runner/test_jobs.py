@@ -95,3 +95,19 @@ def test_loader_workers_follow_from_the_cores_of_the_job(
     run(f"python -c {{code}} {options}", tmp_path / "job.log", environment, code=code, threads=8)
 
     assert int((tmp_path / "job.log").read_text()) == num_workers
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="its workers use named pipes")
+def test_loader_workers_can_connect_with_a_long_tmpdir(tmp_path):
+    (folder := tmp_path / ("t" * 80)).mkdir()
+    code = "from multiprocessing.connection import Listener; print(Listener().address)"
+
+    run(
+        "python -c {code}",
+        tmp_path / "log",
+        code=code,
+        threads=2,
+        resources={"tmpdir": str(folder)},
+    )
+
+    assert len((tmp_path / "log").read_text()) < 104

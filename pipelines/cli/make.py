@@ -42,12 +42,14 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     settings = commands.add_parser("settings", help="list a row's settings and their sources")
     settings.set_defaults(command=_settings)
     settings.add_argument("table", type=Path, metavar="TARGET_TABLE", help="such as ucf101_table5")
-    settings.add_argument("row", metavar="ROW", help="such as motionfit")
+    settings.add_argument(
+        "row", nargs="?", default="", metavar="ROW", help="such as motionfit; omit it to list them"
+    )
     settings.add_argument(
         "options",
         nargs=argparse.REMAINDER,
         help="--configfile, --config and --workflow-profile, as for `motion make`",
-    )
+    ).required = False
 
 
 def _settings(args: argparse.Namespace) -> None:

@@ -52,11 +52,11 @@ MAX_GROWTH = 4
 
 
 @contextmanager
-def blaming(place: str) -> Iterator[None]:
+def blaming(place: str, kind: type[PipelineError] = PipelineError) -> Iterator[None]:
     """Prefix error messages with the configuration key that caused them."""
     try:
         yield
-    except PipelineError as error:
+    except kind as error:
         raise ConfigError(f"{place}: {error}") from error
 
 

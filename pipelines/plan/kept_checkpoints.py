@@ -13,6 +13,7 @@ from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, Stage
+from pipelines.settings.layers import Change
 from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section
 from pipelines.settings.training import KEPT_NOTE
@@ -20,6 +21,10 @@ from pipelines.settings.values import ENCODER_PREFIX
 
 # Entry of `made_from` in each stage whose network derives from a kept checkpoint.
 NORMALISATION = "normalisation"
+
+
+class OtherBackboneError(ConfigError):
+    """A checkpoint does not fit the backbone that is to start from it."""
 
 
 def adopt_checkpoint(plan: Plan, preset: str, stage: Stage) -> None:
@@ -33,9 +38,15 @@ def adopt_checkpoint(plan: Plan, preset: str, stage: Stage) -> None:
         # A file must not choose code to run or a model to download.
         is_built_in = not is_reference(backbone) and not backbone.startswith(ENCODER_PREFIX)
         if not is_built_in or _is_explicit(plan, preset, "backbones.appearance"):
-            raise ConfigError(
-                f"{path}: expected a {configured}, found a {backbone}; set backbones.appearance "
-                f"to {backbone}"
+            advice = f"set backbones.appearance to {backbone}"
+            origin = _origin(plan, preset, "backbones.appearance")
+            if origin.kind == "row" and not origin.is_edit:
+                advice = (
+                    "the row defines its backbone, so name the checkpoint only in the `changes` "
+                    "of your own table (docs/long_runs.md)"
+                )
+            raise OtherBackboneError(
+                f"{path}: expected a {configured}, found a {backbone}; {advice}"
             )
         stage.settings["backbone"] = backbone
     clips = training.get("clips") or training["recipe"]["clips"]
@@ -64,9 +75,13 @@ def stage_of(plan: Plan, model: str) -> Stage:
 
 def _is_explicit(plan: Plan, preset: str, path: str) -> bool:
     """Return whether the user or a table's row has set a value."""
-    presets = plan.settings.presets
-    origin = RowSettings(presets, presets.variant_of(preset), "", "").origin(path)
+    origin = _origin(plan, preset, path)
     return origin.is_edit or origin.kind == "row"
+
+
+def _origin(plan: Plan, preset: str, path: str) -> Change:
+    presets = plan.settings.presets
+    return RowSettings(presets, presets.variant_of(preset), "", "").origin(path)
 
 
 def _training_settings(path: str) -> Section:

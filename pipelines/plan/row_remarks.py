@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pipelines.plan.evaluation import run_file, teacher_of
 from pipelines.plan.flow import describe_stretching
+from pipelines.plan.kept_checkpoints import stage_of
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.storage import STORAGE_KEYS, codec_of
@@ -64,6 +65,14 @@ def stretched_frames(plan: Plan, preset: Section, runs: Iterable[RunConfig]) -> 
     side_px = preset["frames"]["size"]
     if isinstance(side_px, int) and flow_size(side_px) in sizes:
         yield describe_stretching(side_px)
+
+
+def continued_trainings(plan: Plan, runs: Sequence[RunConfig]) -> Iterator[str]:
+    """Name the file from which a row's pretraining starts."""
+    for stage in _stages_behind(plan, (run.initial for run in runs[:1])):
+        initial = stage_of(plan, stage.made_from.get("init_from") or "")
+        if file := initial.settings.get("weights"):
+            yield f"pretraining starts from {Path(file).name}"
 
 
 def add_codecs(plan: Plan, rows: Sequence[Section]) -> None:

@@ -12,6 +12,7 @@ from pipelines.plan import row_remarks
 from pipelines.plan.classifiers import needs_download
 from pipelines.plan.datasets import blaming
 from pipelines.plan.finished_tables import with_finished
+from pipelines.plan.kept_checkpoints import OtherBackboneError
 from pipelines.plan.networks import backbone_from
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import runs, unavailable
@@ -113,17 +114,19 @@ def row_config(
     if row.method in TEACHERS:
         reason = reason or _untestable_teacher(plan, variants[0], splits)
     in_own_table = f"{target}_{table}", about.key(row)  # For the row of a claim.
-    planned = [
-        with_finished(plan, replace(run, draw=draw), (result, name), in_own_table)
-        for draw, variant in enumerate(() if reason else variants)
-        for run in runs(plan, variant, [row.method], role, splits)
-    ]
+    with blaming(f"{table}, row {row.name}", OtherBackboneError):
+        planned = [
+            with_finished(plan, replace(run, draw=draw), (result, name), in_own_table)
+            for draw, variant in enumerate(() if reason else variants)
+            for run in runs(plan, variant, [row.method], role, splits)
+        ]
     clips = preset["clips"] if row.method in TEACHERS else preset["evaluation"]["clips"]
     is_learnt = row.method not in (*WITHOUT_SOURCE, *preset["weights"])
     remarks = [row.note, *row_remarks.teacher_labels(dataset, planned)]
     if settings and planned:
         plan.rows[f"{result}/{name}"] = settings
         remarks += row_remarks.ignored_changes(settings)
+    remarks += row_remarks.continued_trainings(plan, planned)
     remarks += row_remarks.stretched_frames(plan, preset, planned)
     if num_steps := preset["tables"]["num_steps"]:
         remarks.append(f"only {num_steps} steps per training")
@@ -265,6 +268,8 @@ def find_row(plan: Plan, result: str, row: str) -> tuple[str, str, RowDefinition
             rows = named_rows(plan, target, table)
             if not rows:
                 raise ConfigError(f"{result} has claims and no rows; name the table of a claim")
+            if not row:
+                raise ConfigError(f"name one of the rows of {result}: {', '.join(rows)}")
             check_one_of(f"{result}, row", row, rows)
             return target, table, rows[row]
     results = [f"{target}_{table}" for target in plan.settings.targets for table in plan.all_tables]

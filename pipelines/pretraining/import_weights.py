@@ -124,7 +124,8 @@ def load_weights(
             f"The file's keys are {listed([*state], 3)}"
         )
     backbone.load_state_dict(filled, strict=False)
-    log.info("%s: %d tensors loaded, skipped: %s", name, len(filled), skipped)
+    unused = f"; it does not use the file's {listed(skipped, 3)}" if skipped else ""
+    log.info("The weights fit the backbone %s%s", name, unused)
     return tuple(skipped)
 
 

@@ -19,6 +19,8 @@ JOB = re.compile(
     r"(?:    .*\n)*?    reason: (.*)",
     re.MULTILINE,
 )
+# The dry run's notice of the changed settings, with its indented lines.
+CHANGES = re.compile(r"^Finished work will be recomputed, (because .*(?:\n  .*)*)", re.MULTILINE)
 
 
 def main(args: argparse.Namespace) -> None:
@@ -32,8 +34,13 @@ def main(args: argparse.Namespace) -> None:
         raise PipelineError(f"snakemake's dry run failed:\n{text.strip()}")
     jobs = JOB.findall(text)
     for rule, path, reason in jobs:
-        log.info("%s  %s  (%s)", path, rule, reason)
+        is_missing = reason.startswith("Missing output files")
+        log.info(
+            "%s  %s  (%s)", path, rule, "not made with these settings" if is_missing else reason
+        )
     log.info("%d artifacts are stale or missing", len(jobs))
+    for changes in CHANGES.findall(text):
+        log.info("Finished work is stale, %s", changes)
 
 
 if __name__ == "__main__":

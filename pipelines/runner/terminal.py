@@ -27,8 +27,9 @@ from rich.text import Text
 
 from pipelines.costs.durations import duration, with_start
 from pipelines.features import step_source
+from pipelines.io.errors import ConfigError
 from pipelines.io.progress import LOG_SECONDS, RESUMED, WAITS_FOR_DATA, Logged, logged_progress
-from pipelines.plan.stage import SETTINGS, Stage
+from pipelines.plan.stage import ADDRESS, SETTINGS, Stage, Stages
 from pipelines.plan.training import parse_teacher
 from pipelines.runner.jobs import COMMAND_FAILED
 from pipelines.settings.methods import METHOD_NAMES
@@ -112,6 +113,8 @@ def job_name(rule: str, wildcards: Mapping[str, str]) -> str:
         details = [names["source"]]
     if video := names.get("video") or _recording_name(names.get("stage", "")):
         details.append(video)
+    if "method" in names and (file := _weights_name(names.get("stage", ""))):
+        details.append(f"from {file}")
     if "seed" in names:
         details.append(f"seed {names['seed']}")
     shard = _SHARD.fullmatch(names.get("shard", ""))
@@ -127,6 +130,17 @@ def _recording_name(address: str) -> str:
     with suppress(OSError):
         stage = Stage.read(Path("results", step_source.FOLDER, address, SETTINGS))
         return Path(stage.settings["source"]["video"]).name
+    return ""
+
+
+def _weights_name(address: str) -> str:
+    """Return the name of the user's file from which a stage's network derives, or ""."""
+    with suppress(ConfigError, IndexError):
+        stages = Stages()
+        while "weights" not in (stage := stages[address]).settings:
+            inputs = [stage.made_from.get(key) for key in ("model", "detector", "init_from")]
+            address = ADDRESS.findall(str(inputs))[0]
+        return Path(stage.settings["weights"]).name
     return ""
 
 

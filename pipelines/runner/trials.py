@@ -100,6 +100,8 @@ def choose_device(
     if not exit_code:
         return "cuda"
     reason = output or f"PyTorch ended with exit code {exit_code} when it tried the GPU"
+    if half:
+        reason += f"\nThe precision {half[0]} needs a GPU. For a CPU, also set that `precision` to float32."
     if is_needed:
         raise ConfigError(f"{reason}\nNo job has started.")
     log.warning("This run uses the CPU: %s", reason)

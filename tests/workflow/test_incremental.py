@@ -283,7 +283,7 @@ def test_a_frozen_run_makes_what_is_missing_and_lists_what_is_stale(smoke, tmp_p
         ["pipelines.runner.list_stale", TABLE, "--", *edited.arguments(overlay)]
     )
     assert listed.returncode == 0, listed.stdout
-    for stale in ("fit_clusters", "/mers/split1/seed0/model.pt"):
+    for stale in ("fit_clusters", "/mers/split1/seed0/model.pt", "dropout"):
         assert stale in listed.stdout
     assert "extract_flow" not in listed.stdout
 

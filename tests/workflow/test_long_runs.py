@@ -8,10 +8,10 @@ import signal
 import subprocess
 import sys
 from dataclasses import replace
+from pathlib import Path
 
 import pandas as pd
 import pytest
-import yaml
 
 from pipelines.inference.export_backbone import export_backbone
 from pipelines.io.progress import RESUMED
@@ -92,6 +92,6 @@ def test_watching_a_training_changes_nothing(smoke, tmp_path, make_video, monkey
     assert (description["notes"]["step"], description["input"]["crop_px"]) == ("5", 28)
 
     shutil.copy(checkpoints()[0], "epoch300.pt")
-    example = yaml.safe_load(re.search(r"yaml\n([^`]*init_from[^`]*)", PAGE)[1])
-    overlay = {"presets": {"smoke": example["presets"]["modist"]}}
-    assert "import_weights" in work.counts(MODEL.replace("rgb_contrast", "modist"), overlay=overlay)
+    Path("tables").mkdir()
+    Path("tables/continued.yaml").write_text(re.search(r"# tables/continued.yaml[^`]*", PAGE)[0])
+    assert "import_weights" in work.counts("results/smoke_continued.csv")

@@ -22,31 +22,44 @@ def describe_ignored_edits(plan: Plan) -> list[str]:
         for ignored in row.ignored_edits():
             edit, cause = ignored.edit, ignored.cause
             if not _is_intended(plan, ignored):
-                title = f"{edit.key}={as_yaml(edit.value)} ({plan.file_of(edit)})"
+                is_scaled = cause.is_scaled and not ignored.is_disabled
+                verb = "is scaled in" if is_scaled else "does not apply to"
+                title = f"{edit.key}={as_yaml(edit.value)} ({plan.file_of(edit)}) {verb}"
                 advice = _advice(plan, ignored, row.variant.protocol)
-                rows[title][cause.key, advice][name] = as_yaml(cause.value)
+                rows[title]["" if ignored.is_unread else cause.key, advice][name] = as_yaml(
+                    cause.value
+                )
     notices = []
     for title, by_cause in rows.items():
-        lines = [
-            f"{listed([*values], MAX_ROWS)}: {key} is "
-            f"{listed([*dict.fromkeys(values.values())], MAX_ROWS)}, {advice}"
-            for (key, advice), values in by_cause.items()
-        ]
+        lines = [_cause_line(*cause, values) for cause, values in by_cause.items()]
         if len(lines) > MAX_CAUSES + 1:
             lines[MAX_CAUSES:] = ["further rows: `motion settings TARGET_TABLE ROW` shows each."]
-        notices.append("\n  ".join([f"{title} does not apply to", *lines]))
+        notices.append("\n  ".join([title, *lines]))
     return notices
+
+
+def _cause_line(key: str, advice: str, value_by_row: dict[str, str]) -> str:
+    rows, values = [*value_by_row], [*dict.fromkeys(value_by_row.values())]
+    cause = f"{key} is {listed(values, MAX_ROWS)}, " if key else ""
+    return f"{listed(rows, MAX_ROWS)}: {cause}{advice}"
 
 
 def _advice(plan: Plan, ignored: IgnoredEdit, protocol: str) -> str:
     cause = ignored.cause
+    if ignored.is_unread:
+        return "no job of this method reads it"
+    if ignored.is_disabled and cause.value == "trajectories":
+        return "so the clusters are fixed. Set the same key in clustering.vectors"
+    if cause.key.endswith(".objective"):
+        options = f"{cause.key.removesuffix('.objective')}.options"
+        return (
+            f"which ignores it. See {options}"
+            if "clips." in ignored.edit.key
+            else "which ignores it"
+        )
     reason = "by default" if cause.source == DEFAULT else f"from {plan.file_of(cause)}"
-    if cause.is_scaled:
-        reason += ", which scales it"
     if ignored.is_disabled:
         reason += ", and disables it"
-    if cause.key.endswith(".objective"):
-        return f"which ignores it. See {cause.key.removesuffix('.objective')}.options"
     if cause.is_edit or cause.source.startswith("tables."):
         return f"{reason}. Change it there"
     if cause.kind == "row":

@@ -5,17 +5,21 @@ from pathlib import Path
 
 from pipelines.io.provenance import project_folder
 from pipelines.plan.kept_checkpoints import NORMALISATION, inherited_normalisation, stage_of
+from pipelines.plan.key_names import config_key
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import FORMER_NAMES, Stage
 from pipelines.settings.checks import as_plain, converted
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.config_file import read_config_file
-from pipelines.settings.sections import Section, at_path, is_known, merged
+from pipelines.settings.row_settings import RowSettings
+from pipelines.settings.sections import Section, at_path, is_known, is_within, leaves, merged
 from pipelines.settings.training import FinetuningRecipe
 from pipelines.settings.usage import AUGMENTATION_KEYS, FLOW_KEYS, RGB_KEYS
 
 # These differ only in the stem's temporal stride, which weights don't record but their layout does.
 R50_BY_LAYOUT = {"slowfast": "slow-r50", "modist": "modist-r50"}
+# Where these have no effect, their ablations share one pretraining.
+ABLATED_KEYS = ("recipe.dropout", "recipe.options.kmeans", "recipe.options.clustering")
 
 
 def backbone_from(plan: Plan, backbone: str, initial_model: str) -> str:
@@ -26,8 +30,13 @@ def backbone_from(plan: Plan, backbone: str, initial_model: str) -> str:
     return backbone
 
 
-def network_stage(plan: Plan, preset: str, stage: Stage, clips: str = "clips") -> Stage:
-    """Complete the stage of a job that trains or applies a network; `clips` is a dotted path."""
+def network_stage(
+    plan: Plan, preset: str, stage: Stage, clips: str = "clips", method: str = ""
+) -> Stage:
+    """Complete the stage of a job that trains or applies a network.
+
+    `clips` is a dotted path, and `method` names what a pretraining job trains.
+    """
     settings, made_from = stage.settings, stage.made_from
     if initial_model := made_from.get("init_from"):
         settings["backbone"] = backbone_from(plan, settings["backbone"], initial_model)
@@ -39,9 +48,12 @@ def network_stage(plan: Plan, preset: str, stage: Stage, clips: str = "clips") -
         section = settings if "clips" in settings else settings["recipe"]
         section["clips"] = section["clips"] | normalisation
     if not _has_unhashed_results(plan):
+        unread = _unread(stage, _built_in_clips(plan, preset))
+        if method:
+            unread |= _ignored_ablations(plan, preset, stage, method)
         stage.unread = {
             path: value
-            for path, value in _unread(stage, _built_in_clips(plan, preset)).items()
+            for path, value in unread.items()
             if is_known(settings, path) and at_path(settings, path) != value
         }
     return stage
@@ -64,6 +76,17 @@ def _unread(stage: Stage, built_in_clips: Section) -> Section:
     if "flow" not in inputs:  # Only MERS and MARS distil.
         unread["recipe.distillation_weight"] = FinetuningRecipe().distillation_weight
     return unread
+
+
+def _ignored_ablations(plan: Plan, preset: str, stage: Stage, method: str) -> Section:
+    """Return the unedited values of the `ABLATED_KEYS` that a method ignores."""
+    presets, unedited = plan.settings.presets, {}
+    row = RowSettings(presets, presets.variant_of(preset), method, "test")
+    for path, _ in leaves(stage.settings) if row.has_edits else ():
+        key = config_key(stage, path, method)
+        if is_within(path, ABLATED_KEYS) and row.usage.disabled_by(key) and row.origin(key).is_edit:
+            unedited[path] = row.unedited(key)
+    return {path: value for path, value in unedited.items() if value is not None}
 
 
 def _built_in_clips(plan: Plan, preset: str) -> Section:

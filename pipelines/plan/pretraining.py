@@ -42,7 +42,9 @@ def pretrain(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> St
         settings["recipe"]["options"] = values["options"]
         made_from["content"] = digest_of(canonical(values["options"]).encode())
     command = "pretrain_own" if "code" in values else f"pretrain_{values['objective']}"
-    stage = network_stage(plan, preset, Stage(settings, command, **made_from), f"{place}.clips")
+    stage = network_stage(
+        plan, preset, Stage(settings, command, **made_from), f"{place}.clips", recipe
+    )
     return with_legacy_monitor(plan, stage, monitor, f"{recipe}/{source}/seed{seed}")
 
 

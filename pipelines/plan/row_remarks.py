@@ -145,8 +145,11 @@ def ignored_changes(row: RowSettings) -> Iterator[str]:
     """Name the changes of a user's table that a job of the row does not get."""
     if not any(change.is_edit for change in row.variant.changes):
         return
-    for edit, cause, is_disabled, _ in row.ignored_edits():
-        if edit.kind == "row" and is_disabled:
+    for ignored in row.ignored_edits():
+        edit, cause = ignored.edit, ignored.cause
+        if edit.kind == "row" and ignored.is_unread:
+            yield f"{edit.key} has no effect on this method"
+        elif edit.kind == "row" and ignored.is_disabled:
             yield f"{edit.key} has no effect, because of {cause.key}"
         elif edit.kind == "row":
             yield f"{cause.key} stays {as_yaml(cause.value)}"

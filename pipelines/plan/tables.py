@@ -11,7 +11,7 @@ from pipelines.plan.data import NO_SOURCE
 from pipelines.plan.finished_tables import keep_descriptions
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import needed_weights
-from pipelines.plan.row_remarks import add_codecs
+from pipelines.plan.row_remarks import add_codecs, ignored_changes
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs
 from pipelines.plan.scope import has_papers_settings, table_scope
 from pipelines.plan.stage import Stage
@@ -24,6 +24,7 @@ from pipelines.plan.table_rows import (
     row_config,
 )
 from pipelines.settings.methods import TEACHERS, method_name, transfer_method
+from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section, canonical
 from pipelines.tables.definition import (
     BY_METHOD,
@@ -132,7 +133,7 @@ def _defined_rows(plan: Plan, target: str, table: str, result: str) -> list[Sect
         if row.gain_over in rows and _scored(config) == _scored(rows[row.gain_over]):
             first = row.gain_over
         if config["runs"] and first != row.name:
-            config["unavailable"] = _no_effect(preset, first)
+            config["unavailable"] = _no_effect(preset, plan.rows[f"{result}/{row.name}"], first)
     return [*rows.values()]
 
 
@@ -142,8 +143,11 @@ def _scored(row: Section) -> tuple[object, ...]:
     return *predictions, *row["retrievals"], row["max_labels_per_frame"]
 
 
-def _no_effect(preset: str, other_row: str) -> str:
-    return f"its change has no effect with the preset {preset}, so it equals the row {other_row}"
+def _no_effect(preset: str, row: RowSettings | None, other_row: str) -> str:
+    cause = f"its change has no effect with the preset {preset}"
+    if row:
+        cause = next(ignored_changes(row), cause)
+    return f"{cause}, so it equals the row {other_row}"
 
 
 def selected_methods(plan: Plan, target: str, layout: str) -> Sequence[str]:
@@ -230,7 +234,8 @@ def _claim_rows(plan: Plan, target: str, table: str, result: str) -> Iterator[Se
         row, baseline = pair
         reason = row["unavailable"] or baseline["unavailable"]
         if not reason and _scored(row) == _scored(baseline):
-            reason = _no_effect(plan.preset(target), claim.gain_over)
+            settings = plan.rows.get(f"{result}/{row['name']}")
+            reason = _no_effect(plan.preset(target), settings, claim.gain_over)
         remarks = "; ".join([claim.note, row["note"]]).split("; ")
         remarks += [
             f"in the baseline, {remark}"

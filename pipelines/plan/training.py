@@ -81,10 +81,11 @@ def distill_motion(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
     settings = plan.training(preset, "training.distillation", "appearance")
     stage = Stage(
         settings | {"seed": parse_teacher(teacher)[2]},
+        "distill_motion",
         network=train_teacher(plan, preset, *parse_teacher(teacher)),
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb", "flow"], "clips"),
     )
-    return network_stage(plan, preset, stage)
+    return network_stage(plan, preset, stage, method="mers")
 
 
 @addressed("results/training/supervised")

@@ -27,7 +27,7 @@ def list_settings(result: str, row: str, options: Sequence[str]) -> Iterator[str
     for path, origin in shown.used():
         source = (plan.file_of(origin) or row) + (", scaled" if origin.is_scaled else "")
         if other := shown.usage.disabled_by(path):
-            source += f"; disabled by {other}"
+            source += "; disabled for this method" if other == path else f"; disabled by {other}"
         yield f"{path}: {as_yaml(origin.value)}  # {source}"
     for notice in describe_ignored_edits(plan):
         yield from (f"# {line}" for line in notice.splitlines())

@@ -283,7 +283,8 @@ class LocalAggregationOptions(BankOptions, kw_only=True):
     # clusters of `clustering.vectors`, and `joint` the concatenation of memory bank and Fisher
     # vectors.
     space: Literal["bank", "trajectories", "joint"] = "bank"
-    kmeans: ReclusteringConfig = ReclusteringConfig()  # See `clustering.vectors` for its keys.
+    # It has the keys of `clustering.vectors`, which replaces it in the space `trajectories`.
+    kmeans: ReclusteringConfig = ReclusteringConfig()
 
 
 class BankRecipe(PretrainingRecipe, kw_only=True):
@@ -333,7 +334,8 @@ class PseudoLabelOptions(Config):
     # Initial weights: random, as for MotionFit's student, or those of `init_from`.
     start: Literal["random", "init_from"] = "random"
     clustering: Annotated[int, Meta(ge=0)] = 0  # Index of the trajectory clustering, from 0.
-    kmeans: FeatureClusters = FeatureClusters()  # See `clustering.kmeans` for its keys.
+    # For labels from `features` only. See `clustering.kmeans` for its keys.
+    kmeans: FeatureClusters = FeatureClusters()
 
 
 class PseudoLabelRecipe(

@@ -21,6 +21,11 @@ class IgnoredEdit(NamedTuple):
     is_disabled: bool
     protocol_key: str  # The key by which the row's protocol sets the cause, or "".
 
+    @property
+    def is_unread(self) -> bool:
+        """Whether the row's jobs ignore the key, whatever the other settings."""
+        return self.cause is self.edit
+
 
 class RowSettings:
     """A method with a variant of a preset; `role` is as for `plan.runs.runs`."""
@@ -32,6 +37,12 @@ class RowSettings:
     @property
     def values(self) -> Section:
         return self._presets[self.preset]
+
+    @property
+    def has_edits(self) -> bool:
+        preset, changes, protocol = self.variant
+        layers = *preset.layers, *preset.protocols.get(protocol, ()), *changes
+        return any(layer.is_edit for layer in layers)
 
     @cached_property
     def usage(self) -> Usage:
@@ -56,16 +67,24 @@ class RowSettings:
         disabled, effective = [], set()
         for path, edit in self._edits:
             if other := self.usage.disabled_by(path):
-                # `drops: []` beside a cosine schedule asks for no effect, and gets none.
-                if edit.value:
+                if not self._is_redundant(edit, path, other):
                     disabled.append((edit, path, other))
             else:
                 effective.add(edit.key)
                 yield from self._overridden(edit, path)
         for edit, path, other in disabled:
             if edit.key not in effective:
+                if other == path:
+                    yield IgnoredEdit(edit, edit, True, "")
+                    continue
                 yield from self._overridden(edit, path)
                 yield IgnoredEdit(edit, self.origin(other), True, self._protocol_key(other))
+
+    def _is_redundant(self, edit: Change, path: str, other: str) -> bool:
+        """Return whether an edit only accompanies another, as in `{decay: cosine, drops: []}`."""
+        cause = self.origin(other)
+        is_beside = cause.key.rpartition(".")[0] == edit.key.rpartition(".")[0]
+        return not edit.value and other != path and is_beside and cause.source == edit.source
 
     def _overridden(self, edit: Change, path: str) -> Iterator[IgnoredEdit]:
         origin = self.origin(path)
@@ -113,18 +132,22 @@ class RowSettings:
     @cached_property
     def _edits(self) -> list[tuple[str, Change]]:
         """The user's values for the settings that the row reads, each with its path."""
-        preset, changes, protocol = self.variant
-        layers = *preset.layers, *preset.protocols.get(protocol, ()), *changes
-        if not any(layer.is_edit for layer in layers):
+        if not self.has_edits:
             return []
         edits = [*leaves(self._resolved.edits)]
         # The `clips` of the user's table concern every stage, even one whose own they have set.
         of_table = tree_of(change for _, change in edits if change.kind == "row")
         edits += leaves(completed(self.values, of_table))
         # The user's table or protocol may have overridden those of the preset.
-        edits += leaves(self._completed(preset.resolved.edits))
+        edits += leaves(self._completed(self.variant.preset.resolved.edits))
         distinct = {(path, edit.source): (path, edit) for path, edit in edits}.values()
-        return [(path, edit) for path, edit in distinct if self.usage.reads(path)]
+        return [(path, edit) for path, edit in distinct if self._concerns(path, edit)]
+
+    def _concerns(self, path: str, edit: Change) -> bool:
+        """Return whether the row reads a key, or the user has set it for this very method."""
+        if edit.key == path and path.startswith(NAMED_SECTIONS) and not path.endswith(".title"):
+            return is_within(path, self.usage.sections)
+        return self.usage.reads(path)
 
     @cached_property
     def _added_methods(self) -> list[str]:

@@ -188,7 +188,9 @@ class RecipeConfig(Config):
     batch_size: Count = 8  # Videos per batch, summed over all processes.
     optimizer: OptimizerConfig = OptimizerConfig()
     schedule: ScheduleConfig = ScheduleConfig()
-    dropout: BelowOne = 0.0  # Dropout before the last layer.
+    # Dropout before the last layer. MERS, STC and MoDist's pretraining have none, and VCOP's head
+    # always has 0.5.
+    dropout: BelowOne = 0.0
     # Checkpoint to use: the `best` on the validation set, or the `last`.
     checkpoint: Literal["best", "last"] = "best"
     grad_accum_steps: Count = 1  # Gradient accumulation: batches per optimiser step.

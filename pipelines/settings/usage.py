@@ -1,6 +1,7 @@
 """List the settings that a method's jobs read, and those that another setting disables.
 
-This needs no dataset. tests/unit/plan/test_edits.py holds it against the jobs' hashes.
+This needs no dataset. tests/unit/plan/test_edits.py holds it against the jobs' hashes, and
+tests/workflow/test_effects.py against their outputs.
 """
 
 from collections.abc import Callable, Iterator
@@ -11,11 +12,13 @@ from pipelines.settings.methods import (
     FEATURE_ROWS,
     STUDENT,
     TEACHERS,
+    WITHOUT_PRETRAINING,
     transfer_method,
 )
 from pipelines.settings.motion import FLOW_METHODS
 from pipelines.settings.pretraining import OWN_OBJECTIVE
 from pipelines.settings.sections import Section, at_path, is_known, is_within
+from pipelines.settings.training import LabelsConfig
 
 # The keys of `clips` that concern one modality.
 RGB_KEYS = ("rgb_mean", "rgb_std", "colour_jitter")
@@ -42,6 +45,13 @@ DISABLED_BY: dict[str, tuple[str, Callable[[Any], bool]]] = {
     "mask_after_jitter": ("mask_ratio", lambda ratio: ratio is None),
     "negatives": ("terms", lambda terms: "distillation" not in terms),
     "flow": ("kind", lambda kind: kind == "frame-difference"),
+    "clustering": ("labels_from", lambda origin: origin == "features"),
+    "draw": ("choice", lambda choice: choice == "first"),
+    "keypoints": ("camera_motion", lambda is_estimated: not is_estimated),
+    "ransac_px": ("camera_motion", lambda is_estimated: not is_estimated),
+    "model": ("detector", lambda detector: detector != "torchvision"),
+    "every_frames": ("detector", lambda detector: detector in ("none", "file")),
+    "min_score": ("detector", lambda detector: detector == "none"),
     "min_box_score": ("boxes", lambda boxes: boxes == "annotated"),
 }
 # MoSI and MoDist have their `options` instead.
@@ -49,16 +59,32 @@ AUGMENTATION_KEYS = ("crop_scales", "resized_crop", "colour_jitter")
 _AUGMENTATION = tuple(f"clips.{key}" for key in AUGMENTATION_KEYS)
 IGNORED_BY_OBJECTIVE = {
     "mosi": (*_AUGMENTATION, "clips.stride", "clips.sampling", "clips.horizontal_flip"),
-    "modist": _AUGMENTATION,
+    "modist": (*_AUGMENTATION, "clips.standardise_flow", "dropout"),
+    "clip_order": ("dropout",),  # Its head always has 0.5, as in VCOP's code.
+    "stc": ("dropout",),
+    "instance_recognition": ("validation",),
+    "local_aggregation": ("validation",),
     OWN_OBJECTIVE: ("dropout",),  # It makes its own heads.
 }
+# The ends of paths that no job reads.
+NEVER_READ = (
+    *("kmeans.method", "clustering.vectors.method", "training.distillation.dropout"),
+    "evaluation.detection.recipe.clips_per_video",
+)
+# What an evaluation other than fine-tuning ignores.
+IGNORED_BY_ROLE = {
+    "retrieval": ("evaluation.clips.horizontal_flip", "evaluation.clips.colour_jitter"),
+    "detections": ("validation.by_group",),
+}
+# The backbones with `models.resnet3d.ResidualBlock`, to which `zero_init_residual` applies.
+RESIDUAL_BACKBONES = ("r3d-", "r2d3d-", "slow-", "modist-", "motion-r50")
 
 
 class Usage:
     """The settings of a complete preset that one method uses; `role` is as for `plan.runs.runs`."""
 
     def __init__(self, preset: Section, method: str, role: str) -> None:
-        self._preset = preset
+        self._preset, self._role = preset, role
         self._method = "random" if method == EQUAL_COMPUTE else method
         self.sections = [*dict.fromkeys(self._evaluation(self._method, role))]
 
@@ -82,15 +108,68 @@ class Usage:
         return bool({"flow", "edges"} & {*at_path(self._preset, stage).get("reads", ())})
 
     def disabled_by(self, path: str) -> str:
-        """Return the path of the setting because of which this one has no effect, or ""."""
-        preset, (section, _, key) = self._preset, path.rpartition(".")
+        """Return the path of the setting because of which this one has no effect, or "".
+
+        That is the path itself if no setting would give it one.
+        """
         if path.startswith("pretraining."):
             _, name, rest = path.split(".", 2)
-            objective = preset["pretraining"][name]["objective"]
-            if is_within(rest, IGNORED_BY_OBJECTIVE.get(objective, ())):
-                return f"pretraining.{name}.objective"
-            if objective == OWN_OBJECTIVE and rest.startswith("options."):
+            is_own = self._preset["pretraining"][name]["objective"] == OWN_OBJECTIVE
+            if is_own and rest.startswith("options."):
                 return ""
+        is_ignored = path.endswith(NEVER_READ) or is_within(
+            path, IGNORED_BY_ROLE.get(self._role, ())
+        )
+        if is_ignored or not self.reads(path):
+            return path
+        if path.startswith("pretraining."):
+            return self._disabled_in_pretraining(path)
+        return self._disabled_in_labelled_training(path) or self._disabled_anywhere(path)
+
+    def _disabled_in_pretraining(self, path: str) -> str:
+        _, name, rest = path.split(".", 2)
+        recipe, place = self._preset["pretraining"][name], f"pretraining.{name}"
+        if is_within(rest, IGNORED_BY_OBJECTIVE.get(recipe["objective"], ())):
+            return f"{place}.objective"
+        if rest.startswith("options.kmeans."):
+            for key in "space", "labels_from":
+                if recipe["options"].get(key) == "trajectories":
+                    return f"{place}.options.{key}"
+        if rest == "clips.standardise_flow" and "flow" not in recipe["reads"]:
+            return f"{place}.reads"
+        if rest == "clips.flow_scale_px":
+            if "edges" in recipe["reads"] and self._preset["motion"]["edges"]["kind"] == "raw-flow":
+                return ""
+            if "flow" not in recipe["reads"]:
+                return "motion.edges.kind"
+        return self._disabled_anywhere(path)
+
+    def _disabled_in_labelled_training(self, path: str) -> str:
+        preset, (section, _, key) = self._preset, path.rpartition(".")
+        if key == "zero_init_residual":
+            if section.startswith("evaluation.") and self._method not in WITHOUT_PRETRAINING:
+                return path
+            if not preset["backbones"]["appearance"].startswith(RESIDUAL_BACKBONES):
+                return "backbones.appearance"
+        if path.endswith(("labels.draw", "labels.choice")):
+            return (
+                "" if LabelsConfig(**at_path(preset, section)).is_limited else f"{section}.fraction"
+            )
+        if key == "validation_score" and not preset["validation"]["fraction"]:
+            return "validation.fraction"
+        if path == "training.supervised.validation.fraction":
+            recipe = preset["training"]["supervised"]
+            if recipe["checkpoint"] == "last" and recipe["schedule"]["decay"] != "plateau":
+                return "training.supervised.checkpoint"
+        return ""
+
+    def _disabled_anywhere(self, path: str) -> str:
+        preset, (section, _, key) = self._preset, path.rpartition(".")
+        if (
+            section == "trajectories.people"
+            and not preset["trajectories"]["tracks"]["camera_motion"]
+        ):
+            return "trajectories.tracks.camera_motion"
         if path == "frames.size" and "motion.edges" not in self.sections:
             clips = [name if name.endswith("clips") else f"{name}.clips" for name in self.sections]
             sizes = [f"{name}.frame_size" for name in clips if is_known(preset, name)]

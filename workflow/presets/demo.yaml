@@ -55,7 +55,7 @@ pretraining:
     batch_size: 32
     options: {num_negatives: 256}
   video_ir_warmup: {<<: *recognition, schedule: {length: 100, warmup: 30, validate_every: 100}}
-  video_la_idt_fixed: &aggregation
+  video_la_idt_fixed: &aggregation # it ignores `kmeans` itself: its clusters are those of clustering.vectors
     clips: *stored
     batch_size: 32
     options: {num_neighbours: 128, kmeans: {num_clusters: 32, init: k-means++}}

@@ -44,7 +44,7 @@ pretraining:
       motion: {backbone: tiny3d, clips: {crop_px: 48}}
   rgb_contrast: {<<: *contrast, options: *momentum_encoder}
   video_ir_warmup: {schedule: {length: 300, warmup: 30}}
-  video_la_idt_fixed: &aggregation
+  video_la_idt_fixed: &aggregation # it ignores `kmeans` itself: its clusters are those of clustering.vectors
     optimizer: {learning_rate: 0.004}
     schedule: {length: 1000, warmup: 100}
     options: {num_neighbours: 512, kmeans: {num_clusters: 32}}

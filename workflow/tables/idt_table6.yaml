@@ -1,4 +1,5 @@
-# K as a fraction of the preset's, which is the paper's 6000.
+# K as a fraction of the preset's, which is the paper's 6000. video_la_idt_fixed has the clusters of
+# clustering.vectors; its options.kmeans has no effect, and only keeps the hashes of finished runs.
 title: number of clusters K and of clusterings m (Video LA + IDT, Table 6)
 base: idt_table5
 printed: Table 6

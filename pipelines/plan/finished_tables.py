@@ -42,6 +42,11 @@ def frozen_initial_model(plan: Plan, result: str, row: str, source: str, seed: i
     return ""
 
 
+def finished_predictions(plan: Plan, result: str, row: str) -> list[str]:
+    runs = _finished_runs(plan, result)
+    return [run.predictions for (name, *_), run in runs.items() if name == row]
+
+
 def keep_descriptions(plan: Plan, result: str, table: Section) -> None:
     """Describe a frozen table's finished rows as before: they have none of the later edits."""
     if not plan.stages.is_frozen or not _finished_runs(plan, result):

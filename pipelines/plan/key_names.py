@@ -1,6 +1,12 @@
 """Translate the keys of a job's `settings.json` to those of the configuration."""
 
-from pipelines.plan.stage import Stage
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+from pipelines.io.errors import ConfigError
+from pipelines.plan.stage import ADDRESS, Stage, Stages
+from pipelines.settings.sections import canonical
 
 # A job gets most sections of a preset under their last name. These are the sections above.
 _PARENTS = {
@@ -45,6 +51,19 @@ _BY_COMMAND = {
     "fit_encoder": {"seed": "encoding.seed"},
     "encode_fisher": {"seed": "encoding.seed"},
 }
+# A hash, and the folder below it. That of a pretraining or an evaluation is named after the method.
+_HASH_AND_METHOD = re.compile(rf"({ADDRESS.pattern})/?(\w*)")
+
+
+def stages_behind(stages: Stages, path: str) -> Iterator[tuple[Stage, str]]:
+    """Yield the stages behind a file that are not deleted, each with `config_key`'s `method`."""
+    waiting, seen = _HASH_AND_METHOD.findall(path), set()
+    for address, method in waiting:
+        if address not in seen:
+            seen.add(address)
+            with suppress(ConfigError):
+                waiting += _HASH_AND_METHOD.findall(canonical(stages[address].made_from))
+                yield stages[address], method
 
 
 def config_key(stage: Stage, path: str, method: str) -> str:

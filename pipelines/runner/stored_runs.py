@@ -13,6 +13,7 @@ from pipelines.evaluation.prediction_store import read_predictions, read_retriev
 from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, ContractError, check_one_of
 from pipelines.plan.evaluation import FOLDER
+from pipelines.plan.key_names import config_key, stages_behind
 from pipelines.plan.stage import ADDRESS, CODE_FOLDER, Stage, Stages, hashed_settings
 from pipelines.settings.sections import canonical
 from pipelines.training.history_remarks import history_remarks
@@ -26,6 +27,7 @@ class StoredRun(NamedTuple):
     path: Path
     score: float
     settings: dict[str, str]  # Of all its stages, such as `fit_clusters.kmeans.num_clusters`.
+    names: dict[str, str]  # The configuration's key for each of them, if there is one.
     details: list[str]
 
 
@@ -47,7 +49,8 @@ def list_runs(methods: Collection[str]) -> Iterator[str]:
         upstream = _upstream(stages, address)
         try:
             details = [text for stage in upstream.values() if stage for text in _details(stage)]
-            run = StoredRun(path, _score(path), _all_settings(upstream), details)
+            settings, names = _all_settings(upstream, dict(stages_behind(stages, path.as_posix())))
+            run = StoredRun(path, _score(path), settings, names, details)
         except ContractError as error:
             yield f"Not listed: {error}"
         else:
@@ -70,12 +73,16 @@ def _variants(runs: list[StoredRun]) -> Iterator[str]:
     keys = sorted({key for run in runs for key in run.settings})
     # A stage that only some runs have shows in the inputs of the next one.
     keys = [key for key in keys if len({_value(run, key) for run in runs} - {""}) > 1]
+    names = {key: name for run in runs for key, name in run.names.items()}
     variants = defaultdict(list)
     for run in runs:
         variants[canonical(run.settings)].append(run)
     for same in variants.values():
         yield f"  {fmean(run.score for run in same):.1f}, the mean of {len(same)}"
-        yield from (f"    {key}: {_value(same[0], key) or 'no such stage'}" for key in keys)
+        yield from dict.fromkeys(
+            f"    {names.get(key) or key}: {_value(same[0], key) or 'no such stage'}"
+            for key in keys
+        )
         for run in sorted(same, key=lambda run: run.path.parts[4:]):
             tested = time.strftime("%Y-%m-%d %H:%M", time.localtime(run.path.stat().st_mtime))
             yield f"    {run.score:5.1f}  {tested}  {run.path.parent.as_posix()}"
@@ -110,8 +117,11 @@ def _upstream(stages: Stages, last_address: str) -> dict[str, Stage | None]:
     return upstream
 
 
-def _all_settings(upstream: Mapping[str, Stage | None]) -> dict[str, str]:
-    settings, counts = dict[str, str](), Counter[str]()
+def _all_settings(
+    upstream: Mapping[str, Stage | None], methods: Mapping[Stage, str]
+) -> tuple[dict[str, str], dict[str, str]]:
+    """Return a `StoredRun`'s settings and their names."""
+    settings, names, counts = dict[str, str](), dict[str, str](), Counter[str]()
     for address, stage in upstream.items():
         if stage is None:
             settings["missing upstream stage"] = address
@@ -119,13 +129,15 @@ def _all_settings(upstream: Mapping[str, Stage | None]) -> dict[str, str]:
         counts[stage.command] += 1
         name = stage.command + (f"#{count}" if (count := counts[stage.command]) > 1 else "")
         settings[name] = stage.version
-        settings |= _flattened(name, hashed_settings(stage.settings))
+        for key, text in _flattened(name, hashed_settings(stage.settings)).items():
+            settings[key] = text
+            names[key] = config_key(stage, key.partition(".")[2], methods[stage])
         settings |= _flattened(f"{name}.inputs", stage.made_from)
         settings.pop("pretrain_own.inputs.content", None)  # A digest of the options.
         for code in stage.code.values() if "backbone" in stage.settings else ():
             for file, text in code["files"].items():
                 settings[f"{name}.{file}"] = f"sha256 {digest_of(text.encode())[:8]}"
-    return settings
+    return settings, names
 
 
 def _flattened(key: str, value: object) -> dict[str, str]:

@@ -113,8 +113,7 @@ def job_name(rule: str, wildcards: Mapping[str, str]) -> str:
         details = [names["source"]]
     if video := names.get("video") or _recording_name(names.get("stage", "")):
         details.append(video)
-    if "method" in names and (file := _weights_name(names.get("stage", ""))):
-        details.append(f"from {file}")
+    details += _describe_weights(names["stage"]) if "method" in names else []
     if "seed" in names:
         details.append(f"seed {names['seed']}")
     shard = _SHARD.fullmatch(names.get("shard", ""))
@@ -133,15 +132,15 @@ def _recording_name(address: str) -> str:
     return ""
 
 
-def _weights_name(address: str) -> str:
-    """Return the name of the user's file from which a stage's network derives, or ""."""
+def _describe_weights(address: str) -> list[str]:
+    """Name the user's file from which a stage's network derives, if there is one."""
     with suppress(ConfigError, IndexError):
         stages = Stages()
         while "weights" not in (stage := stages[address]).settings:
             inputs = [stage.made_from.get(key) for key in ("model", "detector", "init_from")]
             address = ADDRESS.findall(str(inputs))[0]
-        return Path(stage.settings["weights"]).name
-    return ""
+        return ["from", Path(stage.settings["weights"]).name]
+    return []
 
 
 def _name_method(names: dict[str, str]) -> None:

@@ -101,7 +101,7 @@ def choose_device(
         return "cuda"
     reason = output or f"PyTorch ended with exit code {exit_code} when it tried the GPU"
     if half:
-        reason += f"\nThe precision {half[0]} needs a GPU. For a CPU, also set that `precision` to float32."
+        reason += f"\n`precision: {half[0]}` needs a GPU, so also set that key to float32."
     if is_needed:
         raise ConfigError(f"{reason}\nNo job has started.")
     log.warning("This run uses the CPU: %s", reason)

@@ -97,7 +97,8 @@ motion settings ucf101_mosi_table1 xy --config evaluation.finetuning.dropout=0.8
 ```
 
 This lists the settings that the row `xy` reads, each with the file that set it. It needs no
-dataset, and takes `--configfile` and `--workflow-profile` too. A run or dry run also names:
+dataset, and takes `--configfile` and `--workflow-profile` too. With the profile `frozen`, it lists
+the values of the row's stored jobs. A run or dry run also names:
 
 - each edit that a requested row overrides or ignores, and how to make it apply. For example,
   `resized_crop` disables `crop_scales`. Edits of other methods' settings get no notice.

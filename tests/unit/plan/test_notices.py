@@ -7,6 +7,7 @@ import pytest
 
 from pipelines.plan.ignored_edits import describe_ignored_edits
 from pipelines.plan.tables import build_table
+from pipelines.runner.show_settings import list_settings
 
 RAW_FLOW = {"motion.edges.kind": "raw-flow"}
 
@@ -56,3 +57,19 @@ def test_an_ignored_key_trains_no_second_network(make_plan, method, key, value):
 )
 def test_only_a_key_without_effect_gets_a_notice(make_plan, method, changes, has_notice):
     assert bool(ablate(make_plan, method, changes)[0]) == has_notice
+
+
+@pytest.mark.slow
+def test_a_frozen_row_is_listed_with_the_values_of_its_jobs(make_plan):
+    plan, key = make_plan(), "training.self_training.batch_size"
+    build_table(plan, "smoke", "table5")
+    for address in plan.stages:
+        plan.stages.save(address)
+    plan.stages.remember()
+
+    edited, frozen = (
+        {*list_settings("smoke_table5", "motionfit", [*profile, "--config", f"{key}=9"])}
+        for profile in ([], ["--workflow-profile", "frozen"])
+    )
+
+    assert [line.split("  #")[0] for line in frozen - edited] == [f"{key}: 4"]

@@ -85,7 +85,7 @@ def test_stored_runs_are_listed_with_their_differences_code_and_failures(planned
         history = [{"step": 99, "feature_rank": rank}]
         write_history(Path(trained.folder, "mine/history.parquet"), history, {})
 
-    _, first, second = "\n".join(list_runs([])).split("options.weight: ")
+    _, first, second = "\n".join(list_runs([])).split(" pretraining.mine.options.weight: ")
 
     assert (first.split()[:2], second.split()[:2]) == (["1", "100.0"], ["2", "0.0"])
     assert (COLLAPSED in first, COLLAPSED in second) == (False, True)

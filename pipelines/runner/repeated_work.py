@@ -10,8 +10,10 @@ from pipelines.costs.durations import duration
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.former_outputs import FORMER, digest_path
 from pipelines.plan.job import Snakemake
+from pipelines.plan.key_names import config_key
 from pipelines.plan.stage import ADDRESS, NEW_SETTINGS, UNHASHED, Stage, Stages
 from pipelines.runner.reuse import is_training
+from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import as_yaml, canonical
 
 # For repeated work that took less than this, only changed settings are worth a message.
@@ -23,16 +25,20 @@ MAX_KEYS, MAX_VALUES, MAX_VALUE_LENGTH = 24, 4, 80
 DERIVED_KEYS = ("runs.source", "overlap_settings")
 
 
-def describe_repeated_work(stages: Stages, jobs: Sequence[Snakemake]) -> str:
+def describe_repeated_work(
+    stages: Stages, jobs: Sequence[Snakemake], rows: Sequence[RowSettings] = ()
+) -> str:
     """Return a warning if the jobs repeat finished work, or else ""."""
-    return "\n".join([*_describe_new_settings(stages, jobs), *_describe_new_inputs(jobs)])
+    return "\n".join([*_describe_new_settings(stages, jobs, rows), *_describe_new_inputs(jobs)])
 
 
 def overwrites_hours(jobs: Iterable[Snakemake]) -> bool:
     return sum(_overwritten_seconds(jobs).values()) >= SECONDS_TO_ASK
 
 
-def _describe_new_settings(stages: Stages, jobs: Iterable[Snakemake]) -> list[str]:
+def _describe_new_settings(
+    stages: Stages, jobs: Iterable[Snakemake], rows: Sequence[RowSettings]
+) -> list[str]:
     """Describe the work that is repeated in other folders, which leaves its results on disk."""
     before = _former_addresses(stages)
     seconds, reason = defaultdict[str, float](float), "its inputs have changed"
@@ -45,8 +51,9 @@ def _describe_new_settings(stages: Stages, jobs: Iterable[Snakemake]) -> list[st
         old, new = stages[former], stages[address]
         if old.version != new.version:
             reason = f"{job.rule.name} gives better results in this release"
-        for key, change in _changed_settings(old, new):
-            changes[f"{new.command}: {key}"][change] = None
+        method = job.wildcards.get("method") or job.wildcards.get("recipe", "")
+        for key, change in _changed_settings(old, new, method):
+            changes[_as_written(key, rows)][change] = None
     is_long = sum(seconds.values()) >= LEAST_SECONDS
     if not changes and not is_long:
         return []
@@ -135,13 +142,20 @@ def _former_addresses(stages: Stages) -> dict[str, str]:
     return before
 
 
-def _changed_settings(old: Stage, new: Stage) -> Iterator[tuple[str, str]]:
+def _as_written(key: str, rows: Iterable[RowSettings]) -> str:
+    """Return the key by which the user has set a value, such as one of `training.common`."""
+    origins = (row.origin(key) for row in rows if row.has_edits and row.usage.reads(key))
+    return next((origin.key for origin in origins if origin.is_edit), key)
+
+
+def _changed_settings(old: Stage, new: Stage, method: str) -> Iterator[tuple[str, str]]:
     """Yield each key that differs, with the text `old -> new`."""
     for key, *values in _differences(old.settings, new.settings, ""):
         texts = [*map(as_yaml, values)]
         if not any(map(ADDRESS.search, texts)):
             texts = [text if len(text) <= MAX_VALUE_LENGTH else "..." for text in texts]
-            yield key.removeprefix("runs.settings.").removeprefix("recipe."), " -> ".join(texts)
+            name = f"{new.command}: {key.removeprefix('runs.settings.')}"
+            yield config_key(new, key, method) or name, " -> ".join(texts)
     for name in old.code.keys() & new.code.keys() if "backbone" in new.settings else ():
         if old.code[name]["files"] != new.code[name]["files"]:
             yield name, "its code was edited"

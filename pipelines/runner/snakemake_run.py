@@ -229,7 +229,8 @@ class SnakemakeRun:
             warnings = [describe_unfrozen_work(jobs)]
         else:
             warnings = describe_ignored_edits(self._plan)
-        for warning in filter(None, [*warnings, describe_repeated_work(stages, jobs)]):
+        warnings.append(describe_repeated_work(stages, jobs, [*self._plan.rows.values()]))
+        for warning in filter(None, warnings):
             logger.warning(warning)
 
     def _link(self) -> None:

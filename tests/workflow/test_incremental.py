@@ -304,7 +304,7 @@ def test_a_scaled_row_names_its_changed_keys_and_can_be_frozen(smoke, tmp_path):
     edits = "--config", "set=evaluation.test.num_clips=7 clips.crop_px=24"
     frozen = "--workflow-profile", str(work.code / "workflow/profiles/frozen")
 
-    assert "clips.crop_px: 28 -> 24" in work.snakemake(table, "-n", *edits).stdout
+    assert "\n  clips.crop_px: 28 -> 24" in work.snakemake(table, "-n", *edits).stdout
     assert work.plan(table, *frozen, *edits) == []
 
     (work.folder / table).unlink()

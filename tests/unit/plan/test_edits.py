@@ -14,6 +14,7 @@ import pytest
 
 from pipelines.io.errors import ConfigError
 from pipelines.plan.ignored_edits import describe_ignored_edits
+from pipelines.plan.networks import ABLATED_KEYS
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import runs
 from pipelines.plan.stage import ADDRESS
@@ -21,7 +22,7 @@ from pipelines.plan.table_rows import _role, definition, row_settings
 from pipelines.settings.checks import members
 from pipelines.settings.load import read_settings
 from pipelines.settings.preset import Preset
-from pipelines.settings.sections import entry_type, leaves, nested
+from pipelines.settings.sections import entry_type, is_within, leaves, nested
 from tests.papers import ROOT, write_papers_datasets
 
 ALLOWED = ("exact", "unchanged", "refused", "notice")
@@ -133,7 +134,10 @@ class Sweep:
         has_notice = any(key in notice for notice in describe_ignored_edits(plan))
         if any(not path.endswith(key.split(".")[-1]) for _, path, _ in after - before - expected):
             return "changes others"
-        if after != expected and not has_notice:
+        unapplied = {path for _, path, _ in after ^ expected}
+        if has_disabled_edit(edited):  # Such as the part of `training.common.dropout` for MERS.
+            unapplied = {path for path in unapplied if not is_within(path, ABLATED_KEYS)}
+        if unapplied and not has_notice:
             return "not applied"
         if after == before and edited.differences():
             return "false difference"

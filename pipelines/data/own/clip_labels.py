@@ -3,17 +3,14 @@
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.annotation_table import (
-    AnnotationTable,
-    Rows,
-    is_generated,
-    read_annotations,
-)
+from pipelines.annotations.annotation_table import AnnotationTable, Rows, is_generated
 from pipelines.data.listing import nameable_files
 from pipelines.data.own.class_folders import recordings_of
 from pipelines.data.own.clip_columns import animals, ask_about_labels, question_on_times
 from pipelines.data.own.csv_adapter import annotated_recordings, table_path
-from pipelines.data.own.random_splits import _missing, _TableSync
+from pipelines.data.own.follow_clips import FollowedTable
+from pipelines.data.own.table_draft import describe_missing
+from pipelines.data.own.table_sync import TableSync
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line
 from pipelines.settings.datasets import CsvOptions
@@ -34,12 +31,14 @@ def read_clip_labels(options: CsvOptions) -> tuple[list[LabelledClip], list[str]
             "`motion find`, and score the result with `motion compare`"
         )
     path = table_path(root, options)
-    table = read_annotations(root, path) if path.exists() else None
+    followed = FollowedTable(root, path)
+    table = followed.table
     if table and not is_generated(path):
         rows, remarks = _read_user_table(table, options)
     else:
-        sync = _TableSync(root, path, table, options)
+        sync = TableSync(root, path, table, followed.record, options)
         rows, remarks = sync.rows, [*sync.remarks, *sync.hints]
+    remarks += followed.messages
     recordings = recordings_of(rows, options)
     clips = [
         LabelledClip(root / clip, row["label"], row.get("group") or recordings.get(clip, ""))
@@ -69,7 +68,7 @@ def _read_user_table(table: AnnotationTable, options: CsvOptions) -> tuple[Rows,
             for clip, row in rows.items():
                 row["group"] = animal_by_clip.get(clip, "")
     remarks = []
-    if missing := _missing(table):
+    if missing := describe_missing(table):
         remarks.append(f"Skipped: {missing}")
     if unlisted := sorted({*nameable_files(Path(options.root))[0]} - rows.keys()):
         remarks.append(f"Skipped clips without a row in {table.path}: {listed(unlisted, 3)}")

@@ -10,7 +10,7 @@ from pipelines.data.listing import nameable_files
 from pipelines.data.own.csv_adapter import annotated_recordings, table_path
 from pipelines.data.own.manual_labels import prepare_table, set_label
 from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.split_record import SplitRecord, write_record
+from pipelines.data.own.split_record import SplitRecord, read_record, write_record
 from pipelines.features.motion_volume import read_motion
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
@@ -65,8 +65,11 @@ class ClipFolder:
         if self.table.exists() and not is_generated(self.table):
             return
         # Generating splits fails while too few classes are labelled, which is normal here.
-        with suppress(DatasetError):
+        # A pattern that no longer matches is for the training to report.
+        with suppress(ConfigError, DatasetError):
             options = {"root": str(self._root), "annotations": self._options.annotations}
+            # Any other pattern than the table's would replace its groups and splits.
+            options["recording"] = read_record(self._root, self.table).recording
             name = self._root.resolve().name
             update_annotations(name, {"adapter": "csv", **options})
         if not self.table.exists():

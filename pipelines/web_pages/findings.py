@@ -155,6 +155,13 @@ def scope(videos: Sequence[Video], splits: Sequence[str]) -> Scope:
             f"The clips were grouped by content into {scenes_text(len(scenes_found))}, and each "
             "was kept on one side of every split."
         )
+    if num_ungrouped := sum(not group for _, group in tested):
+        return Scope(
+            f"The recording of {num_ungrouped} of the {len(tested)} test clips is not named. If "
+            "they share one with other clips, this is too optimistic for new recordings.",
+            "Enter the missing groups in annotations.csv, and delete its columns split1, split2 "
+            "and so on.",
+        )
     return Scope()
 
 

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from posixpath import dirname
 
 import msgspec
 
@@ -35,7 +36,7 @@ from pipelines.data.own.scene_groups import named_group
 from pipelines.data.own.split_record import GONE, SplitRecord, read_record, write_record
 from pipelines.io.atomic import check_unedited, digest_of, write_bytes
 from pipelines.io.csv_rows import composed, csv_bytes
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 
@@ -108,6 +109,10 @@ class FollowedTable:
             check_unedited(path, digest)
             if table and table != self._stored_table:
                 content = csv_bytes(table.columns, [row.values for row in table.rows], table.form)
+                if not self._is_generated:
+                    backup = path.with_name(f".{path.name}.before-{digest[:8]}")
+                    write_bytes(backup, path.read_bytes())
+                    self.messages.append(f"Updated {path}; its former version is {backup}")
                 digest = digest_of(content)
             self._index.pending = Pending(digest, self._known, self.record)
             known_clips.write_index(root, path, self._index)
@@ -121,6 +126,7 @@ class FollowedTable:
             known_clips.write_index(root, path, index)
 
     def _follow(self, pools: Sequence[Path]) -> None:
+        self._resolve_missing()
         self._rows = self.table.by_clip() if self.table else {}
         self._respell_known()
         paths = dict.fromkeys([*self._known, *self._rows, *self.record.rows])
@@ -145,6 +151,17 @@ class FollowedTable:
             self._update_table()
         self.has_changes |= self.table != self._stored_table or self.record.rows != record_before
         self._remember()
+
+    def _resolve_missing(self) -> None:
+        """Tie a cell that is no exact path, such as `7` for 7.mp4, to the file it last meant."""
+        if not self.table or self._is_generated:
+            return
+        paths = {clip.cells.get("video"): path for path, clip in self._known.items()}
+        rows = [
+            row if row.is_there else row._replace(clip=paths.get(row.values["video"], row.clip))
+            for row in self.table.rows
+        ]
+        self.table = self._stored_table = replace(self.table, rows=rows)
 
     def _respell_known(self) -> None:
         """Spell paths as the table's reader does, which ignores case and Unicode normalisation."""
@@ -189,6 +206,20 @@ class FollowedTable:
                 files |= {path_from(root, f"{folder}/{path}") for path in nameable_files(folder)[0]}
         likely = known_clips.likely_matches(root, sorted(files - self._contents.keys()), sought)
         self._contents |= known_clips.read_contents(root, likely, self._index)
+        if not self._is_generated:
+            self._ignore_set_aside(sought)
+
+    def _ignore_set_aside(self, sought: KnownClips) -> None:
+        """Don't follow a clip from a folder in use to another, such as rejected/ or originals/."""
+        ids = {*map(video_id_of, self._rows)}
+        in_use = {dirname(path) for path in self._contents if video_id_of(path) in ids}
+        digests = {clip.content.digest for path, clip in sought.items() if dirname(path) in in_use}
+        listed_folders = {*map(dirname, self._rows)}
+        self._contents = {
+            path: content
+            for path, content in self._contents.items()
+            if dirname(path) in listed_folders or content.digest not in digests
+        }
 
     def _new_paths(self, known: KnownClips, matches: Mapping[str, str]) -> dict[str, str]:
         """Return the path for each known clip's row. A missing clip gives way to another video."""
@@ -214,7 +245,9 @@ class FollowedTable:
         self._rows, self._row_renames = rows, renames
 
     def _has_user_moved_rows(self, known: KnownClips, renames: Mapping[str, str]) -> bool:
-        """Return whether most rows of names that passed to other clips were updated already."""
+        """Return whether the rows of names that passed to other clips were updated already."""
+        if not self._is_generated:
+            return self._is_user_table_updated(known, renames)
         num_updated = num_unedited = 0
         for old, new in renames.items():
             if new not in known or not self.table:
@@ -223,9 +256,29 @@ class FollowedTable:
             fits_clip, is_unedited = (_agree(row, known[path].cells) for path in (old, new))
             if is_unedited:
                 num_unedited += not fits_clip
-            elif fits_clip or not self._is_generated:
+            elif fits_clip:
                 num_updated += 1
         return num_updated > num_unedited
+
+    def _is_user_table_updated(self, known: KnownClips, renames: Mapping[str, str]) -> bool:
+        """Return whether these rows were edited to fit the new names; raise for any other edit."""
+        reused = {old: new for old, new in renames.items() if new in known or old in self._contents}
+        if all(
+            _agree(self._rows.get(path, {}), known.get(path, KnownClip()).cells)
+            for path in (*reused, *reused.values())
+        ):
+            return False
+        for old, new in reused.items():
+            row, cells = self._rows.get(new, {}), known[old].cells
+            filled = [name for name in ("label", "group") if row.get(name) and cells.get(name)]
+            if any(row[name] != cells[name] for name in filled):
+                raise DatasetError(
+                    f"clips have taken each other's names, such as {old} -> {new}, and their rows "
+                    f"in {self._path} were edited too, so it is unclear which clip a row means. "
+                    "If the rows have the former names, undo the edits for one run. If they have "
+                    f"the new names, delete {known_clips.index_path(self._root, self._path)}"
+                )
+        return True
 
     def _included_rows(self) -> Rows:
         """Return the rows of all clips that are not excluded, also of missing ones."""
@@ -344,6 +397,8 @@ class FollowedTable:
 
     def _remember(self) -> None:
         columns = {"label", "group", *(self.table.splits if self.table else ())}
+        if self.table and not self._is_generated:
+            columns = {*self.table.columns}
         former, self._known = self._known, {}
         for path in dict.fromkeys([*former, *self._rows, *self.record.rows]):
             clip, content = former.get(path, KnownClip()), self._contents.get(path)

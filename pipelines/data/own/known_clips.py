@@ -41,7 +41,7 @@ class KnownClip(msgspec.Struct, frozen=True, omit_defaults=True):
 
     content: Content = Content()
     implied: Implied = Implied()
-    cells: dict[str, str] = {}  # its label, group and roles; empty without a row
+    cells: dict[str, str] = {}  # its row, if any; of a generated one only label, group and roles
     is_absent: bool = False
 
 

@@ -55,17 +55,21 @@ def relabel(rows: Rows, moves: Mapping[str, Move]) -> list[str]:
     `moves` has all clips that are present, also those that have stayed.
     """
     aliases, renamed = _class_aliases(rows, moves), _renamed_classes(moves.values())
-    contradicted = []
+    contradicted, relabelled = [], []
     for clip, row in rows.items():
         before, after = moves.get(clip, Move(Implied(), Implied()))
         is_manual = class_key(row["label"]) != class_key(aliases.get(before.label, before.label))
         if before.label != after.label and not is_manual:
             row["label"] = aliases.get(after.label, after.label)
+            if before.label not in renamed:
+                relabelled.append(f"{clip} ({row['label'] or 'none'})")
             continue
         row["label"] = renamed.get(row["label"], row["label"])
         if after.label not in (renamed.get(before.label, before.label), row["label"]):
             contradicted.append(f"{clip} ({row['label'] or 'none'})")
     messages = [f"Class {old} is now {new}, like its folder" for old, new in renamed.items()]
+    if relabelled:
+        messages.append(f"Moved clips get the class of their new folder: {listed(relabelled, 3)}")
     if contradicted:
         messages.append(f"Moved clips keep their manual label: {listed(contradicted)}")
     vanished = {move.before.label for move in moves.values()} - {""}

@@ -8,12 +8,15 @@ from pathlib import Path
 
 import pytest
 
+from pipelines.data.catalog import list_videos
 from pipelines.data.own import follow_clips, known_clips, split_record
 from pipelines.data.own.manual_labels import set_label
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import DatasetError
-from tests.unit.data.own.test_random_splits import add, edit, rows, stanza
+from pipelines.labelling.labelled_clips import ClipFolder
+from pipelines.web_pages.findings import scope
+from tests.unit.data.own.test_random_splits import SPLITS, add, edit, rows, stanza
 from tests.unit.data.own.test_scene_groups import assert_follow, recordings
 
 ROOT, POOL = Path("clips"), Path("others")
@@ -308,6 +311,78 @@ def test_rows_move_once_when_numbers_shift(clips, is_user_written, updates_table
         update()
         assert by_content() == before
     assert (",n0," in TABLE.read_text()) == (is_user_written and not updates_table)
+
+
+def write_user_table(suffix=".mp4"):
+    """Write a true table of the clips, as a user's script would."""
+    save(
+        {
+            "video": f"{path.parent.name}/{path.stem}{suffix}",
+            "label": path.parent.name,
+            "mouse": Path(path.read_text()).stem,
+        }
+        for path in sorted(ROOT.glob("*/*.mp4"))
+    )
+
+
+def shift_numbers():
+    for n in range(5):
+        (ROOT / f"hug/{n + 1}.mp4").replace(ROOT / f"hug/{n}.mp4")
+
+
+@pytest.mark.parametrize(("suffix", "is_written_again"), [(".mp4", True), ("", False)])
+def test_shifted_clips_of_one_class_keep_their_animals(clips, suffix, is_written_again):
+    write_user_table(suffix)
+    update()
+    before = TABLE.read_bytes()
+    shift_numbers()
+    if is_written_again:
+        write_user_table()
+    update()
+
+    assert [rows(ROOT)[f"hug/{n}.mp4"]["group"] for n in range(5)] == [*"12345"]
+    backups = [path.read_bytes() for path in ROOT.glob(".*.before-*")]
+    assert backups == ([] if is_written_again else [before])
+
+
+def test_rows_that_fit_neither_the_former_nor_the_new_names_are_refused(clips):
+    write_user_table()
+    update()
+    shift_numbers()
+    edit(ROOT, "hug/2.mp4,hug", "hug/2.mp4,kick")
+    with pytest.raises(DatasetError, match="undo the edits"):
+        update()
+    edit(ROOT, "hug/2.mp4,kick", "hug/2.mp4,hug")
+    update()
+    assert rows(ROOT)["hug/2.mp4"]["group"] == "3"
+
+
+def test_a_user_written_table_follows_folders_but_not_clips_that_were_set_aside(clips):
+    write_user_table()
+    update()
+    before = TABLE.read_text()
+    os.renames(ROOT / "hug/0.mp4", ROOT / "rejected/0.mp4")
+    os.renames(ROOT / "hug/1.mp4", ROOT / "originals/1.mp4")
+    (ROOT / "hug/1.mp4").write_text("trimmed")
+    (ROOT / "kick").rename(ROOT / "day2")
+    update()
+
+    assert TABLE.read_text() == before.replace("kick/", "day2/")
+
+
+def test_labelling_keeps_the_groups_and_folds_of_a_pattern(clips):
+    update_annotations("mine", stanza(ROOT, recording=r"\d"))
+    before = rows(ROOT)
+    ClipFolder(ROOT)
+    assert rows(ROOT) == before
+
+
+def test_the_report_counts_added_clips_without_a_group(clips):
+    update()
+    save(row | {"group": f"day{n}"} for n, row in enumerate(rows(ROOT).values()))
+    add(ROOT, "hug/new.mp4")
+    update()
+    assert "1 of the 13 test" in scope(list_videos("mine", stanza(ROOT)).videos, SPLITS).sentence
 
 
 def test_an_unlabelled_clip_that_takes_over_a_name_gets_no_label(edited):
